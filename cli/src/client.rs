@@ -9,6 +9,7 @@ use std::time::Duration;
 use http_client::Tls;
 use reqwest::blocking::{self, RequestBuilder, Response};
 use reqwest::{Method, StatusCode, Url};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -158,7 +159,7 @@ impl Client {
     }
 
     /// Sends a POST request and reads the answer; JSON null when it has no body.
-    pub fn order(&self, path: &str, body: &Value) -> Result<Value, ClientError> {
+    pub fn order(&self, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
         let answer = self.answer(self.http.request(Method::POST, self.url(path)).json(body))?;
         if answer.is_empty() {
             return Ok(Value::Null);
@@ -167,7 +168,7 @@ impl Client {
     }
 
     /// Sends a request, and returns the answer with the control characters that it has.
-    pub fn ask(&self, method: Method, path: &str, body: &Value) -> Result<Value, ClientError> {
+    pub fn ask(&self, method: Method, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
         let answer = self.answer(self.http.request(method, self.url(path)).json(body))?;
         serde_json::from_slice(&answer).map_err(ClientError::Decode)
     }
@@ -179,7 +180,7 @@ impl Client {
         Ok(printable::decode::<Changed>(&answer, Lines::One).unwrap_or_default().warnings)
     }
 
-    fn send(&self, method: Method, path: &str, body: &Value) -> Result<(), ClientError> {
+    fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ClientError> {
         self.answer(self.http.request(method, self.url(path)).json(body)).map(|_| ())
     }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use api_types::{
-    Alerts, Event, Events, Explanation, Handler, Handlers, History, Recording, Refusals, Reloaded, Replay,
-    ServiceTest, ServiceTests, Silence, Silences, Task, Template, TestResult, Topic, Topics,
+    Acknowledgement, Alerts, Event, Events, Explanation, Handler, Handlers, History, LogLevel,
+    NewRoutingTree, NewUser, Recording, Refusals, Reloaded, Replay, Resolution, ServiceTest, ServiceTests,
+    Silence, Silences, TableRows, Task, Template, TestResult, Topic, Topics, UserChange,
 };
 use reqwest::blocking::Response;
 use reqwest::{Method, StatusCode};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -131,17 +133,14 @@ impl Client {
         config: &Value,
         is_dry_run: bool,
     ) -> Result<api_types::AppliedRoutes, ClientError> {
-        let body = json!({ "config": config, "dry-run": is_dry_run });
+        let body = NewRoutingTree { config: config.clone(), dry_run: is_dry_run };
         Ok(serde_json::from_value(self.ask(Method::PUT, &routes_path(), &body)?).unwrap_or_default())
     }
 
     /// Merges rows into a table, or replaces its content.
     pub fn change_table(&self, name: &str, rows: &Value, replaces: bool) -> Result<(), ClientError> {
-        self.send(
-            if replaces { Method::PUT } else { Method::PATCH },
-            &table_path(name),
-            &json!({ "rows": rows }),
-        )
+        let method = if replaces { Method::PUT } else { Method::PATCH };
+        self.send(method, &table_path(name), &TableRows { rows: rows.clone() })
     }
 
     /// The topics whose id matches the pattern.
@@ -260,12 +259,12 @@ impl Client {
     }
 
     /// Returns the alerts that were acknowledged.
-    pub fn acknowledge(&self, request: &Value) -> Result<Alerts, ClientError> {
+    pub fn acknowledge(&self, request: &Acknowledgement) -> Result<Alerts, ClientError> {
         decode(self.order(&format!("{BASE}/alerts/acknowledge"), request)?)
     }
 
     /// Returns the alerts that were ended.
-    pub fn resolve(&self, request: &Value) -> Result<Alerts, ClientError> {
+    pub fn resolve(&self, request: &Resolution) -> Result<Alerts, ClientError> {
         decode(self.order(&format!("{BASE}/alerts/resolve"), request)?)
     }
 
@@ -278,7 +277,7 @@ impl Client {
     }
 
     /// Creates a silence, or replaces the one with its ID.
-    pub fn put_silence(&self, silence: &Value) -> Result<Silence, ClientError> {
+    pub fn put_silence(&self, silence: &impl Serialize) -> Result<Silence, ClientError> {
         decode(self.order(&format!("{BASE}/alerts/silences"), silence)?)
     }
 
@@ -290,11 +289,11 @@ impl Client {
         typed(self.items("users", "", &[])?)
     }
 
-    pub fn create_user(&self, user: &Value) -> Result<(), ClientError> {
+    pub fn create_user(&self, user: &NewUser) -> Result<(), ClientError> {
         self.send(Method::POST, &format!("{BASE}/users"), user)
     }
 
-    pub fn update_user(&self, name: &str, change: &Value) -> Result<(), ClientError> {
+    pub fn update_user(&self, name: &str, change: &UserChange) -> Result<(), ClientError> {
         self.send(Method::PATCH, &user_path(name), change)
     }
 
@@ -306,7 +305,7 @@ impl Client {
 
     /// Takes `DEBUG`, `INFO` and `ERROR`.
     pub fn set_log_level(&self, level: &str) -> Result<(), ClientError> {
-        self.send(Method::POST, &format!("{BASE}/loglevel"), &json!({ "level": level }))
+        self.send(Method::POST, &format!("{BASE}/loglevel"), &LogLevel { level: level.to_owned() })
     }
 
     /// A backup of any length.

@@ -3,7 +3,7 @@
 use super::Command;
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
-use serde_json::{Value, json};
+use api_types::Acknowledgement;
 
 pub(super) const ACK: Command = Command {
     name: "ack",
@@ -33,8 +33,9 @@ const FLAGS: &[Flag] = &[
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let done = if given.on("undo") { "not acknowledged any more" } else { "acknowledged" };
-    for mut request in requests(session, &given)? {
-        request["undo"] = json!(given.on("undo"));
+    for matchers in selections(&given)? {
+        let (author, comment) = (author(session, &given), given.text("comment").to_owned());
+        let request = Acknowledgement { matchers, author, comment, undo: given.on("undo") };
         for alert in session.client.acknowledge(&request)?.alerts {
             writeln!(session.out, "{done}: {} {}", alert.level, alert.id)?;
         }
@@ -42,22 +43,21 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// One request for each ID that was given, or one for all alerts that `-match` selects.
-pub(super) fn requests(session: &Session<'_>, given: &Parsed) -> Result<Vec<Value>, Failure> {
+/// The matchers for each ID that was given, or once for all alerts that `-match` selects.
+pub(super) fn selections(given: &Parsed) -> Result<Vec<Vec<String>>, Failure> {
     let matchers: Vec<String> = given.all("match").map(str::to_owned).collect();
     let quote = |id: &String| format!("id=\"{}\"", id.replace('\\', r"\\").replace('"', r#"\""#));
-    let mut alerts: Vec<Vec<String>> = given.rest.iter().map(|id| vec![quote(id)]).collect();
-    if alerts.is_empty() && !matchers.is_empty() {
-        alerts.push(Vec::new());
+    if !given.rest.is_empty() {
+        return Ok(given.rest.iter().map(|id| [vec![quote(id)], matchers.clone()].concat()).collect());
     }
-    if alerts.is_empty() {
+    if matchers.is_empty() {
         return Err(Failure::Arguments("Must specify at least one alert ID, or -match".to_owned()));
     }
+    Ok(vec![matchers])
+}
+
+/// The value of `-author`, or the user.
+pub(super) fn author(session: &Session<'_>, given: &Parsed) -> String {
     let author = Some(given.text("author")).filter(|author| !author.is_empty());
-    let author = author.map_or_else(|| session.author(), str::to_owned);
-    let request = |id: Vec<String>| {
-        let matchers = [id, matchers.clone()].concat();
-        json!({"matchers": matchers, "author": author, "comment": given.text("comment")})
-    };
-    Ok(alerts.into_iter().map(request).collect())
+    author.map_or_else(|| session.author(), str::to_owned)
 }

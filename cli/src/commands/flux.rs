@@ -7,6 +7,7 @@ use super::{Command, JSON};
 use crate::client::{BASE, FLUX_TASKS, escape};
 use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
+use api_types::{FluxTaskChange, NewFluxTask};
 use reqwest::Method;
 use serde_json::{Value, json};
 use table::{print_table, text};
@@ -143,9 +144,8 @@ fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<Strin
 }
 
 fn create(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(), Failure> {
-    let script = script(session, given, words)?;
-    let task =
-        session.client.ask(Method::POST, &format!("{BASE}{FLUX_TASKS}"), &json!({ "flux": script }))?;
+    let request = NewFluxTask { flux: script(session, given, words)?, ..NewFluxTask::default() };
+    let task = session.client.ask(Method::POST, &format!("{BASE}{FLUX_TASKS}"), &request)?;
     print(session, task)
 }
 
@@ -164,12 +164,9 @@ fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 
 fn update(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(), Failure> {
     let path = path(task_id(given)?);
-    let mut change = json!({});
+    let mut change = FluxTaskChange { status: given.text("status").to_owned(), ..FluxTaskChange::default() };
     if !words.is_empty() || !first(given, &["file", "f"]).is_empty() {
-        change["flux"] = json!(script(session, given, words)?);
-    }
-    if !given.text("status").is_empty() {
-        change["status"] = json!(given.text("status"));
+        change.flux = Some(script(session, given, words)?);
     }
     let task = session.client.ask(Method::PATCH, &path, &change)?;
     print(session, task)

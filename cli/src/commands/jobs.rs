@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api_types::Recording;
 use jiff::Timestamp;
+use serde::Serialize;
 use serde_json::Value;
 
 use crate::client::{BASE, decode};
@@ -29,7 +30,7 @@ type Job = Recording;
 pub(super) fn run(
     session: &mut Session<'_>,
     path: &str,
-    request: &Value,
+    request: &impl Serialize,
     no_wait: bool,
 ) -> Result<Option<Value>, Failure> {
     let mut response = session.client.order(&format!("{BASE}/{path}"), request)?;

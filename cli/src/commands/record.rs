@@ -1,6 +1,6 @@
 //! `kapacitor record`: has the server write data to a file, for replays.
 
-use serde_json::{Map, Value, json};
+use api_types::{BatchRecording, QueryRecording, StreamRecording};
 
 use super::{Command, jobs};
 use crate::flags::{self, Flag, Kind, Parsed};
@@ -71,47 +71,49 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let Some((kind, args)) = args.split_first() else {
         return Err(Failure::Arguments("Must specify one of 'stream', 'batch' or 'query'".to_owned()));
     };
-    let (given, body) = match kind.as_str() {
-        "stream" => {
-            let given = only_flags(OF_STREAM, args)?;
-            let mut body = json!({"id": given.text("recording-id"), "task": needed(&given, "task")?});
-            match (given.text("duration"), given.text("past")) {
-                ("", "") => return Err(Failure::Arguments("must set one of -duration or -past".to_owned())),
-                (duration, "") => {
-                    let stop = session.surroundings.now.checked_add(jobs::duration(duration)?);
-                    body["stop"] = json!(jobs::text(stop)?);
-                }
-                ("", past) => {
-                    jobs::duration(past)?;
-                    body["past"] = json!(past);
-                }
-                _ => return Err(Failure::Arguments("cannot set both -duration and -past".to_owned())),
-            }
-            (given, body)
-        }
-        "batch" => {
-            let given = only_flags(OF_BATCH, args)?;
-            let mut body = json!({"id": given.text("recording-id"), "task": needed(&given, "task")?});
-            add_range(session, &mut body, &given)?;
-            (given, body)
-        }
-        "query" => {
-            let given = only_flags(OF_QUERY, args)?;
-            let body = json!({
-                "id": given.text("recording-id"),
-                "type": needed(&given, "type")?,
-                "query": needed(&given, "query")?,
-                "cluster": given.text("cluster"),
-            });
-            (given, body)
-        }
+    match kind.as_str() {
+        "stream" => stream(session, &only_flags(OF_STREAM, args)?),
+        "batch" => batch(session, &only_flags(OF_BATCH, args)?),
+        "query" => query(session, &only_flags(OF_QUERY, args)?),
         other => {
             let text =
                 format!("Unknown record type {}, expected 'stream', 'batch' or 'query'", tick::quote(other));
-            return Err(Failure::Arguments(text));
+            Err(Failure::Arguments(text))
         }
+    }
+}
+
+fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+    let (id, task) = (given.text("recording-id").to_owned(), needed(given, "task")?);
+    let (duration, past) = (given.text("duration"), given.text("past").to_owned());
+    let stop = match (duration, past.as_str()) {
+        ("", "") => return Err(Failure::Arguments("must set one of -duration or -past".to_owned())),
+        (duration, "") => jobs::text(session.surroundings.now.checked_add(jobs::duration(duration)?))?,
+        ("", past) => {
+            jobs::duration(past)?;
+            String::new()
+        }
+        _ => return Err(Failure::Arguments("cannot set both -duration and -past".to_owned())),
     };
-    jobs::run(session, &format!("recordings/{kind}"), &body, given.on("no-wait")).map(drop)
+    let request = StreamRecording { id, task, stop, past };
+    jobs::run(session, "recordings/stream", &request, given.on("no-wait")).map(drop)
+}
+
+fn batch(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+    let (id, task) = (given.text("recording-id").to_owned(), needed(given, "task")?);
+    let (start, stop) = range(session, given)?;
+    let request = BatchRecording { id, task, start, stop };
+    jobs::run(session, "recordings/batch", &request, given.on("no-wait")).map(drop)
+}
+
+fn query(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
+    let request = QueryRecording {
+        id: given.text("recording-id").to_owned(),
+        r#type: needed(given, "type")?,
+        query: needed(given, "query")?,
+        cluster: given.text("cluster").to_owned(),
+    };
+    jobs::run(session, "recordings/query", &request, given.on("no-wait")).map(drop)
 }
 
 /// Reads flags, and refuses anything after them.
@@ -123,27 +125,20 @@ pub(super) fn only_flags(flags: &[Flag], args: &[String]) -> Result<Parsed, Fail
     }
 }
 
-pub(super) fn needed<'p>(given: &'p Parsed, name: &str) -> Result<&'p str, Failure> {
+pub(super) fn needed(given: &Parsed, name: &str) -> Result<String, Failure> {
     match given.text(name) {
         "" => Err(Failure::Arguments(format!("must provide -{name}"))),
-        text => Ok(text),
+        text => Ok(text.to_owned()),
     }
 }
 
-/// Adds the times of `-start`, `-stop` and `-past` to a request.
-pub(super) fn add_range(session: &Session<'_>, body: &mut Value, given: &Parsed) -> Result<(), Failure> {
+/// The start and the stop that `-start`, `-stop` and `-past` give. The stop may be empty.
+pub(super) fn range(session: &Session<'_>, given: &Parsed) -> Result<(String, String), Failure> {
     let start = match (given.text("start"), given.text("past")) {
         ("", "") => return Err(Failure::Arguments("must set one of -start or -past".to_owned())),
         ("", past) => jobs::text(session.surroundings.now.checked_sub(jobs::duration(past)?))?,
         (start, "") => start.to_owned(),
         _ => return Err(Failure::Arguments("cannot set both -start and -past".to_owned())),
     };
-    let mut range = Map::from_iter([("start".to_owned(), json!(start))]);
-    if !given.text("stop").is_empty() {
-        range.insert("stop".to_owned(), json!(given.text("stop")));
-    }
-    if let Some(members) = body.as_object_mut() {
-        members.extend(range);
-    }
-    Ok(())
+    Ok((start, given.text("stop").to_owned()))
 }

@@ -1,12 +1,12 @@
 //! `kapacitor replay`: runs a task over a recording, and shows what it would have sent.
 
-use api_types::{Effects, Replay};
-use serde_json::{Value, json};
+use api_types::{Effects, NewReplay, Replay};
+use serde::Serialize;
 
 use super::record::{needed, only_flags};
 use super::{Command, jobs};
 use crate::client::decode;
-use crate::flags::{Flag, Kind};
+use crate::flags::{Flag, Kind, Parsed};
 use crate::go;
 use crate::session::{Failure, Session};
 
@@ -69,22 +69,26 @@ pub(super) const REPLAY: Command = Command {
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = only_flags(FLAGS, args)?;
-    let body = json!({
-        "id": given.text("replay-id"),
-        "task": needed(&given, "task")?,
-        "recording": needed(&given, "recording")?,
-        "recording-time": given.on("rec-time"),
-        "clock": if given.on("real-clock") { "real" } else { "fast" },
-        "execute": given.on("execute"),
-    });
-    replay(session, "replays", &body, given.on("no-wait"))
+    let request = NewReplay {
+        id: given.text("replay-id").to_owned(),
+        task: needed(&given, "task")?,
+        recording: needed(&given, "recording")?,
+        recording_time: given.on("rec-time"),
+        clock: clock(&given),
+        execute: given.on("execute"),
+    };
+    replay(session, "replays", &request, given.on("no-wait"))
+}
+
+pub(super) fn clock(given: &Parsed) -> String {
+    String::from(if given.on("real-clock") { "real" } else { "fast" })
 }
 
 /// Runs a replay with [`jobs::run`], and shows what the task has done.
 pub(super) fn replay(
     session: &mut Session<'_>,
     path: &str,
-    request: &Value,
+    request: &impl Serialize,
     no_wait: bool,
 ) -> Result<(), Failure> {
     let Some(ended) = jobs::run(session, path, request, no_wait)? else { return Ok(()) };

@@ -1,10 +1,10 @@
 //! `kapacitor replay-live`: the same as a recording and its replay, without a recording that stays.
 
-use serde_json::json;
+use api_types::{BatchReplay, QueryReplay};
 
 use super::Command;
-use super::record::{CLUSTER, PAST, QUERY, START, STOP, add_range, needed, only_flags};
-use super::replay::{EXECUTE, ID, NO_WAIT, REAL_CLOCK, REC_TIME, TASK, replay};
+use super::record::{CLUSTER, PAST, QUERY, START, STOP, needed, only_flags, range};
+use super::replay::{EXECUTE, ID, NO_WAIT, REAL_CLOCK, REC_TIME, TASK, clock, replay};
 use crate::flags::Flag;
 use crate::session::{Failure, Session};
 
@@ -49,18 +49,15 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     };
     let given = only_flags(flags, args)?;
-    let mut body = json!({
-        "id": given.text("replay-id"),
-        "task": needed(&given, "task")?,
-        "recording-time": given.on("rec-time"),
-        "clock": if given.on("real-clock") { "real" } else { "fast" },
-        "execute": given.on("execute"),
-    });
+    let (id, task) = (given.text("replay-id").to_owned(), needed(&given, "task")?);
+    let (recording_time, clock, execute) = (given.on("rec-time"), clock(&given), given.on("execute"));
     if kind == "batch" {
-        add_range(session, &mut body, &given)?;
+        let (start, stop) = range(session, &given)?;
+        let request = BatchReplay { id, task, start, stop, recording_time, clock, execute };
+        replay(session, "replays/batch", &request, given.on("no-wait"))
     } else {
-        body["query"] = json!(needed(&given, "query")?);
-        body["cluster"] = json!(given.text("cluster"));
+        let (query, cluster) = (needed(&given, "query")?, given.text("cluster").to_owned());
+        let request = QueryReplay { id, task, query, cluster, recording_time, clock, execute };
+        replay(session, "replays/query", &request, given.on("no-wait"))
     }
-    replay(session, &format!("replays/{kind}"), &body, given.on("no-wait"))
 }

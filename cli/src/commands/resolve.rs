@@ -1,16 +1,17 @@
 //! `kapacitor resolve`: ends alerts that no task will end.
 
 use super::Command;
-use super::ack::requests;
+use super::ack::{author, selections};
 use crate::flags::{self, Flag, Kind};
 use crate::session::{Failure, Session};
+use api_types::Resolution;
 
 pub(super) const RESOLVE: Command = Command {
     name: "resolve",
     summary: "Resolve alerts manually.",
     usage: "Usage: kapacitor resolve [options] [alert ID]...
 
-	Resolve an alert whose host is gone, or whose task was deleted or now uses other IDs. Its handlers receive an OK
+	Resolve an alert that cannot recover by itself, as when its host is gone or its task is disabled. Its handlers receive an OK
 	event.
 
 		$ kapacitor resolve 'cpu db1'
@@ -42,10 +43,9 @@ const FLAGS: &[Flag] = &[
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
-    for mut request in requests(session, &given)? {
-        if given.on("forget") {
-            request["forget"] = true.into();
-        }
+    for matchers in selections(&given)? {
+        let (author, comment) = (author(session, &given), given.text("comment").to_owned());
+        let request = Resolution { matchers, author, comment, forget: given.on("forget"), undo: false };
         let resolved = session.client.resolve(&request)?.alerts;
         if resolved.is_empty() {
             writeln!(

@@ -1,12 +1,14 @@
 //! `kapacitor silence`: keeps alerts from handlers for some time.
 
+use super::ack::author;
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
 use crate::flags::{self, Flag, Kind};
 use crate::go;
 use crate::session::{Failure, Session};
-use serde_json::{Map, Value, json};
+use api_types::NewSilence;
+use serde_json::json;
 
 pub(super) const SILENCE: Command = Command {
     name: "silence",
@@ -18,7 +20,7 @@ pub(super) const SILENCE: Command = Command {
 	While a silence is active, handlers are not notified of the alerts that it matches. Their topics are still
 	updated. Notifications that are still relevant are sent when the silence expires.
 
-	A matcher selects by topic, id, level or tag; all of them must match:
+	A matcher selects by tag, task, topic, id, level, alertname or severity; all of them must match:
 
 		$ kapacitor silence -for 2h -comment 'new disk' host=db1
 		$ kapacitor silence -for 30m 'topic=~main:.*' 'level!=CRITICAL'
@@ -62,17 +64,20 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if given.rest.is_empty() {
         return Err(Failure::Arguments("Must specify at least one matcher, such as host=db1".to_owned()));
     }
-    let names =
-        ["id", "start", "end", "every", "until", "time-zone", "author", "comment"].map(|name| (name, name));
-    let texts = names.into_iter().chain([("for", "duration")]).map(|(flag, name)| (name, given.text(flag)));
-    let texts = texts.filter(|(_, text)| !text.is_empty());
-    let mut silence: Map<String, Value> = texts.map(|(name, text)| (name.to_owned(), json!(text))).collect();
-    if !silence.contains_key("end") {
-        silence.entry("duration").or_insert(json!("1h"));
-    }
-    silence.entry("author").or_insert(json!(session.author()));
-    silence.insert("matchers".to_owned(), json!(given.rest));
-    let made = session.client.put_silence(&Value::Object(silence))?;
+    let text = |flag: &str| given.text(flag).to_owned();
+    let has_end = !given.text("for").is_empty() || !given.text("end").is_empty();
+    let made = session.client.put_silence(&NewSilence {
+        id: text("id"),
+        matchers: given.rest.clone(),
+        start: text("start"),
+        end: text("end"),
+        duration: if has_end { text("for") } else { "1h".to_owned() },
+        every: text("every"),
+        until: text("until"),
+        time_zone: text("time-zone"),
+        author: author(session, &given),
+        comment: text("comment"),
+    })?;
     if session.json {
         return session.print(&json!(made));
     }

@@ -5,7 +5,8 @@ use super::shapes::Cluster;
 use super::text::count;
 use super::{Command, Given};
 use crate::flags::{Flag, Kind};
-use serde_json::{Map, Value, json};
+use api_types::Transfer;
+use serde_json::{Value, json};
 
 pub(super) const TRANSFER: Command = Command {
     name: "leader transfer",
@@ -37,20 +38,14 @@ pub(super) const TRANSFER: Command = Command {
 };
 
 fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
-    let from = given.flags.text("from");
+    let (from, to) = (given.flags.text("from"), given.flags.text("to"));
     let group = match given.rest.as_slice() {
         [] if !from.is_empty() => "all",
         _ => given.only("the group (control, shard-N, shards or all)")?,
     };
-    let mut order = Map::from_iter([("group".to_owned(), json!(group))]);
-    for name in ["from", "to"] {
-        let member = given.flags.text(name);
-        if !member.is_empty() {
-            order.insert(name.to_owned(), json!(member));
-        }
-    }
+    let request = Transfer { group: group.to_owned(), from: from.to_owned(), to: to.to_owned() };
     session.progress(&format!("Transferring leadership of {}...", described(group)));
-    session.client.order(&format!("{BASE}/leader"), &Value::Object(order))?;
+    session.client.order(&format!("{BASE}/leader"), &request)?;
     let (value, cluster) = session.cluster()?;
     if session.json {
         let shards = value["shards"].as_array().into_iter().flatten();

@@ -6,6 +6,7 @@ use super::text::{columns, count, row, span};
 use super::{Command, Given};
 use crate::client::{ClientError, decode, escape};
 use crate::flags::{Flag, Kind};
+use api_types::NewMember;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use std::thread::sleep;
@@ -160,7 +161,7 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 fn request_join(session: &mut Session<'_>, address: &str) -> Result<Value, Failure> {
     let mut restarted: Option<Instant> = None;
     loop {
-        match session.client.order(&format!("{BASE}/members"), &json!({"address": address})) {
+        match session.client.order(&format!("{BASE}/members"), &NewMember { address: address.to_owned() }) {
             Err(ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, message })
                 if restarted
                     .map_or(message.ends_with("add it again"), |at| at.elapsed() < session.timeout) =>

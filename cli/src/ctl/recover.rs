@@ -3,6 +3,7 @@
 use super::session::{BASE, Failure, Session};
 use super::{Command, Given};
 use crate::flags::{Flag, Kind};
+use api_types::LostShard;
 use serde_json::{Value, json};
 use status::{RecoverySource, ShardRecovery};
 
@@ -55,9 +56,8 @@ fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failur
     }
     let (confirm, mut responses) = (given.flags.on("yes"), Vec::new());
     for shard in shards {
-        let response = session
-            .client
-            .order(&format!("{BASE}/shards/recover"), &json!({"shard": shard, "confirm": confirm}))?;
+        let request = LostShard { shard: Some(shard), confirm };
+        let response = session.client.order(&format!("{BASE}/shards/recover"), &request)?;
         if !session.json {
             session.out.write_all(describe(&crate::client::decode(response.clone())?).as_bytes())?;
         }

@@ -7,7 +7,7 @@ use super::{Command, Given};
 use crate::client::{BASE, decode};
 use crate::flags::{Flag, Kind};
 use crate::printable::{self, Lines};
-use api_types::{Cutover, Trial};
+use api_types::{Cutover, ForeignTopic, ForeignTopics, NewEvent, NewEventState, Trial};
 use jiff::SignedDuration;
 use kapacitor_db::bolt::Bolt;
 use kapacitor_db::objects::{self, Object};
@@ -104,14 +104,15 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     }
     let (is_url, mut topics) = (|source: &String| source.contains("://"), Vec::new());
     for source in &given.rest {
-        topics.extend(match is_url(source) {
+        let found = match is_url(source) {
             true => predecessor::firing(&predecessor::connect(session, source)?, |_| true)?,
             false => stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?,
-        });
+        };
+        for (topic, events) in found {
+            topics.push(ForeignTopic { topic, events: events.iter().filter_map(firing_event).collect() });
+        }
     }
-    let topic = |(topic, events): (String, Vec<Value>)| json!({"topic": topic, "events": Vec::from_iter(events.iter().filter_map(firing_event))});
-    let request = json!({"topics": Vec::from_iter(topics.into_iter().map(topic))});
-    let response = session.client.order(&format!("{BASE}/trial/end"), &request)?;
+    let response = session.client.order(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
     let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
         session.print(&response)?;
@@ -163,15 +164,19 @@ fn stored(file: &str) -> Result<predecessor::Topics, Box<dyn std::error::Error>>
 }
 
 /// The API shows a duration as text, and the database has nanoseconds.
-fn firing_event(event: &Value) -> Option<Value> {
+fn firing_event(event: &Value) -> Option<NewEvent> {
     let state = Some(&event["state"]).filter(|state| state["level"] != "OK")?;
     let parsed =
         || i64::try_from(state["duration"].as_str()?.parse::<SignedDuration>().ok()?.as_nanos()).ok();
-    let duration = state["duration"].as_i64().or_else(parsed).unwrap_or_default();
-    let message = state["message"].as_str().unwrap_or_default();
-    let state =
-        json!({"message": message, "time": state["time"], "duration": duration, "level": state["level"]});
-    Some(json!({"id": event["id"], "state": state}))
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let state = NewEventState {
+        message: text(&state["message"]),
+        details: String::new(),
+        time: text(&state["time"]),
+        duration: state["duration"].as_i64().or_else(parsed).unwrap_or_default(),
+        level: text(&state["level"]),
+    };
+    Some(NewEvent { id: text(&event["id"]), state })
 }
 
 fn unsubscribe(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {

@@ -5,7 +5,8 @@ use super::text::{columns, row};
 use super::{Command, Given};
 use crate::client::ClientError;
 use crate::flags::{Flag, Kind};
-use serde_json::{Map, Value, json};
+use api_types::{NewUser, UserChange};
+use serde_json::{Value, json};
 
 const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for full access." };
 const PERMISSIONS: Flag = Flag {
@@ -91,10 +92,10 @@ fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 
 fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let name = given.only("the name of the user")?;
-    let mut user = changes(given);
-    user.insert("name".to_owned(), json!(name));
-    user.insert("password".to_owned(), json!(password(session, given, name)?));
-    session.client.create_user(&Value::Object(user)).map_err(explained)?;
+    let UserChange { r#type, permissions, .. } = changes(given);
+    let user =
+        NewUser { name: name.to_owned(), password: password(session, given, name)?, r#type, permissions };
+    session.client.create_user(&user).map_err(explained)?;
     done(session, "Added", name)
 }
 
@@ -102,12 +103,12 @@ fn set(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let name = given.only("the name of the user")?;
     let mut user = changes(given);
     if given.flags.on("password") || !given.flags.text("password-file").is_empty() {
-        user.insert("password".to_owned(), json!(password(session, given, name)?));
+        user.password = password(session, given, name)?;
     }
-    if user.is_empty() {
+    if user.password.is_empty() && user.r#type.is_empty() && user.permissions.is_none() {
         return Err(Failure::Usage("specify what to change: -password, -type or -permissions".to_owned()));
     }
-    session.client.update_user(name, &Value::Object(user)).map_err(explained)?;
+    session.client.update_user(name, &user).map_err(explained)?;
     done(session, "Changed", name)
 }
 
@@ -124,17 +125,13 @@ fn done(session: &mut Session<'_>, verb: &str, name: &str) -> Result<(), Failure
     Ok(writeln!(session.out, "{verb} user {name}")?)
 }
 
-/// The members of a request for the options that were given.
-fn changes(given: &Given) -> Map<String, Value> {
-    let (kind, permissions) = (given.flags.text("type"), given.flags.text("permissions"));
-    let mut changes = Map::new();
-    if !kind.is_empty() {
-        changes.insert("type".to_owned(), json!(kind));
-    }
-    if !permissions.is_empty() {
-        changes.insert("permissions".to_owned(), permissions.split(',').map(str::trim).collect());
-    }
-    changes
+/// What `-type` and `-permissions` change.
+fn changes(given: &Given) -> UserChange {
+    let permissions = match given.flags.text("permissions") {
+        "" => None,
+        names => Some(names.split(',').map(|name| name.trim().to_owned()).collect()),
+    };
+    UserChange { r#type: given.flags.text("type").to_owned(), permissions, ..UserChange::default() }
 }
 
 /// Passwords are no arguments: all users of the machine can read those.

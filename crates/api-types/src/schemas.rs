@@ -1,5 +1,5 @@
-//! Types that only describe the API: requests whose errors quote Go's decoder or another server, and responses that are not
-//! built from a struct. `Option` marks a field that may be missing or null.
+//! Types that only describe the API: requests that are read by hand, to quote Go's decoder or to judge each item alone,
+//! and responses that are not built from a struct. `Option` marks a field that may be missing or null.
 
 use crate::objects::{FluxTask, Recording, Replay, Task, Template, User};
 use crate::requests::{NewTask, NewTemplate};
@@ -116,7 +116,6 @@ schemas! {
         name: String,
     }
 
-    LogLevel { level: ServerLogLevel, }
     Health { name: String, status: HealthStatus, reasons: Option<Vec<String>>, version: Option<String>, influxdb: Option<Vec<Value>>, }
 
     Tasks { tasks: Vec<Partial<Task>>, }
@@ -128,18 +127,6 @@ schemas! {
     Recordings { recordings: Vec<Partial<Recording>>, }
     Replays { replays: Vec<Partial<Replay>>, }
 
-    NewEvents { events: Vec<NewEvent>, }
-    ForeignTopics { topics: Vec<ForeignTopic>, }
-    ForeignTopic { topic: String, events: Vec<NewEvent>, }
-    NewEvent { id: String, state: NewEventState, }
-    NewEventState {
-        message: Option<String>,
-        details: Option<String>,
-        time: Time,
-        /// In nanoseconds.
-        duration: Option<i64>,
-        level: Level,
-    }
     NewHandler {
         #[schemars(example = &"tell")]
         id: String,
@@ -170,55 +157,12 @@ schemas! {
     Users { users: Vec<Partial<User>>, }
 
     ConfigChange { set: Option<Map<String, Value>>, delete: Option<Vec<String>>, add: Option<Map<String, Value>>, remove: Option<Vec<String>>, }
-    StoreAction { action: Rebuild, }
-
-    LostShard {
-        shard: u32,
-        /// Without it the response is only the plan.
-        confirm: Option<bool>,
-    }
-
-    NewMember {
-        /// host:port of its RPC.
-        address: String,
-    }
-    Transfer {
-        /// `control`, `shards`, `all` or `shard-N`.
-        group: String,
-        from: Option<String>,
-        to: Option<String>,
-    }
 }
 
 // The APIs of InfluxDB 2.x and Alertmanager.
 schemas! {
     "camelCase"
     FluxTasks { links: BTreeMap<String, String>, tasks: Vec<FluxTask>, }
-    NewFluxTask {
-        #[schemars(example = "option task = {name: \"cpu\", every: 1h}\nfrom(bucket: \"telegraf/autogen\") |> range(start: -1h) |> mean()")]
-        flux: String,
-        description: Option<String>,
-        status: Option<FluxTaskStatus>,
-    }
-    /// Options are changed in the script.
-    FluxTaskChange {
-        flux: Option<String>,
-        description: Option<String>,
-        status: Option<FluxTaskStatus>,
-        name: Option<String>,
-        #[schemars(example = "1h")]
-        every: Option<String>,
-        #[schemars(example = "0 3 * * *")]
-        cron: Option<String>,
-        #[schemars(example = "5m")]
-        offset: Option<String>,
-        concurrency: Option<u32>,
-        retry: Option<u32>,
-    }
-    NewFluxRun {
-        /// Now, if it is left out.
-        scheduled_for: Option<Time>,
-    }
 
     /// An alert as Prometheus sends it.
     PrometheusAlert {

@@ -2,7 +2,7 @@
 
 mod typed;
 
-pub use typed::{parse, text};
+pub use typed::{parse, parse_verbatim, text};
 
 use serde::Deserialize;
 use serde_json::Value;

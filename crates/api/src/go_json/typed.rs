@@ -8,13 +8,22 @@ use serde_json::Value;
 
 /// Unknown members are ignored.
 pub fn parse<T: DeserializeOwned>(body: &Value) -> Result<T, ApiError> {
-    T::deserialize(Member { name: "the body", value: body })
+    T::deserialize(Member::new("the body", body))
+}
+
+/// As [`parse`], but strings keep a byte order mark, and the error has no prefix.
+pub fn parse_verbatim<T: DeserializeOwned>(body: &Value) -> Result<T, String> {
+    let body = Member { name: "the body", value: body, is_verbatim: true };
+    T::deserialize(body).map_err(|error| match error {
+        ApiError::InvalidJson(cause) => cause,
+        other => other.to_string(),
+    })
 }
 
 /// One string of an object; empty if it is missing.
 pub fn text(object: &Value, name: &str) -> Result<String, ApiError> {
     let given = member(object, name).filter(|value| !value.is_null());
-    given.map_or(Ok(String::new()), |value| serde::Deserialize::deserialize(Member { name, value }))
+    given.map_or(Ok(String::new()), |value| serde::Deserialize::deserialize(Member::new(name, value)))
 }
 
 impl serde::de::Error for ApiError {
@@ -26,9 +35,14 @@ impl serde::de::Error for ApiError {
 struct Member<'v> {
     name: &'v str,
     value: &'v Value,
+    is_verbatim: bool,
 }
 
-impl Member<'_> {
+impl<'v> Member<'v> {
+    fn new(name: &'v str, value: &'v Value) -> Self {
+        Member { name, value, is_verbatim: false }
+    }
+
     fn must_be(&self, what: &str) -> ApiError {
         ApiError::InvalidJson(format!("{} must be {what}", self.name))
     }
@@ -66,17 +80,22 @@ impl<'v> Deserializer<'v> for Member<'v> {
         visitor.visit_bool(self.value.as_bool().ok_or_else(invalid)?)
     }
 
+    fn deserialize_u32<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value, ApiError> {
+        let number = self.value.as_u64().and_then(|number| u32::try_from(number).ok());
+        visitor.visit_u32(number.ok_or_else(|| self.must_be("an integer"))?)
+    }
+
     fn deserialize_string<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value, ApiError> {
         let text = self.value.as_str().ok_or_else(|| self.must_be("a string"))?;
         // Other clients pass on the byte order mark of a script's file.
-        visitor.visit_str(text.trim_start_matches('\u{feff}'))
+        visitor.visit_str(if self.is_verbatim { text } else { text.trim_start_matches('\u{feff}') })
     }
 
     fn deserialize_seq<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value, ApiError> {
         let items = self.value.as_array().ok_or_else(|| self.invalid_list())?;
         // An error within an object names its member.
         let has_objects = self.name == "dbrps" && items.iter().all(|item| item.is_object() || item.is_null());
-        let items = items.iter().map(|value| Member { name: self.name, value });
+        let items = items.iter().map(|value| Member { value, ..self });
         let list = visitor.visit_seq(SeqDeserializer::new(items));
         list.map_err(|error| if has_objects { error } else { self.invalid_list() })
     }
@@ -105,14 +124,14 @@ impl<'v> Deserializer<'v> for Member<'v> {
         }
         let given = fields.iter().filter_map(|&name| {
             let value = member(self.value, name).filter(|value| !value.is_null())?;
-            Some((name, Member { name, value }))
+            Some((name, Member { name, value, ..self }))
         });
         visitor.visit_map(MapDeserializer::new(given))
     }
 
     serde::forward_to_deserialize_any! {
         <V: Visitor<'v>>
-        i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct map
+        i8 i16 i32 i64 u8 u16 u64 f32 f64 char str bytes byte_buf unit unit_struct newtype_struct tuple tuple_struct map
         identifier ignored_any
     }
 }
@@ -120,7 +139,7 @@ impl<'v> Deserializer<'v> for Member<'v> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use api_types::{Acknowledgement, NewReplay, NewTask};
+    use api_types::{Acknowledgement, FluxTaskChange, NewReplay, NewTask};
     use serde_json::json;
 
     #[test]
@@ -131,6 +150,18 @@ mod tests {
         assert_eq!((&*task.id, &*task.script, task.dbrps.len()), ("a", "", 2));
         assert!(task.status.is_some() && task.r#type.is_none());
         assert!(!parse::<Acknowledgement>(&json!({"undo": "yes"})).expect("a valid request").undo);
+    }
+
+    #[test]
+    fn verbatim() {
+        let body = json!({"flux": "\u{feff}a", "description": 1, "retry": 2});
+        let change: FluxTaskChange = parse_verbatim(&body).expect("a valid request");
+        assert_eq!(
+            (change.flux.as_deref(), change.description, change.retry),
+            (Some("\u{feff}a"), None, Some(2))
+        );
+        let error = parse_verbatim::<FluxTaskChange>(&json!({"retry": -1})).err();
+        assert_eq!(error.as_deref(), Some("retry must be an integer"));
     }
 
     #[test]

@@ -2,9 +2,10 @@
 
 use super::listing;
 use crate::call::Call;
-use crate::go_json::member;
+use crate::go_json;
 use crate::json;
 use crate::reply::{Content, Reply};
+use api_types::LogLevel;
 use auth::Client;
 use engine::status::{Health, InfluxView};
 use http::StatusCode;
@@ -62,17 +63,15 @@ fn influxdb(view: &InfluxView) -> Value {
 }
 
 /// POST /loglevel
-pub async fn log_level(mut call: Call) -> Reply {
-    let given = match call.read_json().await {
-        Ok(Ok(given)) => given,
-        Ok(Err(error)) => return Reply::bad_request(&format!("invalid json: {error}")),
-        Err(reply) => return reply,
-    };
-    let level = member(&given, "level").and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
+pub async fn log_level(mut call: Call) -> Result<Reply, Reply> {
+    let given =
+        call.read_json().await?.map_err(|error| Reply::bad_request(&format!("invalid json: {error}")))?;
+    let request: LogLevel = go_json::parse_verbatim(&given).unwrap_or_default();
+    let level = request.level.to_ascii_uppercase();
     // Kapacitor knows more levels, but does not let itself be set to them.
     let allowed = ["DEBUG", "INFO", "ERROR"].contains(&level.as_str());
     if allowed && call.server.log.set_level(&level) {
-        return Reply::no_content();
+        return Ok(Reply::no_content());
     }
-    Reply::bad_request("invalid log level; expected DEBUG, INFO or ERROR")
+    Err(Reply::bad_request("invalid log level; expected DEBUG, INFO or ERROR"))
 }

@@ -3,14 +3,15 @@
 mod leader;
 
 use crate::call::Call;
-use crate::go_json::member;
+use crate::go_json;
 use crate::reply::Reply;
+use api_types::{LostShard, NewMember};
 use engine::status::ClusterVersion;
 use engine::status::{ClusterError, ClusterStatus, MemberView, ShardView};
 use http::StatusCode;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 
 const MEMBERS: &str = "/kapacitor/v1/cluster/members/";
 
@@ -67,8 +68,8 @@ pub async fn shards(call: Call) -> Reply {
 
 /// POST /cluster/members: adds the member whose RPC listens at an address.
 pub async fn add(mut call: Call) -> Result<Reply, Reply> {
-    let given = order(&mut call).await?;
-    let address = member(&given, "address").and_then(Value::as_str).unwrap_or_default().trim();
+    let request: NewMember = order(&mut call).await?;
+    let address = request.address.trim();
     if address.is_empty() {
         return Err(Reply::bad_request(
             "must provide address: the host:port at which the new member's RPC listens (usually 9091)",
@@ -95,12 +96,10 @@ pub async fn can_stop(call: Call) -> Result<Reply, Reply> {
 
 /// POST /cluster/shards/recover: returns the plan, and with `confirm` carries it out.
 pub async fn recover_shard(mut call: Call) -> Result<Reply, Reply> {
-    let given = order(&mut call).await?;
-    let shard = member(&given, "shard").and_then(Value::as_u64).and_then(|shard| u32::try_from(shard).ok());
+    let LostShard { shard, confirm } = order(&mut call).await?;
     let shard =
         shard.ok_or_else(|| Reply::bad_request("must provide shard: the number of the lost shard"))?;
-    let confirmed = member(&given, "confirm") == Some(&Value::Bool(true));
-    let recovery = call.server.engine.recover_shard(shard, confirmed).await;
+    let recovery = call.server.engine.recover_shard(shard, confirm).await;
     recovery.map(Reply::object).map_err(|error| refusal(&error))
 }
 
@@ -111,15 +110,16 @@ pub async fn recover(call: Call) -> Reply {
 
 /// POST /cluster/leader: transfers leadership.
 pub async fn leader(mut call: Call) -> Result<Reply, Reply> {
-    let given = order(&mut call).await?;
-    let order = leader::Order::read(&given).map_err(|text| Reply::bad_request(&text))?;
+    let order = leader::Order::read(order(&mut call).await?).map_err(|text| Reply::bad_request(&text))?;
     Ok(done(leader::carry_out(&call.server.engine, &order).await))
 }
 
 /// Reads a body that must be a JSON object.
-async fn order(call: &mut Call) -> Result<Value, Reply> {
+async fn order<T: DeserializeOwned>(call: &mut Call) -> Result<T, Reply> {
     match call.read_json().await? {
-        Ok(given) if given.is_object() => Ok(given),
+        Ok(given) if given.is_object() => {
+            go_json::parse_verbatim(&given).map_err(|why| Reply::bad_request(&why))
+        }
         Ok(_) => Err(Reply::bad_request("invalid json: expected an object")),
         Err(error) => Err(Reply::bad_request(&format!("invalid json: {error}"))),
     }

@@ -2,12 +2,11 @@
 //! indexes that could be wrong.
 
 use crate::call::Call;
-use crate::go_json::member;
+use crate::go_json;
 use crate::json::link;
 use crate::reply::Reply;
-use api_types::{BASE, Store, Stores};
+use api_types::{BASE, Store, StoreAction, Stores};
 use http::StatusCode;
-use serde_json::Value;
 
 const PREFIX: &str = "/kapacitor/v1/storage/stores/";
 
@@ -29,11 +28,9 @@ pub async fn act(mut call: Call) -> Result<Reply, Reply> {
     if !STORES.contains(&name) {
         return Err(Reply::error(StatusCode::NOT_FOUND, &format!("unknown storage {}", tick::quote(name))));
     }
-    match member(&given, "action").and_then(Value::as_str) {
-        Some("rebuild") => Ok(Reply::no_content()),
-        other => Err(Reply::bad_request(&format!(
-            "unknown storage action {}: expected rebuild",
-            tick::quote(other.unwrap_or_default())
-        ))),
+    let StoreAction { action } = go_json::parse_verbatim(&given).unwrap_or_default();
+    if action == "rebuild" {
+        return Ok(Reply::no_content());
     }
+    Err(Reply::bad_request(&format!("unknown storage action {}: expected rebuild", tick::quote(&action))))
 }

@@ -1,15 +1,14 @@
 //! The trial beside another server: what it has withheld, what a comparison must know, and its end.
 
-use super::topics::events::Event;
+use super::topics::events::event_state;
 use crate::call::Call;
 use crate::reply::Reply;
 use alerting::Trial;
-use api_types::{ComparedTask, ComparedTasks, Cutover, WithheldEffect};
+use api_types::{ComparedTask, ComparedTasks, Cutover, ForeignTopic, ForeignTopics, WithheldEffect};
 use engine::Engine;
 use jiff::Timestamp;
 use model::Time;
 use pipeline::task::Task;
-use serde::Deserialize;
 use std::cmp::Reverse;
 
 fn text(time: Time) -> String {
@@ -68,25 +67,14 @@ fn compared(engine: &Engine, task: &Task) -> ComparedTask {
     }
 }
 
-#[derive(Deserialize)]
-struct Shown {
-    topics: Vec<Topic>,
-}
-
-#[derive(Deserialize)]
-struct Topic {
-    topic: String,
-    events: Vec<Event>,
-}
-
 /// POST /trial/end
 pub async fn end(mut call: Call) -> Result<Reply, Reply> {
     let invalid = |why: String| Reply::bad_request(&format!("invalid topics: {why}"));
-    let given = call.read_json().await?.and_then(serde_json::from_value::<Shown>);
+    let given = call.read_json().await?.and_then(serde_json::from_value::<ForeignTopics>);
     let mut shown = Vec::new();
-    for Topic { topic, events } in given.map_err(|error| invalid(error.to_string()))?.topics {
+    for ForeignTopic { topic, events } in given.map_err(|error| invalid(error.to_string()))?.topics {
         for event in events {
-            shown.push((topic.as_str().into(), event.read().map_err(invalid)?));
+            shown.push((topic.as_str().into(), event_state(event).map_err(invalid)?));
         }
     }
     let ended = call.server.engine.end_trial(shown).await?;

@@ -1,9 +1,9 @@
 //! Transfers leadership: finds the groups that an order means, and the new leader of each.
 
-use crate::go_json::member;
+use crate::task_request::given;
+use api_types::Transfer;
 use engine::Engine;
 use engine::status::{ClusterError, ClusterStatus, GroupView};
-use serde_json::Value;
 
 /// The valid groups, for error messages.
 const GROUPS: &str = "control, shards, all, or shard-N with the number of a shard";
@@ -30,15 +30,9 @@ enum Groups {
 type Step = (Option<u32>, Option<String>);
 
 impl Order {
-    pub fn read(given: &Value) -> Result<Order, String> {
-        let text = |name: &str| match member(given, name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::String(text)) if text.is_empty() => Ok(None),
-            Some(Value::String(text)) => Ok(Some(text.clone())),
-            Some(_) => Err(format!("{name} must be a string")),
-        };
-        let group = text("group")?.ok_or_else(|| format!("must provide group: {GROUPS}"))?;
+    pub fn read(Transfer { group, from, to }: Transfer) -> Result<Order, String> {
         let groups = match group.as_str() {
+            "" => return Err(format!("must provide group: {GROUPS}")),
             "control" => Groups::Control,
             "shards" => Groups::Shards,
             "all" => Groups::All,
@@ -50,7 +44,7 @@ impl Order {
                 )
             }
         };
-        Ok(Order { groups, from: text("from")?, to: text("to")? })
+        Ok(Order { groups, from: given(from), to: given(to) })
     }
 
     /// The transfers that carry out the order; none when nothing has to change.
@@ -137,6 +131,7 @@ pub async fn carry_out(engine: &Engine, order: &Order) -> Result<(), ClusterErro
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::go_json::parse_verbatim;
     use engine::status::{MemberView, ShardView};
     use serde_json::json;
 
@@ -169,7 +164,8 @@ mod tests {
             ),
             (json!({"group": "all", "to": 3}), Err("to must be a string")),
         ] {
-            assert_eq!(Order::read(&given), expected.map_err(str::to_owned), "{given}");
+            let order = parse_verbatim(&given).and_then(Order::read);
+            assert_eq!(order, expected.map_err(str::to_owned), "{given}");
         }
     }
 
@@ -220,7 +216,7 @@ mod tests {
                 Err(ClusterError::Invalid("there is no shard 3: shards are numbered 0 to 2".into())),
             ),
         ] {
-            let order = Order::read(&given).expect("an order");
+            let order = parse_verbatim(&given).and_then(Order::read).expect("an order");
             assert_eq!(order.steps(&cluster()), expected, "{given}");
         }
     }

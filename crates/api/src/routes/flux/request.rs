@@ -3,11 +3,12 @@
 use super::{BASE, INVALID, LIMIT, LIMIT_MAX, NOT_FOUND, error};
 use crate::call::Call;
 use crate::go_json;
-use crate::go_json::member;
 use crate::reply::Reply;
+use crate::task_request::given;
+use api_types::FluxTaskChange;
 use jobs::{FluxChange, NewFluxTask};
 use model::Time;
-use serde_json::Value;
+use serde::de::DeserializeOwned;
 
 /// The object that a path below the tasks names.
 pub enum Place {
@@ -83,69 +84,49 @@ pub fn instant(text: &str) -> Result<Option<Time>, Reply> {
 }
 
 /// An empty body is an empty object where `may_be_empty`.
-pub async fn read(call: &mut Call, may_be_empty: bool) -> Result<Value, Reply> {
+pub async fn read<T: DeserializeOwned + Default>(call: &mut Call, may_be_empty: bool) -> Result<T, Reply> {
     let bytes = call.read_bytes().await?;
     if may_be_empty && bytes.is_empty() {
-        return Ok(Value::Null);
+        return Ok(T::default());
     }
     let body = go_json::read(&bytes).map_err(|why| undecoded(&why))?;
-    if body.is_object() { Ok(body) } else { Err(undecoded("the body must be an object")) }
-}
-
-/// Empty texts and null count as missing.
-pub fn text(body: &Value, name: &str) -> Result<Option<String>, Reply> {
-    match member(body, name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(Value::String(text)) => Ok(Some(text.clone()).filter(|text| !text.is_empty())),
-        Some(_) => Err(undecoded(&format!("{name} must be a string"))),
+    if !body.is_object() {
+        return Err(undecoded("the body must be an object"));
     }
+    go_json::parse_verbatim(&body).map_err(|why| undecoded(&why))
 }
 
-fn number(body: &Value, name: &str) -> Result<Option<u32>, Reply> {
-    match member(body, name) {
-        None | Some(Value::Null) => Ok(None),
-        Some(number) => match number.as_u64().and_then(|number| u32::try_from(number).ok()) {
-            Some(number) => Ok(Some(number)),
-            None => Err(undecoded(&format!("{name} must be an integer"))),
-        },
-    }
-}
-
-fn active(body: &Value) -> Result<Option<bool>, Reply> {
-    match text(body, "status")?.as_deref() {
-        None => Ok(None),
-        Some("active") => Ok(Some(true)),
-        Some("inactive") => Ok(Some(false)),
-        Some(other) => Err(undecoded(&format!("invalid task status: {}", tick::quote(other)))),
+fn active(status: &str) -> Result<Option<bool>, Reply> {
+    match status {
+        "" => Ok(None),
+        "active" => Ok(Some(true)),
+        "inactive" => Ok(Some(false)),
+        other => Err(undecoded(&format!("invalid task status: {}", tick::quote(other)))),
     }
 }
 
 pub async fn new_task(call: &mut Call, owner: String) -> Result<NewFluxTask, Reply> {
-    let body = read(call, false).await?;
-    Ok(NewFluxTask {
-        flux: text(&body, "flux")?.ok_or_else(|| undecoded("missing flux"))?,
-        description: text(&body, "description")?.unwrap_or_default(),
-        active: active(&body)?.unwrap_or(true),
-        owner,
-    })
+    let api_types::NewFluxTask { flux, description, status } = read(call, false).await?;
+    let flux = given(flux).ok_or_else(|| undecoded("missing flux"))?;
+    Ok(NewFluxTask { flux, description, active: active(&status)?.unwrap_or(true), owner })
 }
 
 pub async fn change(call: &mut Call) -> Result<FluxChange, Reply> {
-    let body = read(call, false).await?;
+    let request: FluxTaskChange = read(call, false).await?;
     let mut change = FluxChange {
-        flux: text(&body, "flux")?,
-        active: active(&body)?,
+        flux: request.flux.and_then(given),
+        active: active(&request.status)?,
         // An empty one removes it.
-        description: member(&body, "description").and_then(Value::as_str).map(str::to_owned),
+        description: request.description,
         ..FluxChange::default()
     };
     let options = &mut change.options;
-    options.name = text(&body, "name")?;
-    options.every = text(&body, "every")?;
-    options.cron = text(&body, "cron")?;
-    options.offset = text(&body, "offset")?;
-    options.concurrency = number(&body, "concurrency")?;
-    options.retry = number(&body, "retry")?;
+    options.name = given(request.name);
+    options.every = given(request.every);
+    options.cron = given(request.cron);
+    options.offset = given(request.offset);
+    options.concurrency = request.concurrency;
+    options.retry = request.retry;
     let has_content = change.flux.is_some()
         || change.active.is_some()
         || change.description.is_some()

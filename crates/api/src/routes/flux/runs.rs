@@ -4,7 +4,7 @@ use super::{BASE, failed, links, request};
 use crate::call::Call;
 use crate::json::rfc3339;
 use crate::reply::Reply;
-use api_types::{FluxLog, FluxLogs, FluxRuns};
+use api_types::{FluxLog, FluxLogs, FluxRuns, NewFluxRun};
 use catalog::FluxRun;
 use http::StatusCode;
 use jobs::FluxFilter;
@@ -99,8 +99,8 @@ pub async fn logs_of(jobs: &Jobs, task: u64, run: u64) -> Result<Reply, Reply> {
 
 /// POST /api/v2/tasks/ID/runs
 pub async fn begin(call: &mut Call, task: u64) -> Result<Reply, Reply> {
-    let body = request::read(call, true).await?;
-    let at = request::instant(&request::text(&body, "scheduledFor")?.unwrap_or_default())?;
+    let NewFluxRun { scheduled_for } = request::read(call, true).await?;
+    let at = request::instant(&scheduled_for)?;
     let jobs = call.server.jobs.clone();
     let begun = jobs.run_flux_task(task, at.unwrap_or_else(engine::clock::wall)).await;
     let run = begun.map_err(|why| failed("failed to force run", &why))?;
