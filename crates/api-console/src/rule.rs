@@ -125,11 +125,14 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
         let (node, is_silent) = (&task.graph.nodes[*node], is_silent(&readings.activity, now, latency));
         let period = node.downcast::<AlertNode>().map_or(0, AlertNode::pending_period);
         let thresholds = Level::ALL[1..].iter().zip(readings.thresholds);
+        let title = node.definition.traced().unwrap_or_default();
+        let shown =
+            |value: f32| if task.graph.is_never(&title, value) { f64::INFINITY } else { value.into() };
         Group {
             tags: group.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             search: matchers_of(&group.tags).join(" "),
-            title: node.definition.traced().unwrap_or_default(),
-            value: readings.latest.map(f64::from),
+            value: readings.latest.map(shown),
+            title,
             thresholds: thresholds.filter_map(|(level, value)| Some((*level, value?.into()))).collect(),
             state: state(*of_group),
             pending: readings

@@ -33,6 +33,7 @@ pub struct Group {
     pub search: String,
     /// What its alert compares.
     pub title: String,
+    /// Infinite for a forecast that never reaches its threshold.
     pub value: Option<f64>,
     pub thresholds: Vec<(Level, f64)>,
     pub state: State,
@@ -104,7 +105,7 @@ fn row(task: &str, group: &Group, has_title: bool) -> Markup {
                 @if let Some((held, needed)) = group.pending { " " span.meta { (span(held)) " of " (span(needed)) } }
                 @if let Some(since) = group.silent_since { " " span.meta { "no value since " (moment(since)) } }
             }
-            td.number data-label="Value" { @if let Some(value) = group.value { b { (number(value)) } } }
+            td.number data-label="Value" { @if let Some(value) = group.value { b { @if value == f64::INFINITY { "never" } @else { (number(value)) } } } }
             td {
                 @for (at, (level, value)) in group.thresholds.iter().enumerate() {
                     @if at > 0 { " " } span.meta { (level.name().to_lowercase()) " " } (number(*value))

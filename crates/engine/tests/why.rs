@@ -16,7 +16,12 @@ const CPU: &str = r#"stream|from().measurement('cpu').where(lambda: "core" == 'a
     |where(lambda: "role" != 'test')
     |alert().id('{{ .TaskName }}/{{ index .Tags "host" }}').warn(lambda: "usage" > 90.0).for(15m).stateChangesOnly()"#;
 
-const OTHERS: [(&str, &str); 7] = [
+const OTHERS: [(&str, &str); 8] = [
+    (
+        "forecast",
+        r#"stream|from().groupBy('host')|linearRegression('usage').period(10m).every(1m).unit(1h).risesTo(100.0)
+        |alert().crit(lambda: "time_to_threshold" < 4.0)"#,
+    ),
     (
         "shared",
         r#"stream|from()|alert().id('{{ index .Tags "host" }}').crit(lambda: "host" == 'high').topic('shared')"#,
@@ -63,7 +68,8 @@ const RECORDED: [Cause; 13] = [
     ("batch", "low", Some("below-threshold"), "v peaked at 88 against a threshold of 90"),
 ];
 
-const CURRENT: [Cause; 8] = [
+const CURRENT: [Cause; 9] = [
+    ("forecast", "high", Some("below-threshold"), "no trend toward the threshold"),
     ("shared", "low", Some("unknown"), "no alert has these tags"),
     ("two", "high", Some("no-receiver"), "peaked at 95 against a threshold of 99"),
     ("summarized", "high", Some("queued"), "goes to the topic summaries, which has no handler"),

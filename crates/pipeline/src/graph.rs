@@ -92,6 +92,12 @@ impl Graph {
             .any(|alert| alert.resolve_on_expiry)
     }
 
+    /// Whether a value that an alert compares is a forecast's "never".
+    pub fn is_never(&self, field: &str, value: f32) -> bool {
+        let regression = GraphNode::downcast::<nodes::linear_regression::Regression>;
+        self.nodes.iter().filter_map(regression).any(|one| one.is_never(field, value))
+    }
+
     /// False if a few points may keep a shard busy for long: each union of a node with itself doubles its points, and a
     /// forecast fits a model.
     pub fn is_light(&self) -> bool {

@@ -75,6 +75,7 @@ mod scenes;
 mod setup;
 mod stage;
 mod story;
+mod summaries;
 mod traffic;
 mod unkeyed;
 mod writers;

@@ -69,6 +69,10 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
         ));
     }
     match peak {
+        Some(peak) if case.task.graph.is_never(&title, peak.value) => {
+            let text = "The forecast has shown no trend toward the threshold.";
+            steps.push(step(Stage::Condition, Some(Stop::BelowThreshold), text));
+        }
         Some(peak) => steps.push(below_threshold(readings, &title, &condition, peak)),
         None if steps.is_empty() => steps.push(never_held(case, group.node, &condition)),
         None => {}

@@ -274,7 +274,12 @@ impl<'a> Records<'a> {
         }
         match receiver.hold.as_ref().or(topic.hold.as_ref()) {
             Some(Hold::Silenced(id)) => return self.silenced(id, "It is held"),
-            Some(hold) => return stopped(Stop::Held, format!("It is held, because {}.", names::hold(hold))),
+            Some(hold) => {
+                let inhibiting =
+                    self.alerting.inhibiting_rule(topic.topic, alert).filter(|(one, _)| one == hold);
+                let source = inhibiting.map(|(_, source)| format!(": {}", source.id)).unwrap_or_default();
+                return stopped(Stop::Held, format!("It is held, because {}{source}.", names::hold(hold)));
+            }
             None => {}
         }
         // An escalation is meant to wait.

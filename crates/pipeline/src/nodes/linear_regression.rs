@@ -56,6 +56,13 @@ pub struct Regression {
     threshold: Option<(f64, f64)>,
 }
 
+impl Regression {
+    /// Whether a field of its results says that the threshold is never reached.
+    pub(crate) fn is_never(&self, field: &str, value: f32) -> bool {
+        field == "time_to_threshold" && value == (NEVER / self.unit as f64) as f32
+    }
+}
+
 impl Definition for Regression {
     fn demand(&self) -> Demand {
         Demand::Field(self.field.clone())
