@@ -2,7 +2,7 @@
 //! commands in order, and the answers of Kapacitor 1.5.7. Guides that depend on the clock are in
 //! `guides/clock.rs`, those with user-defined functions in `guides/functions.rs`, and those with a real InfluxDB in
 //! `guides/batch.rs` and `guides/continuous_queries.rs`. `guides/manual.rs` follows pages of our own manual,
-//! and `guides/shipped.rs` those of the releases.
+//! `guides/migration.rs` its migration guide, and `guides/shipped.rs` those of the releases.
 
 mod batch;
 mod clock;
@@ -10,6 +10,7 @@ mod continuous_queries;
 mod functions;
 mod load_directory;
 mod manual;
+mod migration;
 pub mod receiver;
 mod run;
 mod script;

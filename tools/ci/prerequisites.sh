@@ -98,6 +98,7 @@ fi
 if [ "$mode" = test ] || [ "$mode" = test-all ]; then
     PATH="$PATH:/usr/sbin:/sbin" command -v nft >/dev/null 2>&1 || wanted="$wanted nftables"
     command -v "${FARAD_INFLUXD:-influxd}" >/dev/null 2>&1 || wanted="$wanted influxdb"
+    command -v influx >/dev/null 2>&1 || wanted="$wanted influxdb-client"
     # For amtool.
     command -v amtool >/dev/null 2>&1 || wanted="$wanted prometheus-alertmanager"
     /usr/bin/python3 -c 'import aiosmtpd' 2>/dev/null || wanted="$wanted python3-aiosmtpd"

@@ -139,10 +139,10 @@ pub fn follow_blocks(blocks: &[Block]) {
     }
 }
 
-struct Reader {
+pub struct Reader {
     shell: Child,
     printed: Receiver<String>,
-    folder: tempfile::TempDir,
+    pub folder: tempfile::TempDir,
     /// What a page says, and what stands for it here.
     here: BTreeMap<&'static str, String>,
 }
@@ -151,7 +151,7 @@ struct Reader {
 const END: &str = "the command has ended";
 
 impl Reader {
-    fn new() -> Reader {
+    pub fn new() -> Reader {
         let folder = tempfile::tempdir().expect("a folder");
         // A network of this page alone, so that a port that is free stays free.
         static PAGES: AtomicU32 = AtomicU32::new(0);
@@ -250,7 +250,7 @@ impl Reader {
     }
 
     /// Returns what the command prints, and whether it succeeds.
-    fn run(&mut self, command: &str) -> (String, bool) {
+    pub fn run(&mut self, command: &str) -> (String, bool) {
         let stdin = self.shell.stdin.as_mut().expect("a pipe");
         // Otherwise the shell tells of its end among the output of a later command.
         let disown = if command.ends_with('&') { "\ndisown" } else { "" };
@@ -279,7 +279,7 @@ impl Drop for Reader {
 }
 
 /// Without times and ids, and with single spaces: columns are as wide as what is in them.
-fn timeless(text: &str) -> String {
+pub fn timeless(text: &str) -> String {
     static CHANGING: LazyLock<Regex> = LazyLock::new(|| {
         let date = r"\d{1,2} [A-Z][a-z]{2} \d\d \d\d:\d\d UTC";
         Regex::new(&format!(

@@ -1,0 +1,207 @@
+//! Follows the migration guide, with a real InfluxDB. A second Farad stands in for Kapacitor, except for its database file.
+
+use super::manual::{FOLDER, Reader, timeless};
+use super::script::fits;
+use crate::support::{Server, Site, until};
+use serde_json::{Map, Value, json};
+use test_support::http::{self, Response};
+use test_support::influxd::Influxd;
+use test_support::kapacitor_db::{Item, Task, database, task, value, versioned};
+
+const TASKS: [&str; 3] = ["cpu", "disk", "raid"];
+
+struct Guide {
+    reader: Reader,
+    page: String,
+    /// The commands that have not run yet, each with its output.
+    steps: std::vec::IntoIter<(String, String)>,
+    /// What the page says, and what stands for it here.
+    here: Vec<(&'static str, String)>,
+}
+
+impl Guide {
+    fn open() -> Guide {
+        let page =
+            std::fs::read_to_string(format!("{FOLDER}/start/migrate-from-kapacitor.md")).expect("a page");
+        let step = |rest: &str| {
+            let lines = rest
+                .lines()
+                .skip(1)
+                .map_while(|line| line.strip_prefix("    ").or(line.is_empty().then_some("")));
+            let command = rest.lines().next().expect("a command").to_owned();
+            (command, lines.collect::<Vec<_>>().join("\n").trim_end().to_owned())
+        };
+        let steps: Vec<_> = page.split("\n    $ ").skip(1).map(step).collect();
+        Guide { reader: Reader::new(), steps: steps.into_iter(), page, here: Vec::new() }
+    }
+
+    fn put_here(&self, text: &str) -> String {
+        self.here.iter().fold(text.to_owned(), |text, (there, here)| text.replace(there, here))
+    }
+
+    /// Runs the next command, which must have these words. A last line of `…` stands for any further output.
+    fn step(&mut self, words: &str, succeeds: bool) {
+        let (command, expected) = self.steps.next().expect("another command");
+        assert!(command.contains(words), "the guide continues with {command}, not with {words}");
+        let (mut printed, succeeded) = self.reader.run(&self.put_here(&command));
+        let mut expected = self.put_here(&expected);
+        if let Some(start) = expected.strip_suffix("\n…") {
+            printed = printed.lines().take(start.lines().count()).collect::<Vec<_>>().join("\n");
+            expected = start.to_owned();
+        }
+        let is_right = fits(&timeless(&expected), &timeless(&printed)) && succeeded == succeeds;
+        assert!(is_right, "{command}\nexpected:\n{expected}\nprinted:\n{printed}");
+    }
+
+    /// Runs a command from the prose.
+    fn mentioned(&mut self, command: &str) -> String {
+        assert!(self.page.contains(&format!("`{command}`")), "the guide does not mention {command}");
+        let (printed, succeeded) = self.reader.run(&self.put_here(command));
+        assert!(succeeded, "{command}\n{printed}");
+        printed
+    }
+
+    fn save(&self, name: &str, contents: impl AsRef<[u8]>) {
+        std::fs::write(self.reader.folder.path().join(name), contents).expect("written");
+    }
+}
+
+fn script(measurement: &str, url: &str) -> String {
+    format!(
+        "dbrp \"telegraf\".\"autogen\"\nstream|from().measurement('{measurement}').groupBy('host')\
+         |alert().id('{measurement}/{{{{ .Tags.host }}}}').warn(lambda: \"v\" > 2).stateChangesOnly().post('{url}')"
+    )
+}
+
+/// Kapacitor's database while these alerts are firing.
+fn kapacitor_db(url: &str, firing: &[&str]) -> Vec<u8> {
+    let stored_task = |id: &str| {
+        let stored = task(&Task { id, script: &script(id, url), template: "", enabled: true, vars: &[] });
+        (format!("/tasks/data/{id}"), value(stored))
+    };
+    let handler =
+        json!({"id": "chat", "topic": "disks", "kind": "post", "options": {"url": url}, "match": ""});
+    let mut alerts = vec![("/handlers/data/disks/chat".to_owned(), versioned(2, &handler))];
+    let state = json!({"message": "", "time": jiff::Timestamp::now().to_string(), "level": "WARNING"});
+    for id in TASKS {
+        let own = firing.iter().filter(|alert| alert.starts_with(id));
+        let states: Map<String, Value> = own.map(|alert| ((*alert).to_owned(), state.clone())).collect();
+        let topic = format!("main:{id}:alert2");
+        if !states.is_empty() {
+            let stored = versioned(1, &json!({"topic": topic, "event-states": states}));
+            alerts.push((format!("/topics/data/{topic}"), stored));
+        }
+    }
+    let tasks = TASKS.map(stored_task).into();
+    database(
+        vec![("alert_store".into(), Item::Bucket(alerts)), ("task_store".into(), Item::Bucket(tasks))],
+        8,
+    )
+}
+
+/// Starts a server whose subscription is `kapacitor-ID`.
+fn subscriber(site: &Site, id: &str, influxd: &Influxd, more: &str) -> Server {
+    site.save("data/cluster.id", id);
+    site.configure(&format!(
+        "{more}\n[[influxdb]]\nurls = ['{}']\nkapacitor-hostname = '127.0.0.1'",
+        influxd.url
+    ));
+    let server = site.start();
+    until("the subscription", || subscriptions(influxd).contains(&format!("kapacitor-{id}")));
+    server
+}
+
+fn subscriptions(influxd: &Influxd) -> Vec<String> {
+    let rows = influxd.rows("SHOW SUBSCRIPTIONS");
+    rows.iter().map(|(_, row)| row[1].as_str().expect("a name").to_owned()).collect()
+}
+
+fn firing(server: &Server) -> Value {
+    let alerts = server.request("GET", "/kapacitor/v1/alerts", "").body;
+    serde_json::from_str::<Value>(&alerts).expect("JSON")["total"].take()
+}
+
+#[test]
+fn the_commands_of_the_migration_guide_print_what_it_says() {
+    const OLD_ID: &str = "11111111-e2ab-497b-8c1d-5b219034b28d";
+    const NEW_ID: &str = "22222222-e2ab-497b-8c1d-5b219034b28d";
+    let has_client = test_support::has_program("influxdb-client", "influx", &["-version"]);
+    let Some(influxd) = Influxd::start().filter(|_| has_client) else { return };
+    influxd.rows("CREATE DATABASE telegraf");
+    let (old_site, new_site, receiver) =
+        (Site::new(), Site::new(), http::Server::start(|_| Response::status(200)));
+    let old = subscriber(&old_site, OLD_ID, &influxd, "");
+    for id in TASKS {
+        old_site.kapacitor(&[
+            "define",
+            id,
+            "-tick",
+            &old_site.save("task.tick", &script(id, &receiver.url())),
+        ]);
+        old_site.kapacitor(&["enable", id]);
+    }
+    old.write("telegraf", "autogen", "disk,host=db01 v=9");
+    let backup = kapacitor_db(&receiver.url(), &["disk/db01"]);
+    let backups = http::Server::start(move |_| Response::new(200, &[], backup.clone()));
+
+    let mut guide = Guide::open();
+    let url = |site: &Site| format!("http://127.0.0.1:{}", site.port());
+    guide.here = vec![
+        ("http://old:9092 backup", format!("{} backup", backups.url())),
+        ("http://old:9092", url(&old_site)),
+        ("http://new:9092", url(&new_site)),
+        ("-for 24h", "-for 2s -every 200ms -tolerance 500ms 2> /dev/null".to_owned()),
+        ("/var/lib/kapacitor/kapacitor.db", "stopped.db".to_owned()),
+        ("kapacitor-ID", format!("kapacitor-{OLD_ID}")),
+        (
+            "influx -",
+            format!("influx -host 127.0.0.1 -port {} -", influxd.url.rsplit(':').next().expect("a port")),
+        ),
+    ];
+    guide
+        .reader
+        .run(&format!("sudo() {{ \"$@\"; }}; systemctl() {{ :; }}; KAPACITOR_URL={}", url(&new_site)));
+
+    guide.save("kapacitor.conf", "\n".repeat(24) + "[slak]\n");
+    guide.step("config", false);
+    let setting = "[farad]\n      trial = true\n";
+    assert!(guide.page.contains(setting));
+    let new = subscriber(&new_site, NEW_ID, &influxd, setting);
+    guide.step("status", true);
+    guide.step("backup", true);
+    guide.step("import", true);
+
+    // InfluxDB starts to use a subscription a little later.
+    until("the points of both servers", || {
+        influxd.write("telegraf", "disk,host=db01 v=9\ncpu,host=web01 v=9");
+        firing(&old) == 2 && firing(&new) == 2
+    });
+    old.write("telegraf", "autogen", "disk,host=db02 v=9");
+    until("Kapacitor's notifications", || receiver.requests().len() == 3);
+    until("the withheld notification", || guide.mentioned("kapacitorctl trial show").contains("cpu/web01"));
+    guide.step("compare", false);
+
+    guide.step("systemctl stop", true);
+    old.terminate();
+    guide.save("stopped.db", kapacitor_db(&receiver.url(), &["cpu/web01", "disk/db01", "disk/db02"]));
+    guide.step("trial end", true);
+    guide.step("SHOW SUBSCRIPTIONS", true);
+    guide.step("DROP SUBSCRIPTION", true);
+    assert_eq!((guide.steps.next(), subscriptions(&influxd)), (None, vec![format!("kapacitor-{NEW_ID}")]));
+
+    let recovered = || receiver.requests().iter().filter(|request| request.json()["level"] == "OK").count();
+    until("the recoveries", || {
+        influxd.write("telegraf", "disk,host=db01 v=1\ndisk,host=db02 v=1\ncpu,host=web01 v=1");
+        recovered() == 3
+    });
+    assert_eq!(receiver.requests().len(), 6, "no alert is repeated");
+
+    // Go back.
+    guide.mentioned("kapacitor export DIR");
+    guide.mentioned("kapacitorctl unsubscribe");
+    new.terminate();
+    assert_eq!(subscriptions(&influxd), [""; 0]);
+    let _old = old_site.start();
+    guide.mentioned("kapacitor -url http://old:9092 apply -f DIR");
+    assert!(old_site.kapacitor(&["list", "topic-handlers"]).contains("chat"));
+}
