@@ -40,7 +40,7 @@ async fn a_person_gets_from_the_first_page_to_an_alert() -> Result {
         let sent = Command::new("sh").args(["-c", &command]).output().expect("a shell");
         assert!(sent.status.success(), "{command}: {sent:?}");
         until_async(level, async || {
-            let events = server.request("GET", "/kapacitor/v1/alerts/topics/disk_used_percent/events", "");
+            let events = server.request("GET", "/kapacitor/v1/alerts/topics/alerts/events", "");
             events.body.contains(&format!("is {level}: used_percent"))
         })
         .await;

@@ -37,6 +37,8 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         field.replace("{{", "{ {"),
         tick::quote(field)
     );
+    // The library's topic has the first run's receiver. A rule with a receiver of its own must not notify twice.
+    let topic = if query.get("to").is_empty() { "alerts" } else { &id };
     let script = format!(
         "{}stream
     // The points to watch. Each group has its own alert.
@@ -55,7 +57,7 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         reference(field),
         limit::in_script(&limit),
         quote(&message),
-        quote(&id),
+        quote(topic),
     );
     let tags: String = query.all("group").map(|tag| format!(",{}=test", escape(tag))).collect();
     let series = escape(&measurement.name).replace("\\=", "=") + &tags;
