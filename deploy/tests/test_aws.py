@@ -49,7 +49,7 @@ class Group(unittest.TestCase):
         machine.has_systemd(joined=False)
         found = machine.run("--asg-name", self.group, "--region", REGION, "--timeout", "0", *LICENSE)
         self.assertEqual(found.returncode, 1)
-        self.assertIn("gave up after 0 s: 1 of 3 instances are there", found.stderr)
+        self.assertIn("gave up after 0 s: 1 of 3 instances are running", found.stderr)
         found = machine.run("--asg-name", "'; reboot", "--region", REGION, "--timeout", "0", *LICENSE)
         self.assertEqual(found.returncode, 1)
         self.assertIn(f"there is no Auto Scaling Group '; reboot in {REGION}", found.stderr)

@@ -42,7 +42,7 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
     wait::until("the member that is left to say what is missing", NOTICED, || {
         let health = member.request("GET", "/health", "")?;
         let problems = member.json("/kapacitor/v1/cluster")?["problems"].to_string();
-        let status = problems.contains("1 of 3 voters is there, 2 are needed");
+        let status = problems.contains("1 of 3 voters is available, 2 are needed");
         let named = names.iter().all(|name| health.body.contains(name) && problems.contains(name));
         match health.status == 503 && status && named {
             true => Ok(()),

@@ -129,7 +129,7 @@ fn switches(task: &Task) -> Markup {
         details.delete {
             summary { "Delete" }
             form.box method="post" {
-                p { "The task " b { (shown(&task.id)) } " will be deleted, with its script and node state. Its alerts in named topics remain until you resolve them. No recovery notification is sent for its other alerts." }
+                p { "The task " b { (shown(&task.id)) } " will be deleted, with its script and node state. Its firing alerts are resolved after a grace period, unless the setting orphan-grace is 0s." }
                 button.danger name="do" value="delete" { "Delete this task" }
             }
         }

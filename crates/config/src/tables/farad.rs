@@ -44,7 +44,7 @@ tables! {
         /// Accept the valid lines of a write that also has invalid ones, as InfluxDB does. The response is still 400, and names
         /// the invalid lines. If false, the whole write is rejected, as in Kapacitor.
         partial_writes "partial-writes": bool = false, own;
-        /// Maximum size of queued points and alert events. A full queue applies backpressure to writers.
+        /// Maximum size of queued points, alert events and httpPost requests. A full queue applies backpressure to writers.
         queue_bytes_max "queue-bytes-max": Size = Size(16 << 20), own, filled;
         /// How long tasks keep a group after its last point; 0s means forever, as in Kapacitor. A script can
         /// override it with from().groupTTL(1h).

@@ -62,7 +62,7 @@ tables! {
         subscriptions "subscriptions": BTreeMap<String, Vec<String>> = BTreeMap::new();
         /// Databases never to subscribe to, each with its retention policies.
         excluded_subscriptions "excluded-subscriptions": BTreeMap<String, Vec<String>> = excluded(), preset;
-        /// Host name at which this InfluxDB reaches the server; hostname if empty.
+        /// Host name at which this InfluxDB reaches the server. If empty, the host of http.bind-address, or hostname if that binds all interfaces.
         kapacitor_hostname "kapacitor-hostname": String = "";
         /// Port at which this InfluxDB reaches the server; that of http.bind-address if 0.
         http_port "http-port": i64 = 0;

@@ -158,7 +158,7 @@ tables! {
         task_run_measurement "task-run-measurement": String = "runs";
         /// Secrets that Flux scripts may read.
         secrets "secrets": BTreeMap<String, String> = BTreeMap::new(), redacted;
-        /// Name of the InfluxDB that runs Flux scripts; the default one if empty.
+        /// Name or URL of the InfluxDB that runs Flux scripts; the default one if empty.
         default_influxdb "default-influxdb": String = "";
     }
 
@@ -166,7 +166,7 @@ tables! {
     Load {
         /// Loads the directory at startup and on SIGHUP.
         enabled "enabled": bool = false;
-        /// Absolute path of the directory that contains tasks/, templates/ and handlers/.
+        /// Absolute path of the directory that contains tasks/, templates/, handlers/, routes/, tables/ and silences/.
         dir "dir": String = "./load";
     }
 

@@ -57,7 +57,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
         let available = voters - missing.len();
         found.push(critical(
             format!(
-                "the control group has no leader: {available} of {voters} voters {} there, {} {} needed; missing: {}",
+                "the control group has no leader: {available} of {voters} voters {} available, {} {} needed; missing: {}",
                 are(available),
                 control.quorum(),
                 are(control.quorum()),

@@ -31,7 +31,7 @@ pub(super) fn waiting(status: &ClusterStatus, found: &mut Vec<Problem>) {
                 span(longest as i64)
             ),
             "start it, or correct the urls in its [[influxdb]] section; the server's log has its errors. \
-             Points are kept until a task has 64 MB of them in a shard",
+             Points are kept until a task has 64 MiB of them in a shard",
         ));
     }
 }

@@ -109,7 +109,11 @@ const ROWS: &[Row] = &[
             status.state = State::Standalone;
             status.members[0].influxdb = vec![influxdb("main", 7, 59), influxdb("other", 1, 60)];
         },
-        &[(false, "1 point on k-a has waited for InfluxDB other for 1m0s, which is not responding", "64 MB")],
+        &[(
+            false,
+            "1 point on k-a has waited for InfluxDB other for 1m0s, which is not responding",
+            "64 MiB",
+        )],
     ),
     (
         THREE,
@@ -256,7 +260,7 @@ const ROWS: &[Row] = &[
         &[
             (
                 true,
-                "no leader: 1 of 3 voters is there, 2 are needed; missing: k-b and k-c",
+                "no leader: 1 of 3 voters is available, 2 are needed; missing: k-b and k-c",
                 "start 1 of k-b and k-c again",
             ),
             (
@@ -277,7 +281,7 @@ const ROWS: &[Row] = &[
             status.members[2].silent = true;
         },
         &[
-            (true, "1 of 3 voters is there, 2 are needed; missing: k-b and k-c", "1 of k-b and k-c"),
+            (true, "1 of 3 voters is available, 2 are needed; missing: k-b and k-c", "1 of k-b and k-c"),
             (true, "k-b and k-c did not respond to k-a, although they count as alive", ""),
         ],
     ),
