@@ -4,8 +4,7 @@ use super::form::{Sent, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
 use super::{script, start, tasks, variables};
 use api::ApiError;
-use api::json::compact;
-use api::reply::{Content, Reply};
+use api::reply::Reply;
 use api::task_request::given;
 use catalog::{Dbrp, Status, Task, Var};
 use console::start::Draft;
@@ -13,7 +12,7 @@ use console::task::{New, Script};
 use console::trial::Tried;
 use console::url::page;
 use engine::{Engine, NewTask, TaskChange, TaskError};
-use http::{Method, StatusCode};
+use http::Method;
 use offline::library::{TABLE, reads_table};
 use std::collections::BTreeMap;
 
@@ -187,6 +186,5 @@ pub async fn check(
     vars: Option<&BTreeMap<String, Var>>,
     text: &str,
 ) -> Result<Reply, Reply> {
-    let checked = engine.check_script(|| compact(&script::check(engine, text, vars).json(text))).await?;
-    Ok(Reply::new(StatusCode::OK, Content::Json, checked))
+    Ok(engine.check_script(|| Reply::compact(&script::check(engine, text, vars).json(text))).await?)
 }

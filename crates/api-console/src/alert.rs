@@ -1,6 +1,5 @@
 //! Gathers the page of one alert.
 
-use super::alerts::ACKNOWLEDGE;
 use super::firing::{Firing, Found, distinct, plain};
 use super::{Asked, Page, history, rule};
 use alert::{Lost, Role};
@@ -8,6 +7,7 @@ use alerting::plan::Reason;
 use alerting::{Alerting, explain};
 use api::Server;
 use api::merged_alerts::Merged;
+use api::operations::ACKNOWLEDGE;
 use api::reply::Reply;
 use catalog::Status;
 use console::Place;

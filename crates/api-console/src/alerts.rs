@@ -7,7 +7,7 @@ use super::{Asked, Page};
 use alert::labels::{Matcher, quoted, write};
 use alerting::record::Selected;
 use api::Server;
-use api::operations::SILENCES;
+use api::operations::{ACKNOWLEDGE, SILENCES};
 use api::reply::Reply;
 use api_types::{Acknowledgement, Resolution};
 use catalog::Catalog;
@@ -20,8 +20,6 @@ use serde::Deserialize;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-pub const ACKNOWLEDGE: &str = "/kapacitor/v1/alerts/acknowledge";
 
 /// Alerts that the groups of a page share.
 const ROWS_MAX: usize = 200;

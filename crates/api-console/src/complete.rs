@@ -1,10 +1,8 @@
 //! Completion for the editor.
 
 use super::script::units;
-use api::json::compact;
-use api::reply::{Content, Reply};
+use api::reply::Reply;
 use engine::Engine;
-use http::StatusCode;
 use ide::{Completion, Measurement};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -21,8 +19,7 @@ pub async fn complete(engine: &Engine, text: &str, at: usize) -> Reply {
         Err(error) => return Reply::from(error),
     };
     let choices: Vec<_> = found.items.iter().map(choice).collect();
-    let answer = json!({"start": units(text, found.replaces.start as usize), "choices": choices});
-    Reply::new(StatusCode::OK, Content::Json, compact(&answer))
+    Reply::compact(&json!({"start": units(text, found.replaces.start as usize), "choices": choices}))
 }
 
 fn choice(item: &Completion) -> serde_json::Value {

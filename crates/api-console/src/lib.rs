@@ -33,7 +33,6 @@ use api::guard::cookies;
 use api::pages::{CHECK, COMPLETE, LOGOUT};
 use api::reply::{Content, Reply};
 use api::{Call, Route, Server, query};
-use auth::Client;
 use auth::Session;
 use banner::Banner;
 use catalog::User;
@@ -84,8 +83,8 @@ struct Asked {
 
 impl Asked {
     fn of(call: &Call, banner: &Banner) -> Asked {
-        let user = call.parts.extensions.get::<Client>().and_then(Client::user).cloned();
-        let change = call.server.auth.authorize(user.as_deref(), &Method::POST, "/kapacitor/v1/tasks");
+        let user = call.user().cloned();
+        let change = call.server.auth.authorize(user.as_deref(), &Method::POST, "/tasks");
         let path = call.path.strip_prefix("/console").unwrap_or_default();
         let query = query::pairs(call.query()).map(|(name, value)| (name.into_owned(), value.into_owned()));
         Asked {
@@ -105,7 +104,7 @@ impl Asked {
         self.query.get("page").parse().unwrap_or(1).clamp(1, 1_000_000)
     }
 
-    /// Whether the user may make a call of the API.
+    /// Whether the user may make a call of the API. `path` is below [`api_types::BASE`].
     fn may(&self, server: &Server, method: &Method, path: &str) -> bool {
         server.auth.authorize(self.user.as_deref(), method, path).is_ok()
     }
@@ -113,11 +112,6 @@ impl Asked {
     fn user_name(&self) -> String {
         self.user.as_ref().map_or_else(String::new, |user| user.name.to_string())
     }
-}
-
-/// The connection is encrypted, or that between the browser and a proxy is.
-fn is_secure(call: &Call) -> bool {
-    api::origin::is_secure(call.server.has_tls, &call.parts.headers)
 }
 
 struct Page {
@@ -168,7 +162,7 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
     }
     let asked = Asked::of(&call, &banner);
     let renewed = call.parts.extensions.get::<Session>().and_then(|it| call.server.auth.renewed_token(it));
-    let cookie = renewed.map(|token| cookies::set_session(&token, is_secure(&call)));
+    let cookie = renewed.map(|token| cookies::set_session(&token, call.is_secure()));
     let cookie = cookie.unwrap_or_default();
     let first = page(&call.server, &asked).await;
     // The browser learns from a page instead of events that its session is over.
@@ -213,7 +207,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         Some("alerts") => form.get("do") != "resolve",
         _ => false,
     };
-    let (client, is_secure) = (call.address(), is_secure(&call));
+    let (client, is_secure) = (call.address(), call.is_secure());
     if is_on_call {
         call.server = call.server.for_on_call().await?;
     }

@@ -5,10 +5,10 @@ use super::{Asked, Page};
 use api::Server;
 use api::guard::{self, cookies, proxy_user};
 use api::pages::{self, LOGIN};
-use api::reply::{Content, Reply};
+use api::reply::Reply;
 use auth::AuthError;
+use console::Place;
 use console::login::Login;
-use console::{Frame, Place};
 use http::StatusCode;
 use http::header::SET_COOKIE;
 use http::request::Parts;
@@ -54,12 +54,7 @@ impl Sent {
 /// Ends the session on all members. The browser forgets it whatever becomes of that.
 pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
     if matches!(proxy_user(server, parts), Ok(Some(_))) {
-        let frame = Frame { title: "Log out", place: Place::Other, user: None, is_live: false };
-        return Reply::new(
-            StatusCode::OK,
-            Content::Page,
-            console::page(&frame, &console::login::log_out_at_proxy()),
-        );
+        return pages::anonymous(StatusCode::OK, "Log out", &console::login::log_out_at_proxy());
     }
     let ended = match guard::session(server, parts).await {
         Ok(Some(session)) => server.auth.log_out(&session).await.map_err(|error| error.to_string()),

@@ -59,8 +59,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
     } else {
         match delete(sent, &entry).await {
             Ok(()) => return Ok(Reply::see_other(&page(&["receivers"], &[("deleted", "yes")]))),
-            Err(refusal) if refusal.is_forbidden() => return Err(refusal.into()),
-            Err(refusal) => Outcome::NotDeleted(refusal.to_string()),
+            Err(refusal) => Outcome::NotDeleted(refusal.into_notice()?),
         }
     };
     Ok(details(server, asked, &entry, Some(outcome)).reply(asked))
@@ -112,7 +111,7 @@ fn details(server: &Server, asked: &Asked, entry: &Entry, outcome: Option<Outcom
 async fn test(sent: &Sent, entry: &Entry) -> Result<Result<(), String>, Reply> {
     let path =
         entry.test_path().ok_or_else(|| Reply::bad_request("This handler sends no notifications itself."))?;
-    sent.server.auth.authorize(sent.asked.user.as_deref(), &Method::POST, &path)?;
+    sent.actor.authorize(&Method::POST, &path)?;
     match &entry.target {
         Target::Handler { topic, handler } => Ok(sent.server.engine.test_handler(topic, &handler.spec).await),
         Target::Service(service) => Ok(service.test(&sent.server.engine).await),

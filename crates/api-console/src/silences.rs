@@ -7,6 +7,7 @@ use super::form::Sent;
 use super::{Asked, Page};
 use alert::{Silence, SilenceSpec, SilenceState};
 use api::Server;
+use api::operations::SILENCES;
 use api::reply::Reply;
 use api_types::NewSilence;
 use console::Place;
@@ -19,7 +20,6 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use tick::duration::format_influx;
 
-const API: &str = "/kapacitor/v1/alerts/silences";
 const DEFAULT_DURATION: &str = "2h";
 
 pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
@@ -85,7 +85,7 @@ fn list(server: &Server, asked: &Asked) -> Page {
         counts: states.map(|state| all.iter().filter(|silence| silence.spec.state(now) == state).count()),
         page: asked.page(),
         shown: shown.map(|silence| view(&silence.spec, now)).collect(),
-        may_change: asked.may(server, &Method::POST, API),
+        may_change: asked.may(server, &Method::POST, SILENCES),
     };
     Page::new(Place::Silences, "Silences", console::silences::silences(&silences))
 }
@@ -143,7 +143,7 @@ fn editor(
         preview,
         refused,
         asks_author: asked.user.is_none(),
-        may_change: asked.may(server, &Method::POST, API),
+        may_change: asked.may(server, &Method::POST, SILENCES),
     };
     let Some(spec) = stored else {
         return Page::new(Place::Silences, "New silence", console::silences::new(&form));
@@ -187,8 +187,7 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
             let saved = async { sent.actor.put_silence(api::silence_request::spec(request)?).await };
             match saved.await {
                 Ok(()) => return Ok(Reply::see_other(&page(&["silences", &id], &[("saved", "yes")]))),
-                Err(error) if error.is_forbidden() => return Err(error.into()),
-                Err(error) => error.to_string(),
+                Err(error) => error.into_notice()?,
             }
         }
     };

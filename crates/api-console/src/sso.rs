@@ -1,7 +1,6 @@
 //! The two browser requests of an OpenID Connect sign-on: leaving for the provider, and returning from it.
 
 use api::guard::cookies;
-use api::origin::is_secure;
 use api::reply::Reply;
 use api::{Call, pages};
 use auth::oidc::{Attempt, CALLBACK, Oidc};
@@ -53,7 +52,7 @@ fn sign_on<'a>(
     let [error, description, code] =
         ["error", "error_description", "code"].map(|name| call.param(name).to_string());
     let (server, origin, client) = (call.server.clone(), call.base_url(), call.address());
-    let is_secure = is_secure(server.has_tls, &call.parts.headers);
+    let is_secure = call.is_secure();
     async move {
         if !error.is_empty() {
             return Err(format!("the provider reported {error} {description}").trim_end().to_owned());
@@ -81,7 +80,7 @@ fn cookie_name(state: &str) -> String {
 }
 
 fn cookie(call: &Call, attempt: &Attempt, value: &str, seconds: u32) -> String {
-    let is_secure = is_secure(call.server.has_tls, &call.parts.headers);
+    let is_secure = call.is_secure();
     format!("{}; Max-Age={seconds}", cookies::set(&cookie_name(&attempt.state()), value, CALLBACK, is_secure))
 }
 

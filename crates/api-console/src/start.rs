@@ -43,7 +43,7 @@ pub async fn start(
         trials: trial::choices(server, Some(TaskKind::Stream)),
         tried,
         may_change: asked.may_change,
-        may_write: server.auth.authorize(asked.user.as_deref(), &Method::POST, "/write").is_ok(),
+        may_write: asked.may(server, &Method::POST, "/write"),
     };
     start.is_retained = start.chosen().is_some_and(|Measurement { db, rp, name, .. }| {
         let measurement = Some(name.as_str().into());

@@ -17,8 +17,6 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-const API: &str = "/kapacitor/v1/tables";
-
 /// With up to this many keys on a page, every row has a field for each of them.
 const COLUMNS_MAX: usize = 8;
 
@@ -54,24 +52,16 @@ fn find(server: &Server, name: &str) -> Result<Arc<Table>, Reply> {
     server.engine.catalog().tables().get(name).cloned().ok_or_else(unknown)
 }
 
-/// Merges rows into a table. The inner error belongs on the page of the form.
-async fn merge(sent: &Sent, name: &str, rows: &Table) -> Result<Result<(), String>, Reply> {
-    match sent.actor.merge_table(name, rows).await {
-        Err(error) if error.is_forbidden() => Err(error.into()),
-        result => Ok(result.map_err(|error| error.to_string())),
-    }
-}
-
 async fn create(sent: &Sent) -> Result<Reply, Reply> {
     let name = sent.form.get("name").trim();
-    let created = match find(&sent.server, name) {
-        Ok(_) => Err(format!("The table {name} already exists.")),
-        Err(_) => merge(sent, name, &Table::new()).await?,
+    let why = match find(&sent.server, name) {
+        Ok(_) => format!("The table {name} already exists."),
+        Err(_) => match sent.actor.merge_table(name, &Table::new()).await {
+            Ok(()) => return Ok(Reply::see_other(&page(&["tables", name], &[]))),
+            Err(refusal) => refusal.into_notice()?,
+        },
     };
-    Ok(match created {
-        Ok(()) => Reply::see_other(&page(&["tables", name], &[])),
-        Err(why) => list(&sent.server, &sent.asked, Some((name.to_owned(), why))).reply(&sent.asked),
-    })
+    Ok(list(&sent.server, &sent.asked, Some((name.to_owned(), why))).reply(&sent.asked))
 }
 
 async fn save(sent: &Sent, name: &str) -> Result<Reply, Reply> {
@@ -79,12 +69,12 @@ async fn save(sent: &Sent, name: &str) -> Result<Reply, Reply> {
     let permit = sent.server.cpu.acquire().await;
     let mut edits = permit.run(|| Edits::read(&sent.form, &table))?;
     if edits.errors.is_empty() {
-        let Err(why) = merge(sent, name, &edits.patch).await? else {
+        let Err(refusal) = sent.actor.merge_table(name, &edits.patch).await else {
             let query = &sent.asked.query;
             let query = [("q", query.get("q")), ("page", query.get("page")), ("saved", "yes")];
             return Ok(Reply::see_other(&page(&["tables", name], &query)));
         };
-        edits.errors.push(why);
+        edits.errors.push(refusal.into_notice()?);
     }
     Ok(editor(&sent.server, &sent.asked, name, &table, edits).reply(&sent.asked))
 }
@@ -110,7 +100,7 @@ fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Pa
     };
     let mut all: Vec<Summary> = tables.iter().map(summary).collect();
     all.extend(readers.into_iter().map(|(name, readers)| Summary { name, rows: None, readers }));
-    let may_change = asked.may(server, &Method::PATCH, &format!("{API}/"));
+    let may_change = asked.may(server, &Method::PATCH, "/tables/");
     let content = console::tables::tables(&console::tables::Tables { all, refused, may_change });
     Page::new(Place::Tables, "Tables", content)
 }
@@ -163,7 +153,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
         additions,
         errors: edits.errors,
         warnings: server.engine.table_warnings(name),
-        may_change: asked.may(server, &Method::PATCH, &format!("{API}/{name}")),
+        may_change: asked.may(server, &Method::PATCH, &format!("/tables/{name}")),
     });
     Page::new(Place::Tables, &format!("Table {name}"), content)
 }

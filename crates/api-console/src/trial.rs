@@ -57,7 +57,7 @@ pub fn period(value: &str) -> Option<Duration> {
 /// A trial needs the permissions of recordings and replays.
 pub fn may_try(server: &Server, asked: &Asked) -> Result<(), String> {
     let may = |path: &&str| server.auth.authorize(asked.user.as_deref(), &Method::POST, path);
-    let paths = ["/kapacitor/v1/recordings/stream", "/kapacitor/v1/replays"];
+    let paths = ["/recordings/stream", "/replays"];
     paths.iter().try_for_each(may).map_err(|refusal| refusal.to_string())
 }
 

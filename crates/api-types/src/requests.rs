@@ -160,18 +160,9 @@ objects! {
         #[serde(deserialize_with = "is_true")]
         confirm: bool as "Option<bool>",
     }
-
-    NewEventState {
-        message: String as "Option<String>",
-        details: String as "Option<String>" omit "String::is_empty",
-        time: String as "Time",
-        /// In nanoseconds.
-        duration: i64 as "Option<i64>",
-        level: String as "Level",
-    }
 }
 
-// The fields of these four are required: a misspelt name must not end a trial without the other server's alerts.
+// These have required fields: a misspelt name must not end a trial without the other server's alerts.
 #[derive(Deserialize, Serialize, JsonSchema)]
 pub struct ForeignTopics {
     pub topics: Vec<ForeignTopic>,
@@ -192,6 +183,24 @@ pub struct NewEvents {
 pub struct NewEvent {
     pub id: String,
     pub state: NewEventState,
+}
+
+#[derive(Deserialize, Serialize, JsonSchema)]
+pub struct NewEventState {
+    #[serde(default)]
+    #[schemars(with = "Option<String>")]
+    pub message: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[schemars(with = "Option<String>")]
+    pub details: String,
+    #[schemars(with = "Time")]
+    pub time: String,
+    /// In nanoseconds.
+    #[serde(default)]
+    #[schemars(with = "Option<i64>")]
+    pub duration: i64,
+    #[schemars(with = "Level")]
+    pub level: String,
 }
 
 // The API of InfluxDB 2.x.

@@ -10,8 +10,6 @@ use limits::budget::NoRoom;
 use std::time::Duration;
 use tokio::time::timeout;
 
-pub const INVALID_JSON: &str = "invalid JSON: ";
-
 /// Limits on the rest of a refused body, which is still read: most clients send everything before they look
 /// at the answer.
 const DRAIN_BYTES_MAX: usize = 64 << 20;
@@ -74,11 +72,6 @@ pub async fn drain_unasked(headers: &HeaderMap, body: &mut Body) {
     if !headers.contains_key(EXPECT) {
         drain(body).await;
     }
-}
-
-/// Kapacitor responds with only the first two words.
-pub fn invalid_json(cause: &str) -> Reply {
-    Reply::bad_request(&format!("{INVALID_JSON}{cause}"))
 }
 
 /// The answer to a body for which there is no memory. `error` makes it of a status and a text.

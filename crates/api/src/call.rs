@@ -31,18 +31,23 @@ impl Call {
             + self.server.settings.prefix.as_str()
     }
 
+    /// The connection is encrypted, or that between the browser and a proxy is.
+    pub fn is_secure(&self) -> bool {
+        crate::origin::is_secure(self.server.has_tls, &self.parts.headers)
+    }
+
     /// The address of the client.
     pub fn address(&self) -> IpAddr {
         self.parts.extensions.get::<Client>().map_or(IpAddr::from([0; 4]), Client::address)
     }
 
-    pub fn user(&self) -> Option<&catalog::User> {
-        self.parts.extensions.get::<Client>()?.user().map(|user| &**user)
+    pub fn user(&self) -> Option<&Arc<catalog::User>> {
+        self.parts.extensions.get::<Client>()?.user()
     }
 
     /// For the operation that the request stands for.
     pub fn into_actor(self) -> Actor {
-        let user = self.parts.extensions.get::<Client>().and_then(Client::user).cloned();
+        let user = self.user().cloned();
         Actor::new(self.server, user, self.memory)
     }
 

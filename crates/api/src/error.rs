@@ -1,6 +1,5 @@
 //! Why an operation has failed, and the response for each cause.
 
-use crate::body::INVALID_JSON;
 use crate::reply::Reply;
 use auth::AuthError;
 use engine::TaskError;
@@ -11,8 +10,8 @@ use serde_json::json;
 pub enum ApiError {
     #[error("{0}")]
     Invalid(String),
-    /// A member of the request has the wrong type.
-    #[error("{INVALID_JSON}{0}")]
+    /// The body is not JSON, or a member has the wrong type. Kapacitor responds with only the first two words.
+    #[error("invalid JSON: {0}")]
     InvalidJson(String),
     #[error("{0}")]
     NotFound(String),
@@ -32,9 +31,18 @@ impl ApiError {
         ApiError::Invalid(why.to_string())
     }
 
-    /// Whether no other input would help.
-    pub fn is_forbidden(&self) -> bool {
-        matches!(self, ApiError::Auth(_) | ApiError::OverridesDisabled)
+    /// The text without `invalid JSON`, for a file that need not be JSON or a route with its own prefix.
+    pub(crate) fn without_prefix(self) -> String {
+        match self {
+            ApiError::InvalidJson(cause) => cause,
+            other => other.to_string(),
+        }
+    }
+
+    /// The text to show with a refused form. The error is the response if no other input would help.
+    pub fn into_notice(self) -> Result<String, Reply> {
+        let is_forbidden = matches!(self, ApiError::Auth(_) | ApiError::OverridesDisabled);
+        if is_forbidden { Err(self.into()) } else { Ok(self.to_string()) }
     }
 }
 

@@ -26,7 +26,7 @@ pub mod load_dir;
 mod logs;
 pub mod merged_alerts;
 pub mod operations;
-pub mod origin;
+mod origin;
 mod own_stats;
 pub mod pages;
 mod path;

@@ -5,12 +5,11 @@ mod on_call;
 mod tasks;
 
 pub use handlers::firing_notice;
-pub use on_call::SILENCES;
+pub use on_call::{ACKNOWLEDGE, SILENCES};
 pub(crate) use tasks::detached;
 
 use crate::error::ApiError;
 use crate::state::Server;
-use api_types::BASE;
 use auth::AuthError;
 use catalog::User;
 use catalog::tables::Table;
@@ -38,9 +37,9 @@ impl Actor {
         &self.server.engine
     }
 
-    /// `path` is below [`BASE`].
+    /// `path` is below [`api_types::BASE`].
     pub fn authorize(&self, method: &Method, path: &str) -> Result<(), AuthError> {
-        self.server.auth.authorize(self.user.as_deref(), method, &format!("{BASE}{path}"))
+        self.server.auth.authorize(self.user.as_deref(), method, path)
     }
 
     /// Creates the table if need be.

@@ -3,7 +3,7 @@
 use crate::reply::{Content, Reply};
 use auth::oidc::CALLBACK;
 use console::login::Login;
-use console::{Frame, Place};
+use console::{Frame, Markup, Place};
 use http::request::Parts;
 use http::{Method, StatusCode};
 
@@ -37,9 +37,14 @@ pub fn own_page(address: &str) -> &str {
     if below.is_some_and(|below| below.starts_with(['/', '?'])) { address } else { console::url::ROOT }
 }
 
+/// A page that names no user.
+pub fn anonymous(status: StatusCode, title: &str, content: &Markup) -> Reply {
+    let frame = Frame { title, place: Place::Other, user: None, is_live: false };
+    Reply::new(status, Content::Page, console::page(&frame, content))
+}
+
 pub fn login(status: StatusCode, login: &Login<'_>) -> Reply {
-    let frame = Frame { title: "Log in", place: Place::Other, user: None, is_live: false };
-    Reply::new(status, Content::Page, console::page(&frame, &console::login::form(login)))
+    anonymous(status, "Log in", &console::login::form(login))
 }
 
 /// Leads somebody without a session to the login, and then back. A form is answered with a page that says how
@@ -47,10 +52,8 @@ pub fn login(status: StatusCode, login: &Login<'_>) -> Reply {
 pub fn log_in_first(parts: &Parts) -> Reply {
     let address = parts.uri.path_and_query().map_or("", |address| address.as_str());
     if parts.method == Method::POST && !is_typing(parts.uri.path()) {
-        let frame = Frame { title: "Logged out", place: Place::Other, user: None, is_live: false };
         // With 401, the browser would ask for a password by itself.
-        let page = console::page(&frame, &console::login::logged_out());
-        return Reply::new(StatusCode::FORBIDDEN, Content::Page, page);
+        return anonymous(StatusCode::FORBIDDEN, "Logged out", &console::login::logged_out());
     }
     let back = if parts.method == Method::GET { address } else { "" };
     Reply::see_other(&console::url::page(&["login"], &[("back", back)]))

@@ -4,6 +4,7 @@ use crate::error::AuthError;
 use crate::passwords::Passwords;
 use crate::settings::AuthSettings;
 use crate::{permissions, token};
+use api_types::BASE;
 use catalog::User;
 use engine::clock::wall;
 use engine::{Engine, TaskError};
@@ -29,10 +30,12 @@ impl Authenticator {
         Authenticator { engine, settings, passwords }
     }
 
-    /// Whether the user may make this request to the API. Without authentication, everybody may.
+    /// Whether the user may make this request to the API. `path` is below [`BASE`]. Without authentication, everybody may.
     pub fn authorize(&self, user: Option<&User>, method: &Method, path: &str) -> Result<(), AuthError> {
         match user {
-            Some(user) => permissions::check(user, method, path).map_err(AuthError::Forbidden),
+            Some(user) => {
+                permissions::check(user, method, &format!("{BASE}{path}")).map_err(AuthError::Forbidden)
+            }
             None if self.settings.required => Err(AuthError::Forbidden("log in first".to_owned())),
             None => Ok(()),
         }

@@ -7,7 +7,6 @@ use crate::{Asked, Page};
 use alert::HandlerSpec;
 use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
-use api_types::BASE;
 use catalog::Task;
 use console::Place;
 use console::receivers::{Field, Input, New, Sort};
@@ -21,10 +20,9 @@ const SUGGESTIONS_MAX: usize = 200;
 
 pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
     match sort {
-        Sort::Handler => asked.may(server, &Method::POST, &format!("{BASE}/alerts/topics/")),
+        Sort::Handler => asked.may(server, &Method::POST, "/alerts/topics/"),
         Sort::Service => {
-            asked.may(server, &Method::POST, &format!("{BASE}/config/"))
-                && server.engine.overridden_config().is_some()
+            asked.may(server, &Method::POST, "/config/") && server.engine.overridden_config().is_some()
         }
     }
 }
@@ -142,11 +140,9 @@ pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
     };
     match added {
         Ok(address) => Ok(Reply::see_other(&format!("{address}&added=yes"))),
-        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
         Err(refusal) => {
-            let page =
-                form(&sent.server, &sent.asked, sort, Some(kind), &sent.form, Some(refusal.to_string()));
-            Ok(page.reply(&sent.asked))
+            let why = Some(refusal.into_notice()?);
+            Ok(form(&sent.server, &sent.asked, sort, Some(kind), &sent.form, why).reply(&sent.asked))
         }
     }
 }

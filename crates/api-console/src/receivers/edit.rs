@@ -107,9 +107,9 @@ pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
             "{}&saved=yes",
             entry.view(server, asked).address.unwrap_or_default()
         ))),
-        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
         Err(refusal) => {
-            Ok(show(server, asked, entry, Some((&sent.form, format!("Not saved: {refusal}"))))?.reply(asked))
+            let why = format!("Not saved: {}", refusal.into_notice()?);
+            Ok(show(server, asked, entry, Some((&sent.form, why)))?.reply(asked))
         }
     }
 }

@@ -6,7 +6,6 @@ use crate::firing::plain;
 use alert::{Handler, HandlerSpec, RECEIVER_PREFIX, Role};
 use alerting::subscription::receiver_topic;
 use api::Server;
-use api_types::BASE;
 use catalog::{Catalog, Task};
 use console::receivers::{Queue, Receiver, Section, Source, handler_address};
 use http::Method;
@@ -150,16 +149,16 @@ impl Entry {
             Target::Service(service) => service.kind.table,
             _ => return None,
         };
-        Some(format!("{BASE}/service-tests/{name}"))
+        Some(format!("/service-tests/{name}"))
     }
 
     /// The call of the API that deletes it, if there is one.
-    pub fn delete_call(&self) -> Option<(Method, String)> {
+    fn delete_call(&self) -> Option<(Method, String)> {
         match &self.target {
             Target::Handler { topic, handler } if handler.defined => {
-                Some((Method::DELETE, format!("{BASE}/alerts/topics/{topic}/handlers/{}", handler.spec.id)))
+                Some((Method::DELETE, format!("/alerts/topics/{topic}/handlers/{}", handler.spec.id)))
             }
-            Target::Service(service) => Some((Method::POST, services::path(service.kind))),
+            Target::Service(service) => Some((Method::POST, format!("/config/{}", service.kind.table))),
             _ => None,
         }
     }

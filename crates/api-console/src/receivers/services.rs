@@ -4,7 +4,6 @@
 use crate::form::Sent;
 use alert::HandlerSpec;
 use api::{ApiError, Server};
-use api_types::BASE;
 use config::{Change, Config, Shape, Shown, Table};
 use console::url::page;
 use engine::{Engine, TaskError};
@@ -60,11 +59,6 @@ pub fn of_kind(server: &Server, kind: &Kind) -> Option<Service> {
 
 pub fn address(kind: &Kind, name: &str) -> String {
     page(&["receivers", "service"], &[("kind", kind.name), ("name", name)])
-}
-
-/// Its section in the API.
-pub fn path(kind: &Kind) -> String {
-    format!("{BASE}/config/{}", kind.table)
 }
 
 /// Enables a service with these settings, and returns the name of its element.

@@ -1,7 +1,8 @@
 //! Reads the whole body of a request, within the limits on its length and memory.
 
 use super::Call;
-use crate::body::{drain, invalid_json, next, too_large, without_memory};
+use crate::body::{drain, next, too_large, without_memory};
+use crate::error::ApiError;
 use crate::go_json;
 use crate::reply::Reply;
 use http::header::CONTENT_LENGTH;
@@ -31,7 +32,7 @@ impl Call {
     async fn read_valid_json(&mut self) -> Result<Value, Reply> {
         let bytes = self.read_bytes().await?;
         Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
-            .map_err(|error| invalid_json(&files::json::explain(&bytes, &error).to_string()))
+            .map_err(|error| ApiError::InvalidJson(files::json::explain(&bytes, &error).to_string()).into())
     }
 
     /// Reads a JSON object, or null.
@@ -40,7 +41,7 @@ impl Call {
         if body.is_object() || body.is_null() {
             Ok(body)
         } else {
-            Err(invalid_json("the body must be an object"))
+            Err(ApiError::InvalidJson("the body must be an object".to_owned()).into())
         }
     }
 

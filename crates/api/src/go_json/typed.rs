@@ -14,10 +14,7 @@ pub fn parse<T: DeserializeOwned>(body: &Value) -> Result<T, ApiError> {
 /// As [`parse`], but strings keep a byte order mark, and the error has no prefix.
 pub fn parse_verbatim<T: DeserializeOwned>(body: &Value) -> Result<T, String> {
     let body = Member { name: "the body", value: body, is_verbatim: true };
-    T::deserialize(body).map_err(|error| match error {
-        ApiError::InvalidJson(cause) => cause,
-        other => other.to_string(),
-    })
+    T::deserialize(body).map_err(ApiError::without_prefix)
 }
 
 /// One string of an object; empty if it is missing.

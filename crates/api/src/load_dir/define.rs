@@ -55,7 +55,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
         }),
         (Kind::Task, Format::Yaml | Format::Csv) => {
             let values = document(config::task_file::read)?.values.into();
-            let task = go_json::parse(&values).and_then(new_task).map_err(reason)?;
+            let task = go_json::parse(&values).and_then(new_task).map_err(ApiError::without_prefix)?;
             let mut task = NewTask { status: Status::Enabled, ..task };
             if task.template_id.is_none() {
                 return Err(
@@ -91,21 +91,14 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
         (Kind::Silence, _) => {
             let mut request = config::silence_file::read(&file.text, warnings)?;
             request.insert("id".to_owned(), id.into());
-            Content::Silence(go_json::parse(&request.into()).and_then(silence_request::spec).map_err(reason)?)
+            let spec = go_json::parse(&request.into()).and_then(silence_request::spec);
+            Content::Silence(spec.map_err(ApiError::without_prefix)?)
         }
         (Kind::Flux, _) | (_, Format::Flux) => {
             let options = jobs::flux_options(&file.text).map_err(|error| error.to_string())?;
             Content::Flux { name: options.name.as_str().into(), script: file.text.clone() }
         }
     })
-}
-
-/// The text of a refusal, for a file that need not be JSON.
-fn reason(error: ApiError) -> String {
-    match error {
-        ApiError::InvalidJson(cause) => cause,
-        other => other.to_string(),
-    }
 }
 
 impl Content {

@@ -13,7 +13,7 @@ use model::{Level, TagSet};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-const ACKNOWLEDGE: &str = "/alerts/acknowledge";
+pub const ACKNOWLEDGE: &str = "/alerts/acknowledge";
 const RESOLVE: &str = "/alerts/resolve";
 pub const SILENCES: &str = "/alerts/silences";
 

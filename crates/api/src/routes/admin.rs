@@ -6,7 +6,6 @@ use crate::go_json;
 use crate::json;
 use crate::reply::{Content, Reply};
 use api_types::LogLevel;
-use auth::Client;
 use engine::status::{Health, InfluxView};
 use http::StatusCode;
 use serde_json::{Value, json};
@@ -32,8 +31,7 @@ pub async fn ready(call: Call) -> Reply {
 }
 
 fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {
-    let is_known = !call.server.settings.auth.required
-        || call.parts.extensions.get::<Client>().is_some_and(|client| client.user().is_some());
+    let is_known = !call.server.settings.auth.required || call.user().is_some();
     let (status, word) = match (failures.is_empty(), warnings.is_empty()) {
         (true, true) => (StatusCode::OK, "pass"),
         (true, false) => (StatusCode::OK, "warn"),

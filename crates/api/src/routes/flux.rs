@@ -7,7 +7,6 @@ use crate::call::Call;
 use crate::json::{pretty_list, rfc3339};
 use crate::reply::Reply;
 use crate::routes::alerts::long_list;
-use auth::Client;
 use catalog::FluxTask;
 use engine::TaskError;
 use http::{HeaderName, StatusCode};
@@ -165,8 +164,7 @@ fn one(status: StatusCode, task: &FluxView) -> Reply {
 /// POST /api/v2/tasks
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let owner =
-        call.parts.extensions.get::<Client>().and_then(Client::user_name).unwrap_or_default().to_owned();
+    let owner = call.user().map(|user| user.name.to_string()).unwrap_or_default();
     let new = request::new_task(&mut call, owner).await?;
     // The text of the error says what is wrong with the script.
     let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {

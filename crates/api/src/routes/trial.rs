@@ -2,18 +2,13 @@
 
 use super::topics::events::event_state;
 use crate::call::Call;
+use crate::json::rfc3339;
 use crate::reply::Reply;
 use alerting::Trial;
 use api_types::{ComparedTask, ComparedTasks, Cutover, ForeignTopic, ForeignTopics, WithheldEffect};
 use engine::Engine;
-use jiff::Timestamp;
-use model::Time;
 use pipeline::task::Task;
 use std::cmp::Reverse;
-
-fn text(time: Time) -> String {
-    Timestamp::from_nanosecond(time.into()).unwrap_or_default().to_string()
-}
 
 /// GET /trial
 pub async fn show(call: Call) -> Reply {
@@ -23,14 +18,14 @@ pub async fn show(call: Call) -> Reply {
         withheld.iter().flat_map(|(kind, all)| all.latest.iter().map(move |effect| (kind, effect))).collect();
     latest.sort_by_key(|(_, effect)| Reverse(effect.time));
     let effects = latest.into_iter().map(|(kind, effect)| WithheldEffect {
-        time: text(effect.time),
+        time: rfc3339(effect.time),
         kind: kind.name().to_owned(),
         source: effect.source.clone(),
         what: effect.what.clone(),
     });
     let (state, since) = match engine.catalog().trial() {
         Trial::None | Trial::Declined => ("none", None),
-        Trial::Running { since } => ("running", Some(text(since))),
+        Trial::Running { since } => ("running", Some(rfc3339(since))),
         Trial::Ended { .. } => ("ended", None),
     };
     Reply::object(api_types::Trial {
