@@ -17,7 +17,7 @@ pub(super) const ALERTS: Command = Command {
     summary: "Find alerts, and see who silenced or acknowledged them.",
     usage: "Usage: kapacitor alerts [options] [matcher]...
 
-	List the alerts that are not OK, most severe first. Each matcher selects by tag, task, topic, id, level, alertname or severity:
+	List the alerts that are not OK, most severe first. Each matcher selects by a tag, or by a label such as task:
 
 		$ kapacitor alerts
 		$ kapacitor alerts host=db1 'level!=INFO'

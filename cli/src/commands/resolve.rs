@@ -11,8 +11,8 @@ pub(super) const RESOLVE: Command = Command {
     summary: "Resolve alerts manually.",
     usage: "Usage: kapacitor resolve [options] [alert ID]...
 
-	Resolve an alert that cannot recover by itself, as when its host is gone or its task is disabled. Its handlers receive an OK
-	event.
+	Resolve an alert that cannot recover by itself, as when its host is gone or its task is disabled. Its handlers
+	receive an OK event.
 
 		$ kapacitor resolve 'cpu db1'
 		$ kapacitor resolve -comment 'db1 is switched off' -match host=db1

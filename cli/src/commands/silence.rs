@@ -20,7 +20,7 @@ pub(super) const SILENCE: Command = Command {
 	While a silence is active, handlers are not notified of the alerts that it matches. Their topics are still
 	updated. Notifications that are still relevant are sent when the silence expires.
 
-	A matcher selects by tag, task, topic, id, level, alertname or severity; all of them must match:
+	A matcher selects by a tag, or by task, topic, id, level, alertname or severity; all of them must match:
 
 		$ kapacitor silence -for 2h -comment 'new disk' host=db1
 		$ kapacitor silence -for 30m 'topic=~main:.*' 'level!=CRITICAL'

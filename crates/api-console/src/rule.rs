@@ -158,8 +158,11 @@ pub async fn day(server: &Server, task: &str, tags: &TagSet, chart: &Chart) -> C
     let group = summary.groups.iter().find(|one| title(one.node).is_some_and(|title| title == chart.title));
     let now = chart.now.unwrap_or(Time::MAX);
     let hours = group.into_iter().flat_map(|one| one.readings.hours());
-    let points =
-        hours.filter_map(|hour| Some(((hour.start() + HALF_HOUR).min(now), f64::from(hour.peak?.value))));
+    let is_never = |value: f32| running.as_ref().is_some_and(|task| task.graph.is_never(&chart.title, value));
+    let points = hours.filter_map(|hour| {
+        let peak = hour.peak.filter(|peak| !is_never(peak.value))?;
+        Some(((hour.start() + HALF_HOUR).min(now), f64::from(peak.value)))
+    });
     Chart {
         lines: vec![Line { name: "worst value of each hour".to_owned(), points: points.collect() }],
         ..chart.clone()

@@ -9,15 +9,13 @@ use api::{ApiError, Server, handler_request};
 use api_types::NewTemplate;
 use catalog::{Dbrp, Status};
 use console::Place;
+use console::setup::TOPIC;
 use console::setup::{EXISTING, Setup};
 use console::start::Measurement;
 use console::url::Query;
 use engine::NewTask;
 use http::{Method, StatusCode};
 use offline::library::{self, SETS, Set};
-
-/// The topic of the sets' alerts.
-const TOPIC: &str = "alerts";
 
 /// The set that the address names, and where its data arrives.
 async fn chosen(server: &Server, asked: &Asked) -> Result<(&'static Set, Measurement), Reply> {
@@ -50,7 +48,6 @@ pub async fn show(
         query: asked.query.with("kind", kind),
         offer: start::offer(set, &source),
         is_installed: start::is_installed(server, set),
-        topic: TOPIC,
         handlers,
         testable,
         fields: quick::fields(server, kind, typed),
@@ -74,8 +71,7 @@ pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
     };
     match installed.await {
         Ok(()) => Ok(Reply::see_other(&console::url::page(&["setup"], &[("set", set.name)]))),
-        Err(refusal) if refusal.is_forbidden() => Err(refusal.into()),
-        Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.to_string())).await?.reply(asked)),
+        Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.into_notice()?)).await?.reply(asked)),
     }
 }
 

@@ -6,6 +6,9 @@ use crate::text::{plural, shown};
 use crate::url::{Query, page};
 use maud::{Markup, html};
 
+/// The topic of the library's alerts, which gets the first receiver.
+pub const TOPIC: &str = "alerts";
+
 /// A set of the library whose data arrives.
 pub struct Offer {
     pub set: &'static str,
@@ -19,7 +22,6 @@ pub struct Setup {
     pub query: Query,
     pub offer: Offer,
     pub is_installed: bool,
-    pub topic: &'static str,
     /// The IDs of the handlers that the topic has.
     pub handlers: Vec<String>,
     /// Those of them that send notifications themselves.
@@ -66,22 +68,22 @@ fn form(setup: &Setup) -> Markup {
         form.box.fields method="post" action=(setup.query.on(&["setup"])) data-mine {
             @if let Some(why) = &setup.refused { p.error role="alert" { (shown(why)) } }
             @if setup.query.get("kind") == EXISTING {
-                p { "The handlers of the topic " code { (setup.topic) } ": " (shown(&setup.handlers.join(", "))) }
+                p { "The handlers of the topic " code { (TOPIC) } ": " (shown(&setup.handlers.join(", "))) }
             } @else if setup.fields.is_empty() { p { "This receiver is already configured." } }
             @for one in &setup.fields { (field(one)) }
             @if setup.may_change { button.primary { "Enable the rules" } }
         }
         p.meta { "For other receivers and options, " a href="/console/receivers/new-handler" { "add a handler" }
-            " to the topic " code { (setup.topic) } " first." }
+            " to the topic " code { (TOPIC) } " first." }
     }
 }
 
 fn installed(setup: &Setup) -> Markup {
     html! {
-        p.notice role="status" { "The rules are set up. Their alerts go to the handlers of the topic " code { (setup.topic) } "." }
+        p.notice role="status" { "The rules are set up. Their alerts go to the handlers of the topic " code { (TOPIC) } "." }
         div.actions {
             @for id in &setup.testable {
-                form method="post" action=(handler_address(setup.topic, id)) {
+                form method="post" action=(handler_address(TOPIC, id)) {
                     button.primary name="do" value="test" { "Send a test notification to " (shown(id)) }
                 }
             }

@@ -225,7 +225,6 @@ fn setup(is_installed: bool) -> Markup {
         query: query().with("kind", console::setup::EXISTING),
         offer: offer(),
         is_installed,
-        topic: "alerts",
         handlers: vec![evil()],
         testable: vec![evil()],
         kinds: vec![("slack", "Slack")],

@@ -68,7 +68,8 @@ const RECORDED: [Cause; 13] = [
     ("batch", "low", Some("below-threshold"), "v peaked at 88 against a threshold of 90"),
 ];
 
-const CURRENT: [Cause; 9] = [
+const CURRENT: [Cause; 10] = [
+    ("routed", "high", Some("held"), "rule 1 of inhibit_rules: routed/silenced"),
     ("forecast", "high", Some("below-threshold"), "no trend toward the threshold"),
     ("shared", "low", Some("unknown"), "no alert has these tags"),
     ("two", "high", Some("no-receiver"), "peaked at 95 against a threshold of 99"),
@@ -159,8 +160,19 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
     }
     let aggregate = handler("sum", "aggregate", json!({"interval": "1h", "topic": "summaries"}));
     first.engine.define_handler("summarized", aggregate).await.expect("a valid handler");
+    let tree = json!({
+        "route": {"receiver": "ops", "group_wait": "1h"},
+        "receivers": [{"name": "ops", "webhook_configs": [{"url": accepting.url()}]}],
+        "inhibit_rules": [{"source_matchers": ["host=silenced"], "target_matchers": ["host=high"]}],
+    });
+    first.engine.set_routes(tree, false).await.expect("a valid tree");
+    first
+        .engine
+        .define_handler("routed", handler("tree", "route", json!({})))
+        .await
+        .expect("a valid handler");
     first.engine.put_silence(silence("silenced"), None).await.expect("a valid silence");
-    for task in ["cpu", "unheard", "refused", "summarized"] {
+    for task in ["cpu", "unheard", "refused", "summarized", "routed"] {
         first.define(task, &format!("{CPU}.topic('{task}')")).await;
     }
     for (task, script) in OTHERS {

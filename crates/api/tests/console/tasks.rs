@@ -73,7 +73,7 @@ async fn from_data_to_an_alert() {
     );
     assert_eq!(server.post("/write?db=telegraf", "disk,host=db1 used=95").await.status, 204);
     server.settle().await;
-    let events = server.get("/kapacitor/v1/alerts/topics/disk_used/events").await;
+    let events = server.get("/kapacitor/v1/alerts/topics/alerts/events").await;
     assert_has(&events, &["disk_used:host=db1 is CRITICAL: used is 95"]);
     let running = server.get(made.header("Location").expect("it is made")).await;
     assert_has(&running, &["data-auto", "value=\"last:10\"", "used=91"]);

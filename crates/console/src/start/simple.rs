@@ -37,8 +37,8 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         field.replace("{{", "{ {"),
         tick::quote(field)
     );
-    // The library's topic has the first run's receiver. A rule with a receiver of its own must not notify twice.
-    let topic = if query.get("to").is_empty() { "alerts" } else { &id };
+    // A rule with a receiver of its own must not notify twice.
+    let topic = if query.get("to").is_empty() { crate::setup::TOPIC } else { &id };
     let script = format!(
         "{}stream
     // The points to watch. Each group has its own alert.
