@@ -5,6 +5,7 @@ use crate::record::Source;
 use crate::{Alert, Topic};
 use alert::{AlertKey, Handler};
 use model::{Level, Name};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -15,15 +16,22 @@ const SAMPLE_BYTES_MAX: u64 = 32 << 20;
 #[derive(Clone, Debug, Default)]
 pub struct Topics {
     topics: BTreeMap<Name, Topic>,
-    /// The number of firing alerts of each task that has any.
-    firing: BTreeMap<Name, usize>,
+    /// By task and topic.
+    tallies: BTreeMap<(Name, Name), Tally>,
     acks: usize,
     sample_bytes: u64,
-    /// Consecutive alerts usually have equal sources, and can share one.
-    last_source: Arc<Source>,
     pub changed_definitions: BTreeSet<Name>,
     pub changed_counts: BTreeSet<Name>,
     pub changed_alerts: Changed<AlertKey>,
+}
+
+/// The alerts of one task in one topic. There is at least one.
+#[derive(Clone, Debug, Default)]
+struct Tally {
+    alerts: usize,
+    firing: usize,
+    /// That of the latest alert. The next one usually has an equal source, and can share it.
+    source: Arc<Source>,
 }
 
 impl Topics {
@@ -71,7 +79,13 @@ impl Topics {
     }
 
     pub fn has_firing(&self, task: &str) -> bool {
-        self.firing.contains_key(task)
+        let from = self.tallies.range((Name::from(task), Name::default())..);
+        from.take_while(|((of, _), _)| **of == *task).any(|(_, tally)| tally.firing > 0)
+    }
+
+    /// Each task with each topic in which it has firing alerts, sorted by task.
+    pub fn firing_tasks(&self) -> impl Iterator<Item = &(Name, Name)> {
+        self.tallies.iter().filter(|(_, tally)| tally.firing > 0).map(|(key, _)| key)
     }
 
     pub(crate) fn acks(&self) -> usize {
@@ -122,24 +136,27 @@ impl Topics {
     /// Replaces the alerts with one ID, and returns the previous ones.
     pub fn replace(&mut self, name: &Name, id: &Name, mut alerts: Vec<Alert>) -> Vec<Alert> {
         for alert in &mut alerts {
-            if alert.source != self.last_source {
-                self.last_source = alert.source.clone();
+            let tally = self.tallies.entry((alert.source.task.clone(), name.clone())).or_default();
+            if alert.source != tally.source {
+                tally.source = alert.source.clone();
             }
-            alert.source = self.last_source.clone();
+            alert.source = tally.source.clone();
+            tally.alerts += 1;
+            tally.firing += usize::from(alert.is_firing());
             self.sample_bytes += alert.sample_bytes();
             self.acks += usize::from(alert.ack.is_some());
-            if alert.is_firing() {
-                *self.firing.entry(alert.source.task.clone()).or_default() += 1;
-            }
         }
         let before = self.entry(name).replace(id, alerts);
         for alert in &before {
             self.sample_bytes -= alert.sample_bytes();
             self.acks -= usize::from(alert.ack.is_some());
-            if alert.is_firing()
-                && let Some((task, count @ 2..)) = self.firing.remove_entry(&alert.source.task)
+            if let Entry::Occupied(mut tally) = self.tallies.entry((alert.source.task.clone(), name.clone()))
             {
-                self.firing.insert(task, count - 1);
+                tally.get_mut().alerts -= 1;
+                tally.get_mut().firing -= usize::from(alert.is_firing());
+                if tally.get().alerts == 0 {
+                    tally.remove();
+                }
             }
         }
         self.changed_alerts.insert((name.clone(), id.clone()));

@@ -6,7 +6,7 @@ use alerting::{Alert, Alerting};
 use api::Server;
 use api::merged_alerts::{Identity, Merged, is_inhibited};
 use catalog::Catalog;
-use hashbrown::{HashMap, HashSet};
+use hashbrown::HashSet;
 use insight::names::rule;
 use model::{Level, Name, Time};
 use serde_json::{Map, Value, json};
@@ -67,21 +67,13 @@ pub fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// The topics of the tasks that have firing alerts in more than one.
+/// The open topics of the tasks that have firing alerts in more than one.
 fn overlapping(catalog: &Catalog) -> HashSet<&Name> {
-    let mut first_topics: HashMap<&Name, &Name> = HashMap::new();
-    let mut found = HashSet::new();
-    for (name, topic) in catalog.topics() {
-        let mut previous = None;
-        let tasks = topic.firing().map(|(_, alert)| &alert.source.task);
-        for task in tasks.filter(|task| previous.replace(*task) != Some(*task)) {
-            let first = *first_topics.entry(task).or_insert(name);
-            if first != name {
-                found.extend([first, name]);
-            }
-        }
-    }
-    found
+    let topics = &catalog.alerting().topics;
+    let is_open = |topic: &str| topics.get(topic).is_some_and(|topic| topic.is_open());
+    let firing: Vec<_> = topics.firing_tasks().filter(|(_, topic)| is_open(topic)).collect();
+    let of_tasks = firing.chunk_by(|(one, _), (other, _)| one == other);
+    of_tasks.filter(|topics| topics.len() > 1).flatten().map(|(_, topic)| topic).collect()
 }
 
 impl<'c> Firing<'c> {
