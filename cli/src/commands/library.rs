@@ -91,7 +91,7 @@ fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<
             "Next, define a task with kapacitor define ID -file FILE. kapacitor library show TEMPLATE lists its variables."
         }
         _ => {
-            "Their alerts go to the topic alerts. Next, give it a handler with kapacitor define-topic-handler, and check each\n\
+            "Their alerts go to the topic alerts. If it has no handler yet, add one with kapacitor define-topic-handler. Check each\n\
               task with kapacitor show ID, which says if it cannot notify anyone."
         }
     };

@@ -37,7 +37,7 @@ const FLAGS: &[Flag] = &[
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (given, zone) = (flags::parse_anywhere(FLAGS, args)?, &session.surroundings.zone);
-    let Some((task, matchers)) = given.rest.split_first() else {
+    let Some((task, matchers)) = given.rest.split_first().filter(|(task, _)| !task.contains('=')) else {
         return Err(Failure::Arguments("Must specify a task ID".to_owned()));
     };
     let at = given.all("at").last().map(|text| past_time(text, &Timestamp::now().to_zoned(zone.clone())));

@@ -249,7 +249,7 @@ fn enable(start: &Start, rule: &Rule) -> Markup {
         form id=(FORM) method="post" action={ (action) "#next" } data-auto[start.is_retained] data-unsaved[is_edited] {
             p.actions {
                 label { "Name " input name="id" required value=(id) pattern="[\\-._\\p{L}0-9]+" title="Letters, digits, and - . _"; }
-                @if start.may_change { button.primary { "Enable this alert" } }
+                @if start.may_change { button.primary { "Enable this alert" } } @else { span.meta { "Your user may not create tasks." } }
                 (remark(refusal))
             }
             details open[is_edited || refusal.is_some() || !start.problems.is_empty()] {
@@ -405,7 +405,7 @@ stream
         start.query = start.query.with("rp", "");
         let script = start.rule().expect("a rule").script;
         assert!(
-            script.starts_with("dbrp \"telegraf\".\"\"\n\ndbrp \"telegraf\".\"autogen\"\n\nstream\n"),
+            script.starts_with("dbrp \"telegraf\".\"autogen\"\n\ndbrp \"telegraf\".\"\"\n\nstream\n"),
             "{script}"
         );
         assert_eq!(tick::format(&tick::parse(&script).expect("valid")), script);

@@ -16,7 +16,11 @@ const CPU: &str = r#"stream|from().measurement('cpu').where(lambda: "core" == 'a
     |where(lambda: "role" != 'test')
     |alert().id('{{ .TaskName }}/{{ index .Tags "host" }}').warn(lambda: "usage" > 90.0).for(15m).stateChangesOnly()"#;
 
-const OTHERS: [(&str, &str); 8] = [
+const OTHERS: [(&str, &str); 9] = [
+    (
+        "unused-level",
+        r#"stream|from().groupBy('host')|alert().warn(lambda: FALSE).crit(lambda: "usage" == 0.0)"#,
+    ),
     (
         "forecast",
         r#"stream|from().groupBy('host')|linearRegression('usage').period(10m).every(1m).unit(1h).risesTo(100.0)
@@ -68,7 +72,8 @@ const RECORDED: [Cause; 13] = [
     ("batch", "low", Some("below-threshold"), "v peaked at 88 against a threshold of 90"),
 ];
 
-const CURRENT: [Cause; 10] = [
+const CURRENT: [Cause; 11] = [
+    ("unused-level", "low", Some("below-threshold"), "never held: \"usage\" == 0.0"),
     ("routed", "high", Some("held"), "rule 1 of inhibit_rules: routed/silenced"),
     ("forecast", "high", Some("below-threshold"), "no trend toward the threshold"),
     ("shared", "low", Some("unknown"), "no alert has these tags"),
@@ -182,6 +187,16 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
     for cause in RECORDED.into_iter().chain(CURRENT) {
         expect(&members, cause, None).await;
     }
+
+    // An edit above the alert keeps its pending periods.
+    let script = format!("{CPU}.topic('unheard')").replace("'test'", "'staging'");
+    let edit = engine::TaskChange { script: Some(script), ..Default::default() };
+    first.engine.update_task("unheard", edit).await.expect("a valid script");
+    first.engine.reload_task("unheard", false).await.expect("it starts");
+    expect(&members, ("unheard", "rising", Some("pending"), "of 15m"), None).await;
+
+    first.engine.put_silence(silence("high"), None).await.expect("a valid silence");
+    expect(&members, ("cpu", "high", None, "Further notifications are held by the silence high"), None).await;
 
     let last_night = engine::clock::wall();
     join_all(members.iter().map(Member::checkpoint)).await;

@@ -192,13 +192,14 @@ impl Shard {
         self.start(task, definition, restored);
         let at = self.position(&old.task.id).expect("the task was just started");
         let new = &mut self.tasks[at];
-        for node in continued_alerts(&old.task, &new.task, &kept).into_iter().filter(|_| has_state) {
+        let continued = continued_alerts(&old.task, &new.task, &kept);
+        for &node in continued.iter().filter(|_| has_state) {
             if let (Some(old), Some(new)) = (&old.states[node], &mut new.allocate().states[node]) {
                 continue_clocks(&**old, &mut **new);
             }
         }
         if has_state {
-            new.take_summaries(&mut old, &kept);
+            new.take_summaries(&mut old, |node| kept[node].is_some() || continued.contains(&node));
         }
         for (node, from) in kept.into_iter().enumerate() {
             let Some(from) = from else { continue };

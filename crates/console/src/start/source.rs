@@ -58,7 +58,7 @@ impl Measurement {
     /// The retention policies that a task should read.
     pub fn policies(&self) -> Vec<&str> {
         // Points without a policy get one as soon as `default-retention-policy` is set.
-        if self.rp.is_empty() { vec!["", "autogen"] } else { vec![&self.rp] }
+        if self.rp.is_empty() { vec!["autogen", ""] } else { vec![&self.rp] }
     }
 
     /// The `dbrp` statements of a script that reads it.
@@ -118,7 +118,7 @@ pub fn receiver_fields(query: &Query, ready: &[&str], errors: &Errors) -> Markup
     html! {
         p { "Notify "
             label { span.hidden { "Receiver" } select name="to" aria-invalid=[errors.invalid("to")] {
-                option value="" { "only the handlers of its topic" }
+                option value="" { "the handlers of its topic, by default alerts" }
                 @for method in ready { option value=(method) selected[*method == query.get("to")] { (method) } }
                 option value="post" selected[query.get("to") == "post"] { "a URL, by POST" }
             } }

@@ -25,9 +25,10 @@ pub(super) fn was_pending_after(case: &Case<'_>, group: &GroupSummary, fired: Ti
     starts.any(|start| start > fired || fired > case.at)
 }
 
-/// The condition of an alert node's mildest level.
+/// The condition of an alert node's mildest level. Templates disable a level with `FALSE`.
 pub(super) fn of_node(node: &GraphNode) -> String {
-    Level::ALL.iter().find_map(|level| node.definition.condition(*level)).unwrap_or_default()
+    let conditions = Level::ALL.iter().filter_map(|level| node.definition.condition(*level));
+    conditions.min_by_key(|condition| condition == "FALSE").unwrap_or_default()
 }
 
 pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {

@@ -204,6 +204,13 @@ impl<'a> Records<'a> {
         if !has_receiver {
             steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), self.no_receiver(alert)));
         }
+        let silence = explained.iter().find_map(|one| match &one.hold {
+            Some(Hold::Silenced(id)) if one.alert.source.task == alert.source.task => Some(id),
+            _ => None,
+        });
+        if let Some(id) = silence.filter(|_| steps.iter().all(|step| step.stop.is_none())) {
+            steps.push(Step { stop: None, ..self.silenced(id, "Further notifications are held") });
+        }
         if let Some(ack) = &alert.ack {
             let author = if ack.author.is_empty() { String::new() } else { format!(" by {}", ack.author) };
             let text = |time: &str| format!("It was acknowledged{author} at {time}.");

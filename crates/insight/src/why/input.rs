@@ -164,7 +164,7 @@ impl<'a> Walk<'a> {
 
     /// `silent` is the first node whose output is known to have ended.
     fn filtered(&self, node: usize, silent: usize) -> Option<Step> {
-        let filter = self.node(node).definition.filter()?;
+        let filter = self.node(node).definition.filter().filter(|filter| filter != "TRUE")?;
         Some(self.since(silent, Stop::Filtered, &format!("The filter {filter} drops its points")))
     }
 

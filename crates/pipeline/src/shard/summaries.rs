@@ -110,9 +110,9 @@ impl Running {
         })
     }
 
-    /// Continues the summaries of the run that it replaces, if the two have the same nodes and groups. `kept` has the nodes that
-    /// keep their state.
-    pub(crate) fn take_summaries(&mut self, old: &mut Running, kept: &[Option<usize>]) {
+    /// Continues the summaries of the run that it replaces, if the two have the same nodes and groups. `is_continued` selects the
+    /// nodes whose groups keep their levels and pending periods.
+    pub(crate) fn take_summaries(&mut self, old: &mut Running, is_continued: impl Fn(usize) -> bool) {
         let outline = |running: &Running| -> Vec<_> {
             let nodes = running.task.graph.nodes.iter().zip(&running.summaries);
             nodes
@@ -124,8 +124,8 @@ impl Running {
             return;
         }
         self.summaries = std::mem::take(&mut old.summaries);
-        for (summary, from) in self.summaries.iter_mut().zip(kept) {
-            summary.iter_mut().for_each(|summary| summary.transfer(from.is_some()));
+        for (node, summary) in self.summaries.iter_mut().enumerate() {
+            summary.iter_mut().for_each(|summary| summary.transfer(is_continued(node)));
         }
     }
 }
