@@ -7,10 +7,13 @@
 //! Each simulation runs in a new process, because global and thread-local state would otherwise differ between runs.
 
 mod clock;
+mod epoll;
 mod process;
+mod readiness;
 mod scheduler;
 mod sockets;
 mod threads;
+mod turn;
 
 pub use process::{Outcome, Test};
 pub use scheduler::{in_group, pause_group, set_offline};

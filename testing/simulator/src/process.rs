@@ -58,6 +58,8 @@ impl Test {
             .env(SEED_VARIABLE, seed.to_string())
             .env(INPUT_VARIABLE, input_file)
             .env("TMPDIR", directory.path());
+        // Each HTTP client would otherwise parse the machine's certificate authorities.
+        child.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
         let begun = Instant::now();
         let ended = child.output().expect("the test binary starts");
         let mut output = String::from_utf8_lossy(&ended.stderr).into_owned();

@@ -1,6 +1,7 @@
 //! Decides which thread runs. Exactly one does; it passes its turn on when it blocks or wakes another.
 
-use crate::threads::Turn;
+use crate::readiness::Readiness;
+use crate::turn::Turn;
 use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::os::fd::RawFd;
@@ -37,6 +38,7 @@ pub struct Scheduler {
     /// The source of `getrandom`.
     pub entropy: Chance,
     pub last_port: u16,
+    pub readiness: Readiness,
     order: Chance,
     /// In the order of their creation.
     threads: Vec<Thread>,
@@ -70,6 +72,7 @@ pub fn start(seed: u64) {
         now: Duration::ZERO,
         entropy: Chance::new(seed ^ 0x5eed),
         last_port: 10_000,
+        readiness: Readiness::default(),
         order: Chance::new(!seed),
         threads: Vec::new(),
         created: 0,
@@ -86,7 +89,7 @@ pub fn start(seed: u64) {
 pub fn admission(turn: &'static Turn) -> impl FnOnce() {
     let scheduler = SCHEDULER.get();
     move || {
-        turn.take();
+        turn.enter();
         SCHEDULER.set(scheduler);
     }
 }
@@ -122,14 +125,15 @@ pub fn wake(futex: usize, count: usize) -> usize {
 
 /// Takes the calling thread out of the simulation.
 pub fn exit() {
-    let next = with(|scheduler| {
-        let ended = Wait::Exit(scheduler.threads.remove(scheduler.running).handle);
+    let turns = with(|scheduler| {
+        let own = scheduler.threads.remove(scheduler.running);
+        let ended = Wait::Exit(own.handle);
         scheduler.threads.iter_mut().filter(|one| one.wait == ended).for_each(|one| one.wait = Wait::Nothing);
         let next = scheduler.choose();
-        scheduler.run(next)
+        (own.turn, scheduler.run(next))
     });
     SCHEDULER.set(std::ptr::null_mut());
-    next.inspect(|turn| turn.give());
+    turns.inspect(|(own, next)| own.leave_to(next));
 }
 
 fn switch(choose: impl FnOnce(&mut Scheduler) -> usize) {
@@ -138,8 +142,7 @@ fn switch(choose: impl FnOnce(&mut Scheduler) -> usize) {
         (own, scheduler.run(next))
     });
     if let Some((own, next)) = turns.filter(|(own, next)| !std::ptr::eq(*own, *next)) {
-        next.give();
-        own.take();
+        own.pass_to(next);
     }
 }
 
@@ -231,18 +234,16 @@ impl Scheduler {
         }
     }
 
-    /// Only simulated threads write to these descriptors, so the result does not depend on real time.
     fn poll(&mut self) {
         let watched = |thread: &Thread| match thread.wait {
-            Wait::Readable(fd) => Some(libc::pollfd { fd, events: libc::POLLIN, revents: 0 }),
+            Wait::Readable(descriptor) => Some(descriptor),
             _ => None,
         };
-        let mut descriptors: Vec<libc::pollfd> = self.threads.iter().filter_map(watched).collect();
-        // SAFETY: the pointer and the length are those of the vector.
-        unsafe { libc::poll(descriptors.as_mut_ptr(), descriptors.len() as libc::nfds_t, 0) };
-        let waiting = self.threads.iter_mut().filter(|thread| watched(thread).is_some());
-        for (thread, _) in waiting.zip(descriptors).filter(|(_, descriptor)| descriptor.revents != 0) {
-            (thread.wait, thread.deadline) = (Wait::Nothing, None);
+        self.readiness.poll(self.threads.iter().filter_map(watched));
+        for thread in &mut self.threads {
+            if watched(thread).is_some_and(|descriptor| self.readiness.is_readable(descriptor)) {
+                (thread.wait, thread.deadline) = (Wait::Nothing, None);
+            }
         }
     }
 }

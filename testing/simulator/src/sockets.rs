@@ -6,11 +6,9 @@
     reason = "the contracts are those of the C library"
 )]
 
-use crate::clock::now;
 use crate::real;
 use crate::scheduler::{Wait, block, is_offline, is_simulated, with};
 use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
-use std::time::Duration;
 
 type UseAddress = unsafe extern "C" fn(c_int, *const sockaddr, socklen_t) -> c_int;
 type GetAddress = unsafe extern "C" fn(c_int, *mut sockaddr, *mut socklen_t) -> c_int;
@@ -63,6 +61,11 @@ unsafe fn unreachable() -> c_int {
     -1
 }
 
+/// Every function that can make the other end readable or writable must call this.
+fn note_traffic() {
+    with(|scheduler| scheduler.readiness.invalidate());
+}
+
 /// Lets other threads run until a blocking socket can be read.
 unsafe fn await_input(socket: c_int) {
     if is_simulated() && libc::fcntl(socket, libc::F_GETFL) & libc::O_NONBLOCK == 0 {
@@ -87,6 +90,7 @@ unsafe extern "C" fn connect(socket: c_int, address: *const sockaddr, length: so
     if is_offline() {
         return unreachable();
     }
+    note_traffic();
     let connect = |address, length| real!(connect(socket, address, length): UseAddress);
     if is_simulated() { with_unix(address, connect) } else { connect(address, length) }
 }
@@ -116,6 +120,7 @@ unsafe extern "C" fn accept4(
 #[unsafe(no_mangle)]
 unsafe extern "C" fn recv(socket: c_int, buffer: *mut c_void, length: usize, flags: c_int) -> isize {
     await_input(socket);
+    note_traffic();
     real!(recv(socket, buffer, length, flags): unsafe extern "C" fn(c_int, *mut c_void, usize, c_int) -> isize)
 }
 
@@ -132,22 +137,15 @@ unsafe extern "C" fn setsockopt(
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn epoll_wait(
-    epoll: c_int,
-    events: *mut libc::epoll_event,
-    capacity: c_int,
-    millis: c_int,
-) -> c_int {
-    type EpollWait = unsafe extern "C" fn(c_int, *mut libc::epoll_event, c_int, c_int) -> c_int;
-    let wait = |millis| real!(epoll_wait(epoll, events, capacity, millis): EpollWait);
-    if !is_simulated() {
-        return wait(millis);
-    }
-    block(
-        Wait::Readable(epoll),
-        u64::try_from(millis).ok().map(|millis| now() + Duration::from_millis(millis)),
-    );
-    wait(0)
+unsafe extern "C" fn send(socket: c_int, buffer: *const c_void, length: usize, flags: c_int) -> isize {
+    note_traffic();
+    real!(send(socket, buffer, length, flags): unsafe extern "C" fn(c_int, *const c_void, usize, c_int) -> isize)
+}
+
+#[unsafe(no_mangle)]
+unsafe extern "C" fn shutdown(socket: c_int, how: c_int) -> c_int {
+    note_traffic();
+    real!(shutdown(socket, how): unsafe extern "C" fn(c_int, c_int) -> c_int)
 }
 
 /// HTTP clients send their requests with this.
@@ -160,5 +158,6 @@ unsafe extern "C" fn writev(file: c_int, buffers: *const libc::iovec, count: c_i
     {
         return unreachable() as isize;
     }
+    note_traffic();
     real!(writev(file, buffers, count): unsafe extern "C" fn(c_int, *const libc::iovec, c_int) -> isize)
 }

@@ -8,39 +8,14 @@
 use crate::clock::{duration, getrandom, now};
 use crate::real;
 use crate::scheduler::{self, Wait, block, is_simulated, with};
+use crate::turn::Turn;
 use libc::{c_int, c_long, c_void, pthread_attr_t, pthread_t};
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU32, Ordering::AcqRel, Ordering::Relaxed, Ordering::Release};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 type Routine = extern "C" fn(*mut c_void) -> *mut c_void;
 
-/// A real futex on which a simulated thread waits until it may run.
-pub struct Turn(AtomicU32);
-
-impl Turn {
-    pub fn new() -> &'static Turn {
-        Box::leak(Box::new(Turn(AtomicU32::new(0))))
-    }
-
-    pub fn give(&self) {
-        self.0.store(1, Release);
-        self.futex(libc::FUTEX_WAKE, 1);
-    }
-
-    pub fn take(&self) {
-        while self.0.swap(0, AcqRel) == 0 {
-            self.futex(libc::FUTEX_WAIT, 0);
-        }
-    }
-
-    fn futex(&self, operation: c_int, value: c_long) {
-        let operation = (operation | libc::FUTEX_PRIVATE_FLAG).into();
-        // SAFETY: the address is that of a live atomic.
-        unsafe { real_syscall(libc::SYS_futex, [self.0.as_ptr() as c_long, operation, value, 0, 0, 0]) };
-    }
-}
-
-unsafe fn real_syscall(number: c_long, [a, b, c, d, e, f]: [c_long; 6]) -> c_long {
+pub unsafe fn real_syscall(number: c_long, [a, b, c, d, e, f]: [c_long; 6]) -> c_long {
     real!(syscall(number, a, b, c, d, e, f): unsafe extern "C" fn(c_long, ...) -> c_long)
 }
 

@@ -1,7 +1,7 @@
 //! The end of a story: all faults are over, and everything must come out right.
 
 use super::coverage::Excuse;
-use super::member::{Client, name};
+use super::member::{Client, Member, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
 use super::points::{ENDPOINTS, next_point, probe};
 use super::story::Story;
@@ -73,6 +73,8 @@ impl Story {
         self.log.note("all points are written".to_owned());
         self.remove();
         self.complete_removal().await?;
+        // No member reads a checkpoint from here on, and their entries would hide a cluster that stalls when it is idle.
+        self.members.iter().for_each(Member::stop_forcing_checkpoints);
         match &mut self.pager {
             Some(pager) => pager.stop().await,
             None => Ok(()),

@@ -18,6 +18,7 @@ use tempfile::TempDir;
 use test_cluster::net::Net;
 use test_support::{LIMIT, until_async};
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::task::JoinHandle;
 
 /// Shards of a simulated cluster.
 pub const SHARDS: u32 = 2;
@@ -70,6 +71,7 @@ pub struct Member {
 pub struct Life {
     engine: Arc<Engine>,
     runtime: Runtime,
+    checkpoints: JoinHandle<()>,
 }
 
 /// Asks a member until it is killed.
@@ -165,9 +167,9 @@ impl Member {
                 }
                 engine.disk().0.slow_down(self.cluster.flush_time);
                 engine.disk().1.simulated().expect_power_failure();
-                runtime
+                let checkpoints = runtime
                     .spawn(checkpoint_regularly(Arc::downgrade(&engine), self.cluster.checkpoint_interval));
-                self.life = Some(Life { engine, runtime });
+                self.life = Some(Life { engine, runtime, checkpoints });
             }
             Err(why) => {
                 runtime.shutdown_background();
@@ -175,6 +177,11 @@ impl Member {
             }
         }
         Ok(())
+    }
+
+    /// Leaves checkpoints to the server's own schedule, until the next start.
+    pub fn stop_forcing_checkpoints(&self) {
+        self.life.iter().for_each(|life| life.checkpoints.abort());
     }
 
     /// Kills the member, and waits until nothing uses its disk any more. With `power_off` it loses what was not
@@ -198,7 +205,7 @@ impl Member {
 
     /// Ends the member at this moment. Its disk may be used until [`Member::close`] returns.
     pub fn switch_off(&mut self, power_off: bool) -> Option<Arc<Engine>> {
-        let Life { engine, runtime } = self.life.take()?;
+        let Life { engine, runtime, .. } = self.life.take()?;
         // First of all it falls silent: nobody may hear of anything that it loses.
         self.cluster.net.leave(self.id);
         super::coverage::Path::ProcessEnded.count();
