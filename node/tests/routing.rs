@@ -69,6 +69,22 @@ fn an_export_has_no_secrets_and_applies_without_a_change() {
 }
 
 #[test]
+fn apply_omits_only_the_warning_about_a_tree_that_it_creates() {
+    let site = Site::new();
+    let _server = site.start();
+    let apply = |id: &str| {
+        let handler = format!("id: {id}\ntopic: t\nkind: route\nmatch: level() == 'CRITICAL'\n");
+        site.save(&format!("in/handlers/{id}.yaml"), &handler);
+        let ran = site.try_kapacitor(&["apply", "-yes", "-f", &site.path("in").display().to_string()]);
+        assert!(ran.success && ran.stderr.contains("write CRITICAL without quotes"), "{ran:?}");
+        ran.stderr
+    };
+    assert!(apply("first").contains("no routing tree"));
+    site.save("in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+    assert!(!apply("second").contains("no routing tree"));
+}
+
+#[test]
 fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
     let (site, receiver) = (Site::new(), Server::start(|_| Response::status(200)));
     site.save("load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));

@@ -308,10 +308,11 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     // The server warns that a route handler lacks the tree which is about to be created.
     let creates_tree =
         changes.iter().any(|change| matches!(change, Change::Create(new) if new.kind == What::Routes));
-    let awaits_tree =
-        |new: &Definition| creates_tree && new.request.get("kind").is_some_and(|kind| kind == alert::ROUTE);
     for found in &checked.warnings {
-        if let Some(definition) = find(&found.kind, &found.id).filter(|new| !awaits_tree(new)) {
+        if creates_tree && found.warning == alert::NO_TREE_WARNING {
+            continue;
+        }
+        if let Some(definition) = find(&found.kind, &found.id) {
             tell_warnings(session, &definition.path, std::slice::from_ref(&found.warning))?;
         }
     }

@@ -34,8 +34,8 @@ pub use matching::Matcher;
 pub use names::{check_handler_id, check_new_name, check_task_id, check_topic_name};
 pub use payload::{event_json, row_json};
 pub use role::{
-    AGGREGATE, Aggregate, CATCH_UP, ESCALATE, Escalate, PUBLISH, RECEIVER, RECEIVER_PREFIX, REPEAT_INTERVAL,
-    ROUTE, Role, catches_up, repeat_interval, waits,
+    AGGREGATE, Aggregate, CATCH_UP, ESCALATE, Escalate, NO_TREE_WARNING, PUBLISH, RECEIVER, RECEIVER_PREFIX,
+    REPEAT_INTERVAL, ROUTE, Role, catches_up, repeat_interval, waits,
 };
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;

@@ -22,6 +22,9 @@ pub const ESCALATE: &str = "escalate";
 /// Kind of the handlers that give alerts to the routing tree.
 pub const ROUTE: &str = "route";
 
+/// The warning about such a handler on a server without a tree. The CLI recognizes it by this text.
+pub const NO_TREE_WARNING: &str = "there is no routing tree; see kapacitor routes apply";
+
 /// Kind of the handlers that stand for the integrations of a routing tree's receivers. Users cannot define them.
 pub const RECEIVER: &str = "receiver";
 

@@ -56,9 +56,7 @@ impl Engine {
         });
         let deprecated = handler::deprecation(spec, &self.configuration().borrow()).map(str::to_owned);
         let lacks_tree = *spec.kind == *alert::ROUTE && self.catalog().routes().is_none();
-        let unusable = unusable.or_else(|| {
-            lacks_tree.then(|| "there is no routing tree; see kapacitor routes apply".to_owned())
-        });
+        let unusable = unusable.or_else(|| lacks_tree.then(|| alert::NO_TREE_WARNING.to_owned()));
         unusable.into_iter().chain(deprecated).chain(handler::definition::warnings(spec)).collect()
     }
 
