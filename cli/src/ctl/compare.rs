@@ -7,7 +7,7 @@ mod tally;
 use super::predecessor;
 use super::session::{Failure, Session};
 use super::{Command, Given, duration};
-use crate::client::{BASE, Client, ClientError, decode, escape, topic_path};
+use crate::client::{BASE, Client, ClientError, decode};
 use crate::flags::{Flag, Kind};
 use api_types::{ComparedTask, ComparedTasks};
 use episode::{Allowance, Seen, Side};
@@ -116,11 +116,10 @@ fn observe(tally: &mut Tally, [old, new]: [&Client; 2], now: Duration) -> Result
     for (topic, events) in predecessor::firing(old, |topic| tally.has_topic(topic))? {
         on_old.extend(events.iter().map(|event| (key(&topic, event), seen(&event["state"]))));
     }
+    let [mut of_old, mut of_new] = [old, new].map(predecessor::LastEvents::new);
     let last_event = |side, key: &Key| {
-        let client = if side == Side::Old { old } else { new };
-        let event =
-            client.json(&format!("{}/events/{}", topic_path(&key.topic), escape(&key.id)), &[]).ok()?;
-        Some(seen(&event["state"]).time)
+        let events = if side == Side::Old { &mut of_old } else { &mut of_new };
+        Some(seen(&events.get(&key.topic, &key.id)?["state"]).time)
     };
     tally.observe(now, [&on_old, &firing(new)?], last_event);
     Ok(())

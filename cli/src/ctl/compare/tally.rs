@@ -118,19 +118,14 @@ impl Tally {
         &mut self,
         now: Duration,
         firing: [&Firing; 2],
-        last_event: impl Fn(Side, &Key) -> Option<Timestamp>,
+        mut last_event: impl FnMut(Side, &Key) -> Option<Timestamp>,
     ) {
         self.watched = now;
         for (key, seen) in firing.into_iter().flatten() {
-            if let Some(tasks) = self.by_topic.get(&key.topic).filter(|_| !self.open.contains_key(key)) {
-                let longest = |of: fn(&Allowance) -> Duration| {
-                    tasks.iter().map(|(_, one)| of(one)).max().unwrap_or_default()
-                };
-                let allowance = Allowance {
-                    tolerance: longest(|one| one.tolerance),
-                    warm_at: longest(|one| one.warm_at),
-                };
-                self.open.insert(key.clone(), Episode::new(allowance, seen.time));
+            let Some(allowance) = self.allowance(&key.topic, seen.task.as_ref()) else { continue };
+            let episode = self.open.entry(key.clone()).or_insert_with(|| Episode::new(allowance, seen.time));
+            if seen.task.is_some() {
+                episode.allowance = allowance;
             }
         }
         self.open
@@ -148,6 +143,23 @@ impl Tally {
         }
     }
 
+    /// An alert's task or, while that is unknown, all tasks of its topic.
+    fn candidates(&self, topic: &str, task: Option<&String>) -> impl Iterator<Item = &(String, Allowance)> {
+        self.by_topic
+            .get(topic)
+            .into_iter()
+            .flatten()
+            .filter(move |(id, _)| task.is_none_or(|task| task == id))
+    }
+
+    /// The longest among the candidates.
+    fn allowance(&self, topic: &str, task: Option<&String>) -> Option<Allowance> {
+        self.candidates(topic, task).map(|(_, allowance)| *allowance).reduce(|one, other| Allowance {
+            tolerance: one.tolerance.max(other.tolerance),
+            warm_at: one.warm_at.max(other.warm_at),
+        })
+    }
+
     /// Notes that a reading has failed.
     pub fn skip(&mut self) {
         self.open.values_mut().for_each(Episode::interrupt);
@@ -155,9 +167,8 @@ impl Tally {
 
     /// An alert of an unknown task in a shared topic proves none of them, and casts doubt on all.
     fn tasks_of(&self, key: &Key, episode: &Episode) -> Vec<String> {
-        let all = self.by_topic.get(&key.topic).into_iter().flatten().map(|(task, _)| task);
         let tasks: Vec<String> =
-            all.filter(|task| episode.task.as_ref().is_none_or(|own| own == *task)).cloned().collect();
+            self.candidates(&key.topic, episode.task.as_ref()).map(|(task, _)| task.clone()).collect();
         if tasks.len() > 1 && episode.outcome() == Outcome::Same { Vec::new() } else { tasks }
     }
 
@@ -201,7 +212,7 @@ mod tests {
             task("a", &["shared"], 0),
             task("b", &["shared"], 0),
             task("brief", &["brief"], 0),
-            task("cold", &["cold"], 60),
+            task("cold", &["cold", "shared"], 60),
             task("lost", &["lost"], 0),
             task("new", &["shared"], 0),
             task("rollup", &[], 0),
