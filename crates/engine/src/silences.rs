@@ -6,6 +6,8 @@ use alert::SilenceSpec;
 use alerting::record::Selected;
 use catalog::{Command, User};
 use member::batches::command_parts;
+use member::host::SETTLE_TIMEOUT;
+use member::wire::Settled;
 use model::{Event, Name, Time};
 use std::sync::Arc;
 
@@ -43,6 +45,12 @@ impl Engine {
         author: String,
         comment: String,
     ) -> Result<(), TaskError> {
+        if self.no_quorum().is_none() {
+            // Repeated events are published with a delay, and would fire the alerts again.
+            let applied = self.catalog().applied();
+            let _ = tokio::time::timeout(SETTLE_TIMEOUT, self.membership.settle(applied, Settled::Published))
+                .await;
+        }
         let limits = self.host.replicated.outbox_limits();
         let command = frozen::proposal(
             &self.catalog(),

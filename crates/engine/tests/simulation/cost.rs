@@ -189,6 +189,35 @@ fn events_that_change_nothing_take_one_entry_a_second_and_delay_no_change() {
 }
 
 #[test]
+fn a_delayed_repeat_does_not_undo_a_resolve() {
+    super::scene(async || {
+        for size in [1, 3] {
+            let (story, members) = open(size, whole_turns).await;
+            story.define_task("repeats", ALERT).await.unwrap();
+            fleet(&members, 0..4, |host, second| format!("m,host=h{host} v=99 {second}")).await;
+            let firing = members[0].ask(async |engine| {
+                let selected = |host| alerting::record::Selected {
+                    topic: "cost".into(),
+                    id: format!("m:host=h{host}").into(),
+                    task: None,
+                    level: model::Level::Critical,
+                };
+                let collected = engine.catalog().topic("cost").unwrap().collected();
+                assert!(collected < u64::from(4 * HOSTS), "no event is delayed");
+                engine
+                    .resolve((0..HOSTS).map(selected).collect(), String::new(), String::new())
+                    .await
+                    .unwrap();
+                sleep(3 * SECOND).await;
+                engine.catalog().topic("cost").unwrap().events(model::Level::Info).count()
+            });
+            assert_eq!(firing.await, Some(0));
+            story.close().await;
+        }
+    });
+}
+
+#[test]
 fn frequent_events_of_one_alert_are_logged_as_a_count() {
     super::scene(async || {
         let (story, members) = open(3, whole_turns).await;
