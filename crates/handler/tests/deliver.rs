@@ -129,6 +129,17 @@ async fn a_receiver_that_comes_back_gets_everything_at_once() {
 }
 
 #[tokio::test]
+async fn the_first_success_releases_a_backlog_from_before_a_restart() {
+    let receiver = Receiver::start(&[]);
+    let (mut rig, spec) = (Rig::new(fast()), post("p", &receiver.url()));
+    let mut restored = delivery(1, "old", Level::Critical, &spec);
+    (restored.attempts, restored.next_at) = (8, i64::MAX);
+    assert!(rig.deliverer.submit(restored));
+    rig.submit(2, "new", Level::Critical, &spec);
+    assert_eq!(rig.delivered(2).await, [2, 1]);
+}
+
+#[tokio::test]
 async fn a_full_lane_drops_the_oldest_and_says_so() {
     let receiver = Receiver::start(&["never"]);
     let spec = post("p", &receiver.url());

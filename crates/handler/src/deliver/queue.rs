@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 /// Failures in a row after which a lane tries one delivery at a time, with pauses.
 const FAILURES_MAX: u32 = 3;
-/// The longest pause of a lane whose receiver is down, and so the longest time until it notices that the receiver is back.
+/// The longest pause of a lane whose receiver is down. Each delivery also has its own backoff.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The number of waiting deliveries per additional concurrent attempt. A lane that keeps up makes
 /// its deliveries strictly one after the other, as Kapacitor does.
@@ -145,6 +145,10 @@ impl State {
     pub fn insert(&mut self, delivery: Delivery, settings: &Settings) {
         let (id, attempts) = (delivery.id, delivery.attempts);
         let follows_refusal = id.is_planned() && attempts > 0 && delivery.next_at == 0;
+        if !id.is_planned() {
+            // An outage outlasts a restart or a change of owner, and its end must still release the backlog.
+            self.failures = self.failures.max(attempts);
+        }
         let event: Arc<str> = delivery.event.state.id.as_str().into();
         self.bytes += delivery.bytes();
         self.index.insert(id, event.clone());
