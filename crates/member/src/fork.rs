@@ -80,7 +80,8 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     host.replicated.save()?;
     host.recovery.state.copy_to(&data_dir.state_dir())?;
     let state = State::open(data_dir.state_dir())?;
-    let (log, _) = Log::open(data_dir.log_dir(), store::Options::default())?;
+    let options = store::Options { segment_bytes: host.options.log_segment_bytes, ..Default::default() };
+    let (log, _) = Log::open(data_dir.log_dir(), options)?;
     let mut catalog = load_catalog(&state)?;
     let mut first = Vec::new();
     for shard in 0..host.options.shards {
