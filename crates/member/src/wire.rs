@@ -57,7 +57,7 @@ pub enum Join {
     },
     /// Asks the receiver not to bootstrap, and to wait only for this member. The response is a `Result<(), String>`.
     WaitFor(Founder),
-    /// Asks whether the receiver is about to bootstrap a cluster, or has done so. The response is a `bool`.
+    /// Asks whether the receiver has begun to bootstrap a cluster, or will because it has data. The response is a `bool`.
     Founds,
 }
 

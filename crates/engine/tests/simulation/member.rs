@@ -141,6 +141,11 @@ impl Member {
         self.cluster.alone_after = Some(after);
     }
 
+    /// Gives a member that is down the configuration of another cluster. It keeps its data.
+    pub fn reconfigure(&mut self, cluster: &Cluster) {
+        self.cluster = cluster.clone();
+    }
+
     pub async fn start(&mut self) -> Result<(), String> {
         if self.life.is_some() {
             return Ok(());

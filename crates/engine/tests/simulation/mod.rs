@@ -49,6 +49,7 @@
 
 mod backup;
 mod batching;
+mod conversion;
 mod cost;
 mod coverage;
 mod damage;

@@ -6,6 +6,7 @@ use crate::error::Error;
 use crate::wire::{self, Founder, Join};
 use catalog::Command;
 use cluster::MemberId;
+use cluster::gossip::Seen;
 use cluster::raft::Error as RaftError;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
@@ -72,8 +73,29 @@ impl Member {
         self.promise.candidate().filter(|candidate| candidate.id != self.me())
     }
 
+    /// Whether this member, rather than one of `others`, bootstraps. One with data goes first, because it could not join another
+    /// cluster. Then the lowest name decides. Fails while a rival claims the bootstrap or does not respond.
+    pub(super) async fn is_first_candidate(&self, others: &[&Seen]) -> Result<bool, Failure> {
+        let has_data = self.is_only_voter();
+        let sorts_first = |other: &Seen| other.about.name <= self.options.name;
+        if !has_data && others.iter().any(|other| sorts_first(other)) {
+            return Ok(false);
+        }
+        if self.is_bootstrapping() {
+            return Ok(true);
+        }
+        for rival in others.iter().filter(|other| !has_data || sorts_first(other)) {
+            if self.call_join(rival.about.id, &Join::Founds).await? {
+                return Err(transient!("waiting for {} to bootstrap the cluster", rival.about.name));
+            }
+        }
+        Ok(true)
+    }
+
     /// Bootstraps the cluster `id` once all `others` have promised to wait.
     pub(super) async fn bootstrap(&self, id: &str, others: &[MemberId]) -> Result<(), Failure> {
+        // A sole voter with an earlier promise may have bootstrapped the cluster before a restart.
+        let may_have_bootstrapped = self.is_only_voter() && self.is_bootstrapping();
         let attempt = uuid::Uuid::new_v4().as_u64_pair().0;
         let candidate = Founder { id: self.me(), name: self.options.name.clone(), attempt };
         block_in_place(|| self.promise.grant(&candidate))?;
@@ -86,8 +108,7 @@ impl Member {
                 .map_err(|why| why.context(format!("{name} does not let this member bootstrap the cluster")))
         });
         if let Err(why) = try_join_all(requests).await {
-            // A sole voter may have bootstrapped the cluster before a restart.
-            if !self.is_only_voter() {
+            if !may_have_bootstrapped {
                 block_in_place(|| self.promise.release(&candidate))?;
             }
             return Err(why);
@@ -159,8 +180,14 @@ impl Member {
         "the new member restarts to leave its own, empty cluster; add it again".to_owned()
     }
 
+    /// Whether others must leave the bootstrap to this member: it has begun, or it has data and is free to begin.
+    pub(super) fn claims_bootstrap(&self) -> bool {
+        let is_free = self.options.bootstrap_expect > 0 && self.other_candidate().is_none();
+        self.is_bootstrapping() || self.is_only_voter() && is_free
+    }
+
     /// Whether this member is about to bootstrap a cluster, or has done so.
-    pub(super) fn is_bootstrapping(&self) -> bool {
+    fn is_bootstrapping(&self) -> bool {
         self.promise.candidate().is_some_and(|candidate| candidate.id == self.me())
     }
 

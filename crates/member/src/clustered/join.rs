@@ -350,9 +350,8 @@ impl Member {
         if expected == 1 && sees_no_peer && self.age() < DISCOVERY_TIMEOUT {
             return Err(transient!("looking for a cluster among the peers before bootstrapping one"));
         }
-        let smallest = members.iter().all(|seen| self.options.name < seen.about.name);
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();
-        if smallest { self.bootstrap(own, &others).await } else { Ok(()) }
+        if self.is_first_candidate(&members).await? { self.bootstrap(own, &others).await } else { Ok(()) }
     }
 
     /// Asks each of `members` in turn, since one may be unreachable or without quorum.

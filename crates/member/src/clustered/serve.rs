@@ -139,7 +139,7 @@ impl Member {
                 Join::WaitFor(candidate) => {
                     Ok(wire::encode(&self.wait_for(&candidate).map_err(String::from)))
                 }
-                Join::Founds => Ok(wire::encode(&self.is_bootstrapping())),
+                Join::Founds => Ok(wire::encode(&self.claims_bootstrap())),
             },
             kind::PROPOSE => Ok(wire::encode(&self.propose_here(body.clone()).await)),
             kind::READ_INDEX => Ok(wire::encode(&self.read_index_here().await)),
