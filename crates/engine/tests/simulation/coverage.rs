@@ -122,6 +122,8 @@ counted! {
         UnorderedRun,
         /// A change of level made no event, because late points had put the alert node at that level. The next point makes it.
         ChangeHiddenByLatePoints,
+        /// A level was still queued in a member when it rejoined, and the cluster had a later event by the time of its backfill.
+        OvertakenBeforeBackfill,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
         /// A run whose clocks were set forward at the end, so that skewed timers end.

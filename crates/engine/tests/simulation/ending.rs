@@ -3,6 +3,7 @@
 use super::coverage::Excuse;
 use super::member::{Client, Member, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
+use super::pager::Pager;
 use super::points::{ENDPOINTS, next_point, probe};
 use super::story::Story;
 use super::writers::write_lines;
@@ -168,8 +169,9 @@ impl Story {
             Err(why) => return vec![why],
         };
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
+        let left = self.pager.as_ref().map(Pager::left_to_backfill).unwrap_or_default();
         let mut verdict = match self.is_unordered() {
-            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed)),
+            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &left),
             false => reference.compare(&rows, &self.sink.accepted()),
         };
         self.unkeyed.check(client, &mut verdict).await;

@@ -27,6 +27,7 @@ impl Excuse {
             Excuse::ChangeHiddenByLatePoints => {
                 (AVAILABILITY, "can keep its previous level until its next point")
             }
+            Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
@@ -57,6 +58,7 @@ impl Excuse {
             | Excuse::MissingBeforeProvisional
             | Excuse::UnorderedRun
             | Excuse::ChangeHiddenByLatePoints
+            | Excuse::OvertakenBeforeBackfill
             | Excuse::StaleAlertInGroup
             | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,

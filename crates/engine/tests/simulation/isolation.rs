@@ -3,7 +3,9 @@
 use super::member::name;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::writers::write_lines;
-use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, handler, point, prometheus_alert, silence};
+use crate::support::receivers::{
+    CRITICAL, OK, TOPIC, WARNING, group_id, handler, point, prometheus_alert, silence,
+};
 use catalog::received::RECEIVED;
 use catalog::rejoin::BUILT_IN;
 use engine::clock::wall;
@@ -63,6 +65,25 @@ fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recov
         for host in HOSTS {
             assert_eq!(scene.story.receivers.changes("script", host), [CRITICAL, OK], "{host}");
         }
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn the_backfill_sends_what_an_isolated_member_could_not_unless_the_cluster_has_a_later_event() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        scene.story.isolate(3).await;
+        simulator::set_offline(3, true);
+        scene.write(3, &["kept", "overtaken"], CRITICAL).await;
+        scene.write(3, &["kept"], WARNING).await;
+        scene.write(1, &["overtaken"], WARNING).await;
+        scene.wait_for(&["overtaken"], WARNING).await;
+        scene.story.cluster.net.heal();
+        until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.changes("script", "kept"), [CRITICAL, WARNING]);
+        assert_eq!(scene.story.receivers.changes("script", "overtaken"), [WARNING]);
         scene.story.close().await;
     });
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const SHOWN_MAX: usize = 4;
 
 /// Id, time and level of an event.
-type EventKey = (String, String, String);
+pub type EventKey = (String, String, String);
 
 #[derive(Clone, Debug)]
 pub struct Reference {
@@ -172,11 +172,13 @@ impl Reference {
     }
 
     /// Compares what does not depend on the order of the points: their number, the levels that were notified, and the last levels.
+    /// `left_to_backfill` has the events that were queued in members when they had stopped notifying to rejoin.
     pub fn compare_unordered(
         &self,
         rows: &Rows,
         deliveries: &[(String, String)],
         levels: &Levels,
+        left_to_backfill: &BTreeSet<EventKey>,
     ) -> Verdict {
         let mut verdict = Verdict { wrong: Vec::new(), excuses: vec![Excuse::UnorderedRun] };
         for endpoint in ["count", "visits"] {
@@ -184,12 +186,17 @@ impl Reference {
             verdict.wrong.extend(differences("the count", &found, &expected));
         }
         verdict.wrong.extend(differences("the last level", levels, &self.levels));
-        self.compare_notified_levels(deliveries, &mut verdict);
+        self.compare_notified_levels(deliveries, left_to_backfill, &mut verdict);
         verdict
     }
 
     /// Each event must have the level of the point at its time, and each level at which an alert has fired must be notified.
-    fn compare_notified_levels(&self, deliveries: &[(String, String)], verdict: &mut Verdict) {
+    fn compare_notified_levels(
+        &self,
+        deliveries: &[(String, String)],
+        left_to_backfill: &BTreeSet<EventKey>,
+        verdict: &mut Verdict,
+    ) {
         let arrived: Vec<EventKey> = deliveries.iter().map(|delivery| read(delivery).0).collect();
         for (id, time, level) in &arrived {
             let expected = self.level_at(id, time);
@@ -200,7 +207,13 @@ impl Reference {
         let fired = self.events.keys().filter(|(.., level)| level != OK);
         for (id, level) in fired.map(|(id, _, level)| (id, level)).collect::<BTreeSet<_>>() {
             let of_alert: Vec<_> = arrived.iter().filter(|(of, ..)| of == id).collect();
-            if !of_alert.iter().any(|(.., notified)| notified == level) {
+            if of_alert.iter().any(|(.., notified)| notified == level) {
+                continue;
+            }
+            let mut queued = left_to_backfill.iter().filter(|(of, _, queued)| (of, queued) == (id, level));
+            if queued.any(|(_, time, _)| of_alert.iter().any(|(_, later, _)| later > time)) {
+                verdict.excuses.push(Excuse::OvertakenBeforeBackfill);
+            } else {
                 verdict.wrong.push(format!("{id} was never notified as {level}: {of_alert:?}"));
             }
         }
@@ -320,7 +333,7 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
     let wrong = |alter: fn(&str) -> Option<String>, levels: &Levels| {
         let events = reference.events.values().filter_map(|event| alter(event));
         let deliveries: Vec<_> = events.map(|event| ("key".to_owned(), event)).collect();
-        reference.compare_unordered(&reference.rows, &deliveries, levels).wrong.join("\n")
+        reference.compare_unordered(&reference.rows, &deliveries, levels, &BTreeSet::new()).wrong.join("\n")
     };
     let levels = &reference.levels;
     assert_eq!(wrong(|event| Some(event.into()), levels), "");
@@ -331,4 +344,19 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
             .contains("levels/h4 was never")
     );
     assert!(wrong(|event| Some(event.replace(OK, "WARNING")), levels).contains("when it was OK"));
+}
+
+#[test]
+fn a_missing_level_is_excused_only_if_a_rejoining_member_had_it_and_a_later_event_arrived() {
+    let reference = super::block_on(Reference::new());
+    let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == "CRITICAL";
+    let queued = BTreeSet::from_iter(reference.events.keys().filter(|key| is_missing(key)).cloned());
+    let is_accepted = |arrives: &dyn Fn(&EventKey) -> bool, queued: &BTreeSet<EventKey>| {
+        let events = reference.events.iter().filter(|(key, _)| arrives(key));
+        let deliveries: Vec<_> = events.map(|(_, event)| ("key".to_owned(), event.clone())).collect();
+        reference.compare_unordered(&reference.rows, &deliveries, &reference.levels, queued).wrong.is_empty()
+    };
+    assert!(is_accepted(&|key| !is_missing(key), &queued));
+    assert!(!is_accepted(&|key| !is_missing(key), &BTreeSet::new()));
+    assert!(!is_accepted(&|key| key.0 != "levels/h0" || Some(key) < queued.first(), &queued));
 }

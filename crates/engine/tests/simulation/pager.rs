@@ -7,12 +7,14 @@ mod judge;
 mod rules;
 mod team;
 
+use super::oracle::EventKey;
 use super::story::Story;
 use engine::Engine;
 use futures::future::join_all;
 use judge::{Judge, View};
 use parking_lot::Mutex;
 use rules::{DELAY, RULES, Rules};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -86,6 +88,11 @@ impl Pager {
 
     pub fn answer(&self, status: u16) {
         self.team.judge.lock().status = status;
+    }
+
+    /// The events that members were seen to leave in their queues when they rejoined.
+    pub fn left_to_backfill(&self) -> BTreeSet<EventKey> {
+        self.team.judge.lock().left_to_backfill.clone()
     }
 
     /// Completes the current steps, and ends all holds but inhibition.
@@ -178,5 +185,17 @@ fn view(engine: &Engine) -> View {
         is_delivering: replicated.is_delivering(),
         logged: ids.clone().filter(|id| endpoints(*id) >= 2).collect(),
         alerts: ids.map(state).collect(),
+        left_to_backfill: left_to_backfill(engine),
     }
+}
+
+fn left_to_backfill(engine: &Engine) -> Vec<EventKey> {
+    let Some(rejoining) = engine.alone().filter(|isolated| !isolated.host.replicated.is_delivering()) else {
+        return Vec::new();
+    };
+    let key = |state: &model::EventState| {
+        let time = jiff::Timestamp::from_nanosecond(state.time.into()).expect("a time");
+        (state.id.clone(), time.to_string(), state.level.to_string())
+    };
+    rejoining.catalog().deliveries().map(|delivery| key(&delivery.event.state)).collect()
 }

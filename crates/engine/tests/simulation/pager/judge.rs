@@ -3,6 +3,7 @@
 use super::{TICK, home};
 use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
+use crate::simulation::oracle::EventKey;
 use model::{Level, Time};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +26,8 @@ pub struct View {
     pub alerts: BTreeMap<AlertId, (u8, Time)>,
     /// The alerts that the log has for both routed endpoints.
     pub logged: BTreeSet<AlertId>,
+    /// The queue of its isolated engine, once that has stopped notifying.
+    pub left_to_backfill: Vec<EventKey>,
 }
 
 /// Changes whenever a sender may have failed.
@@ -51,6 +54,7 @@ pub struct Judge {
     unmerged: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
+    pub left_to_backfill: BTreeSet<EventKey>,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -69,6 +73,7 @@ impl Judge {
             unlogged: BTreeMap::new(),
             unmerged: BTreeSet::new(),
             queues: BTreeMap::new(),
+            left_to_backfill: BTreeSet::new(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -125,6 +130,7 @@ impl Judge {
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
         self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
+        self.left_to_backfill.extend(views.iter().flat_map(|view| view.left_to_backfill.clone()));
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
         self.unmerged.retain(is_open);
