@@ -3,6 +3,7 @@
 mod edits;
 mod pagers;
 mod summaries;
+mod takeover;
 mod trial;
 
 use crate::common::owner::Owner;
@@ -344,47 +345,6 @@ fn a_routed_recovery_without_a_point_says_why() {
     story.owner.plan(&mut story.member, 90 * SECOND);
     let group = story.owner.deliveries(&story.member).remove(0).group.unwrap();
     assert_eq!(group.alerts[0].1.annotations.get("summary"), Some("expired"));
-}
-
-/// The owner has failed at second 140, after sending the alert `a` of the task `t`.
-fn after_an_unrecorded_page() -> Story {
-    let mut story = Story::routed(json!({}));
-    story.until(100).report("a", Critical, |event| event.task = "t".into());
-    story.now = 140 * SECOND;
-    story.owner.plan(&mut story.member, story.now);
-    assert_eq!(story.owner.deliveries(&story.member).len(), 1);
-    story.owner = Owner::new(2);
-    story
-}
-
-#[test]
-fn a_new_owner_resolves_an_unrecorded_alert_that_ends_before_its_first_plan() {
-    let mut story = after_an_unrecorded_page();
-    let Story { member, owner, now, .. } = &mut story;
-    owner.planner.reassign(member.catalog.alerting(), *now, &mut owner.submitted);
-    story.report("a", Ok, |event| event.task = "t".into());
-    assert_eq!(story.until(300).got, ["150 webhook0 -a"]);
-}
-
-#[test]
-fn a_new_owner_resolves_an_unrecorded_alert_although_its_clock_is_behind() {
-    let mut story = after_an_unrecorded_page();
-    story.now = 50 * SECOND;
-    story.report("a", Ok, |event| event.task = "t".into());
-    assert_eq!(story.until(300).got, ["60 webhook0 -a"]);
-}
-
-#[test]
-fn a_new_owner_resolves_an_unrecorded_alert_whose_record_was_replaced() {
-    // By another task's alert with its ID, or by its own further changes.
-    for later in [[("other", Ok), ("other", Ok)], [("t", Warning), ("t", Ok)]] {
-        let mut story = after_an_unrecorded_page();
-        for (task, level) in [("t", Ok)].into_iter().chain(later) {
-            let command = story.publication("a", level, |event| event.task = task.into());
-            story.member.apply(&command).unwrap();
-        }
-        assert_eq!(story.until(300).got, ["150 webhook0 -a"], "{later:?}");
-    }
 }
 
 #[test]

@@ -80,6 +80,16 @@ pub(super) fn plan(
     }
 }
 
+/// Returns a function from a time to the group's first flush at or after it.
+pub(crate) fn flush_schedule<'a>(
+    state: &'a Alerting,
+    topic: &Name,
+    key: &GroupKey,
+    context: Context<'a>,
+) -> Option<impl Fn(Time) -> Time> {
+    Survey::of(state, topic, key, context).map(|survey| move |ready| survey.flush_after(ready))
+}
+
 /// What holds an alert back from every route.
 pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
     let awaits_acknowledgement = state

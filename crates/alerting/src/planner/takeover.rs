@@ -1,6 +1,8 @@
 //! What a member must assume when it becomes the owner of receivers. The previous owner may have sent notifications without
 //! recording them.
 
+mod recoveries;
+
 use crate::displaced::HANDOVER_MAX;
 use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
 use crate::plan::group::{hold, is_acknowledged, lasting_hold, listed};
@@ -29,11 +31,14 @@ pub fn groups_of(state: &Alerting, receiver: ReceiverId) -> Vec<GroupKey> {
 }
 
 /// Doubts the routed alerts that were due without entering the log, so that they get their recoveries: those that have just
-/// ended, and those that a hold now keeps from being sent again.
+/// ended, and those that a hold now keeps from being sent again. Also doubts acknowledgements and recoveries that were due.
 pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> Vec<PlanResult> {
     let Some(tree) = state.tree.as_ref().filter(|_| !receivers.is_empty()) else { return Vec::new() };
     let mut listings: BTreeMap<GroupKey, Listing> =
         receivers.iter().flat_map(|receiver| due_acknowledgements(state, *receiver)).collect();
+    for (key, listing) in recoveries::unrecorded(state, receivers, now) {
+        listings.entry(key).and_modify(|doubt| doubt.alerts.clone_from(&listing.alerts)).or_insert(listing);
+    }
     for Candidate { member, alert, end } in candidates(state, now) {
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(&member.id, &labels);

@@ -1,0 +1,83 @@
+//! Routed recoveries that the previous owner may have sent without recording them. The log still has their alerts as firing, so
+//! the next occurrence would not page.
+
+use crate::Alerting;
+use crate::displaced::HANDOVER_MAX;
+use crate::log::{GroupKey, Listed, Listing, MemberKey, ReceiverId};
+use crate::plan::group::flush_schedule;
+use crate::plan::{Action, Context, Latest, members, plan};
+use crate::state::member_key;
+use crate::subscription::Mode;
+use model::{Name, Time};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+struct Search<'a> {
+    state: &'a Alerting,
+    context: Context<'a>,
+    /// When alerts recovered whose records were replaced since.
+    recovered_at: BTreeMap<MemberKey, Vec<Time>>,
+}
+
+/// The listed alerts that were resolved at a flush of their group.
+pub(super) fn unrecorded(
+    state: &Alerting,
+    receivers: &BTreeSet<ReceiverId>,
+    now: Time,
+) -> Vec<(GroupKey, Listing)> {
+    let mut recovered_at: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (topic, record) in state.displaced.iter().filter(|(_, record)| !record.is_firing()) {
+        let member = member_key(topic, &record.state.id.as_str().into(), record);
+        recovered_at.entry(member).or_default().push(record.phase.since);
+    }
+    let search =
+        Search { state, context: Context { now, released: None, latest: &Latest::new() }, recovered_at };
+    let mut found = Vec::new();
+    for receiver in receivers {
+        let Some(subscription) = state.subscription(*receiver) else { continue };
+        if !matches!(subscription.mode, Mode::Routed(integration) if integration.send_resolved) {
+            continue;
+        }
+        for (key, _) in state.log.of_receiver(*receiver) {
+            found.extend(search.in_group(subscription.topic, key).map(|listing| (key.clone(), listing)));
+        }
+    }
+    found
+}
+
+impl Search<'_> {
+    fn in_group(&self, topic: &Name, key: &GroupKey) -> Option<Listing> {
+        let logged = self.state.log.get(key);
+        let (listing, notified_at) = (logged.listing.as_deref()?, logged.notified_at());
+        // An occurrence can continue under another task or topic than the listed one.
+        let firing: BTreeSet<_> =
+            members(self.state, key).into_iter().map(|alert| (&*alert.state.id, alert.starts())).collect();
+        let has_ended = |listed: &Listed| !firing.contains(&(&*listed.key.id, listed.alert.starts));
+        let ended = listing.alerts.iter().filter(|(_, listed)| listed.is_confirmed && has_ended(listed));
+        let resolved: Vec<_> =
+            ended.filter_map(|entry| Some((entry, self.resolved_during(&entry.1, notified_at)?))).collect();
+        // A notification that is due replaces the unrecorded one, and must keep its idempotency key.
+        if resolved.is_empty() || matches!(plan(self.state, key, self.context).action, Action::Send(_)) {
+            return None;
+        }
+        let flush_after = flush_schedule(self.state, topic, key, self.context)?;
+        let flushed = resolved.into_iter().filter(|(_, period)| flush_after(period.start) <= period.end);
+        let alerts: Vec<_> = flushed.map(|(entry, _)| entry.clone()).collect();
+        (!alerts.is_empty()).then(|| Listing { alerts, ..listing.clone() })
+    }
+
+    /// The period from a listed alert's first recovery until it last began to fire. Without a known start, it covers the whole handover.
+    fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
+        let (key, now) = (&listed.key, self.context.now);
+        let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
+        let first = recoveries.find(|at| Some(*at) >= notified_at);
+        let start = first.unwrap_or(now.saturating_sub(HANDOVER_MAX));
+        let Some(alert) = self.state.topics.alert(&key.topic, &key.id, &key.task) else {
+            return Some(start..now);
+        };
+        if !alert.is_firing() {
+            return Some(first.unwrap_or(alert.phase.since)..now);
+        }
+        (alert.starts() > listed.alert.starts).then_some(start..alert.phase.first_since)
+    }
+}

@@ -1,0 +1,113 @@
+//! What a new owner sends when the previous one has not recorded its last notification.
+
+use super::{SECOND, Story, spec};
+use crate::common::owner::Owner;
+use catalog::Command;
+use model::Level::{Critical, Ok, Warning};
+use serde_json::json;
+
+/// The owner has failed at second 140, after sending the alert `a` of the task `t`.
+fn after_an_unrecorded_page() -> Story {
+    let mut story = Story::routed(json!({}));
+    story.until(100).report("a", Critical, |event| event.task = "t".into());
+    story.now = 140 * SECOND;
+    story.owner.plan(&mut story.member, story.now);
+    assert_eq!(story.owner.deliveries(&story.member).len(), 1);
+    story.owner = Owner::new(2);
+    story
+}
+
+#[test]
+fn a_new_owner_resolves_an_unrecorded_alert_that_ends_before_its_first_plan() {
+    let mut story = after_an_unrecorded_page();
+    let Story { member, owner, now, .. } = &mut story;
+    owner.planner.reassign(member.catalog.alerting(), *now, &mut owner.submitted);
+    story.report("a", Ok, |event| event.task = "t".into());
+    assert_eq!(story.until(300).got, ["150 webhook0 -a"]);
+}
+
+#[test]
+fn a_new_owner_resolves_an_unrecorded_alert_although_its_clock_is_behind() {
+    let mut story = after_an_unrecorded_page();
+    story.now = 50 * SECOND;
+    story.report("a", Ok, |event| event.task = "t".into());
+    assert_eq!(story.until(300).got, ["60 webhook0 -a"]);
+}
+
+#[test]
+fn a_new_owner_resolves_an_unrecorded_alert_whose_record_was_replaced() {
+    // By another task's alert with its ID, or by its own further changes.
+    for later in [[("other", Ok), ("other", Ok)], [("t", Warning), ("t", Ok)]] {
+        let mut story = after_an_unrecorded_page();
+        for (task, level) in [("t", Ok)].into_iter().chain(later) {
+            let command = story.publication("a", level, |event| event.task = task.into());
+            story.member.apply(&command).unwrap();
+        }
+        assert_eq!(story.until(300).got, ["150 webhook0 -a"], "{later:?}");
+    }
+}
+
+/// The owner has failed at second 90, after sending the recovery of `a`. Also returns the variant of its idempotency key.
+fn after_an_unrecorded_recovery() -> (Story, u64) {
+    let mut story = Story::routed(json!({ "repeat_interval": "4h", "routes": [{}] }));
+    story.level("a", Critical).until(40).level("a", Ok).until(80);
+    story.now = 90 * SECOND;
+    story.owner.plan(&mut story.member, story.now);
+    let variant = story.owner.deliveries(&story.member).remove(0).variant;
+    story.owner = Owner::new(2);
+    (story, variant)
+}
+
+#[test]
+fn a_new_owner_repeats_an_unrecorded_recovery_under_its_key() {
+    let (mut story, variant) = after_an_unrecorded_recovery();
+    story.owner.plan(&mut story.member, story.now);
+    assert_eq!(story.owner.deliveries(&story.member).remove(0).variant, variant);
+}
+
+#[test]
+fn an_alert_pages_again_if_it_fires_between_an_unrecorded_recovery_and_the_takeover() {
+    let (mut story, _) = after_an_unrecorded_recovery();
+    story.now += SECOND;
+    assert_eq!(story.level("a", Critical).until(300).got, ["30 webhook0 +a", "151 webhook0 +a"]);
+}
+
+#[test]
+fn an_alert_pages_again_if_it_flaps_after_an_unrecorded_recovery() {
+    let (mut story, _) = after_an_unrecorded_recovery();
+    for level in [Critical, Ok, Critical] {
+        story.now += SECOND;
+        let command = story.publication("a", level, |_| ());
+        story.member.apply(&command).unwrap();
+    }
+    assert_eq!(story.until(300).got, ["30 webhook0 +a", "153 webhook0 +a"]);
+}
+
+#[test]
+fn an_alert_pages_again_if_its_unrecorded_recovery_could_not_be_repeated() {
+    let (mut story, _) = after_an_unrecorded_recovery();
+    story.set_route(json!({ "repeat_interval": "4h", "routes": [{ "mute_time_intervals": ["night"] }] }));
+    assert_eq!(story.until(200).level("a", Critical).until(600).got, ["30 webhook0 +a", "450 webhook0 +a"]);
+}
+
+#[test]
+fn a_new_owner_repeats_nothing_for_an_alert_that_flapped_between_two_flushes() {
+    let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
+    story.level("a", Critical);
+    for (second, level) in [(100, Ok), (110, Critical)] {
+        let command = story.until(second).publication("a", level, |_| ());
+        story.member.apply(&command).unwrap();
+    }
+    story.owner = Owner::new(2);
+    assert_eq!(story.until(300).got, ["30 webhook0 +a"]);
+}
+
+#[test]
+fn a_new_owner_repeats_nothing_for_an_alert_that_continues_in_another_topic() {
+    let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
+    story.apply(Command::DefineHandler { topic: "other".into(), handler: spec("h", "route", json!({})) });
+    story.report("a", Critical, |event| event.topics.push("other".into())).until(100);
+    story.apply(Command::DeleteTopic { topic: "cpu".into() }).until(200);
+    story.owner = Owner::new(2);
+    assert_eq!(story.until(400).got, ["30 webhook0 +a"]);
+}
