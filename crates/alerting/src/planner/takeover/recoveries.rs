@@ -69,6 +69,10 @@ impl Search<'_> {
     /// The period from a listed alert's first recovery until it last began to fire. Without a known start, it covers the whole handover.
     fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
         let (key, now) = (&listed.key, self.context.now);
+        // Until the backfill, the record is missing or older than the listing that a rejoining member has merged.
+        if self.state.awaits_backfill(&key.topic, &key.id) {
+            return None;
+        }
         let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
         let first = recoveries.find(|at| Some(*at) >= notified_at);
         let start = first.unwrap_or(now.saturating_sub(HANDOVER_MAX));
