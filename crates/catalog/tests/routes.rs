@@ -10,6 +10,7 @@ use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};
 use alert::HandlerSpec;
 use alert::notification::Occasion;
+use catalog::rejoin::Report;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
 use model::{Event, Inhibitor, Purpose, Row, TagSet};
@@ -93,6 +94,18 @@ impl Story {
     fn silence(&mut self, matcher: &str, seconds: i64) -> &mut Story {
         let now = self.now;
         self.apply(Command::PutSilence { silence: silence(matcher, now, now + seconds * SECOND), now })
+    }
+
+    /// A rejoining member reports an event of the alert that is one second later.
+    fn await_backfill(&mut self, host: &str) -> &mut Story {
+        let mut alert = Box::new(self.member.catalog.alerting().topics.latest("cpu", host).unwrap().clone());
+        std::sync::Arc::make_mut(&mut alert.state).time += SECOND;
+        let report = Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
+        self.apply(Command::MergeReports { member: 2, fork: 0, reports: vec![report] })
+    }
+
+    fn end_rejoin(&mut self) -> &mut Story {
+        self.apply(Command::EndRejoin { member: 2, now: self.now, limits: OutboxLimits::default() })
     }
 
     fn until(&mut self, seconds: i64) -> &mut Story {
@@ -194,12 +207,7 @@ fn the_last_recovery_of_a_group_follows_the_time_intervals_of_an_edited_route() 
 fn an_alert_that_has_recovered_is_not_listed_while_it_awaits_a_backfill() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40).level("a", Ok).level("b", Critical);
-    let mut alert = Box::new(story.member.catalog.alerting().topics.latest("cpu", "a").unwrap().clone());
-    std::sync::Arc::make_mut(&mut alert.state).time += SECOND;
-    let report =
-        catalog::rejoin::Report::Alert { topic: "cpu".into(), alert, deadline: None, entries: Vec::new() };
-    story.apply(Command::MergeReports { member: 2, fork: 0, reports: vec![report] }).until(100);
-    story.apply(Command::EndRejoin { member: 2, now: story.now, limits: OutboxLimits::default() });
+    story.await_backfill("a").until(100).end_rejoin();
     assert_eq!(story.until(200).got, ["30 webhook0 +a", "90 webhook0 +b", "150 webhook0 -a +b"]);
 }
 

@@ -118,12 +118,17 @@ pub(crate) fn is_acknowledged(state: &Alerting, Listed { key, .. }: &Listed) -> 
     state.topics.alert(&key.topic, &key.id, &key.task).is_some_and(|alert| alert.ack.is_some())
 }
 
+/// Whether the topic has an event from after the start of the listed occurrence.
+pub(crate) fn has_later_event(state: &Alerting, Listed { key, alert, .. }: &Listed) -> bool {
+    state.topics.latest(&key.topic, &key.id).is_some_and(|latest| latest.state.time > alert.starts)
+}
+
 /// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
 fn as_known<'a>(state: &Alerting, listed: &'a Listed) -> Cow<'a, Listed> {
     let MemberKey { topic, id, task } = &listed.key;
     let has_recovered = state.awaits_backfill(topic, id)
         && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
-        && state.topics.latest(topic, id).is_some_and(|latest| latest.state.time > listed.alert.starts);
+        && has_later_event(state, listed);
     if has_recovered {
         Cow::Owned(Listed { is_confirmed: false, ..listed.clone() })
     } else {

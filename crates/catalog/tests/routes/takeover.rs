@@ -91,6 +91,25 @@ fn an_alert_pages_again_if_its_unrecorded_recovery_could_not_be_repeated() {
 }
 
 #[test]
+fn an_alert_pages_again_if_a_backfill_raises_it_after_an_unrecorded_recovery() {
+    let (mut story, _) = after_an_unrecorded_recovery();
+    story.await_backfill("a").until(110).level("a", Critical).end_rejoin();
+    assert_eq!(story.until(300).got, ["30 webhook0 +a", "150 webhook0 +a"]);
+}
+
+#[test]
+fn a_new_owner_repeats_nothing_for_an_alert_that_only_a_rejoining_member_has_seen() {
+    let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(json!({ "repeat_interval": "4h" })));
+    let fork = cluster.member.index;
+    assert_eq!(isolated.level("a", Critical).until(100).got, ["30 webhook0 +a"]);
+    let reports = isolated.member.catalog.alerting().reports_after(fork);
+    cluster.until(100).apply(Command::MergeReports { member: 2, fork, reports });
+    cluster.owner = Owner::new(2);
+    cluster.until(110).report("a", Critical, |event| event.state.time = 0).end_rejoin();
+    assert_eq!(cluster.until(300).got, [""; 0]);
+}
+
+#[test]
 fn a_new_owner_repeats_nothing_for_an_alert_that_flapped_between_two_flushes() {
     let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
     story.level("a", Critical);

@@ -4,7 +4,7 @@
 use crate::Alerting;
 use crate::displaced::HANDOVER_MAX;
 use crate::log::{GroupKey, Listed, Listing, MemberKey, ReceiverId};
-use crate::plan::group::flush_schedule;
+use crate::plan::group::{flush_schedule, has_later_event};
 use crate::plan::{Action, Context, Latest, members, plan};
 use crate::state::member_key;
 use crate::subscription::Mode;
@@ -69,8 +69,8 @@ impl Search<'_> {
     /// The period from a listed alert's first recovery until it last began to fire. Without a known start, it covers the whole handover.
     fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
         let (key, now) = (&listed.key, self.context.now);
-        // Until the backfill, the record is missing or older than the listing that a rejoining member has merged.
-        if self.state.awaits_backfill(&key.topic, &key.id) {
+        // Until the backfill, the record can be missing or older than the listing that a rejoining member has merged.
+        if self.state.awaits_backfill(&key.topic, &key.id) && !has_later_event(self.state, listed) {
             return None;
         }
         let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
