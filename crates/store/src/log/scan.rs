@@ -12,6 +12,8 @@ const WINDOW: usize = 256 * 1024;
 const PEEK: usize = 4 * 1024;
 /// From this payload size on a record counts as large.
 const LARGE: u32 = 32 * 1024;
+/// A block of a segment's unused space. No header lies wholly within one.
+const ZEROS: [u8; 1024] = [0; 1024];
 
 pub(crate) struct Scanner<'a> {
     file: &'a File,
@@ -55,7 +57,8 @@ impl<'a> Scanner<'a> {
                 self.at = offset;
                 return Ok(true);
             }
-            offset += 8;
+            let is_unused = self.window[(offset - self.window_at) as usize..].starts_with(&ZEROS);
+            offset += if is_unused { (ZEROS.len() - RECORD_HEADER) as u64 } else { 8 };
         }
         Ok(false)
     }
@@ -103,5 +106,26 @@ impl<'a> Scanner<'a> {
         self.window.resize(size, 0);
         self.window_at = offset;
         self.file.read_exact_at(&mut self.window, offset)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::format::Op;
+    use super::*;
+
+    #[test]
+    fn a_record_is_found_after_any_number_of_zeros() {
+        let (salt, block) = (7, ZEROS.len() as u64);
+        let around_window = WINDOW as u64 - block..WINDOW as u64 + block;
+        for offset in (SEGMENT_HEADER + 8..3 * block).chain(around_window).step_by(8) {
+            let (file, len) = (tempfile::tempfile().unwrap(), offset + 3 * block);
+            file.set_len(len).unwrap();
+            file.write_all_at(&Header::control(Op::Seal, 0, 0, 0).encode(salt, offset), offset).unwrap();
+            let mut scanner = Scanner::new(&file, salt, len);
+            assert!(scanner.resync().unwrap());
+            assert_eq!(scanner.at(), offset);
+            assert!(!scanner.resync().unwrap());
+        }
     }
 }
