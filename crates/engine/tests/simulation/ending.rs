@@ -2,7 +2,7 @@
 
 use super::coverage::Excuse;
 use super::member::{Client, Member, name};
-use super::oracle::{Reference, Rows, Verdict, levels, sorted};
+use super::oracle::{Reference, Rows, Verdict, event_key, levels, overtaken, sorted};
 use super::pager::Pager;
 use super::points::{ENDPOINTS, next_point, probe};
 use super::story::Story;
@@ -170,8 +170,11 @@ impl Story {
         };
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
         let left = self.pager.as_ref().map(Pager::left_to_backfill).unwrap_or_default();
+        let accepted =
+            agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
+        let overtaken = overtaken(&left, &accepted.collect());
         let mut verdict = match self.is_unordered() {
-            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &left),
+            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken),
             false => reference.compare(&rows, &self.sink.accepted()),
         };
         self.unkeyed.check(client, &mut verdict).await;

@@ -13,6 +13,24 @@ const SHOWN_MAX: usize = 4;
 /// Id, time and level of an event.
 pub type EventKey = (String, String, String);
 
+/// The events that were still queued when members stopped notifying to rejoin, each with those members.
+pub type LeftToBackfill = BTreeMap<EventKey, BTreeSet<u64>>;
+
+pub fn event_key(id: &str, time: model::Time, level: model::Level) -> EventKey {
+    let time = jiff::Timestamp::from_nanosecond(time.into()).expect("a time");
+    (id.to_owned(), time.to_string(), level.to_string())
+}
+
+/// The events that the cluster never accepted, because it had a later one from another member. An event that was queued behind
+/// in the same member does not count: a backfill must keep their order.
+pub fn overtaken(left: &LeftToBackfill, accepted: &BTreeSet<EventKey>) -> BTreeSet<EventKey> {
+    let is_overtaken = |(event, members): &(&EventKey, &BTreeSet<u64>)| {
+        let next = accepted.range(*event..).next().filter(|(id, time, _)| *id == event.0 && *time > event.1);
+        next.is_some_and(|next| left.get(next).is_none_or(|others| !others.is_subset(members)))
+    };
+    left.iter().filter(is_overtaken).map(|(event, _)| event.clone()).collect()
+}
+
 #[derive(Clone, Debug)]
 pub struct Reference {
     rows: Rows,
@@ -172,13 +190,12 @@ impl Reference {
     }
 
     /// Compares what does not depend on the order of the points: their number, the levels that were notified, and the last levels.
-    /// `left_to_backfill` has the events that were queued in members when they had stopped notifying to rejoin.
     pub fn compare_unordered(
         &self,
         rows: &Rows,
         deliveries: &[(String, String)],
         levels: &Levels,
-        left_to_backfill: &BTreeSet<EventKey>,
+        overtaken: &BTreeSet<EventKey>,
     ) -> Verdict {
         let mut verdict = Verdict { wrong: Vec::new(), excuses: vec![Excuse::UnorderedRun] };
         for endpoint in ["count", "visits"] {
@@ -186,7 +203,7 @@ impl Reference {
             verdict.wrong.extend(differences("the count", &found, &expected));
         }
         verdict.wrong.extend(differences("the last level", levels, &self.levels));
-        self.compare_notified_levels(deliveries, left_to_backfill, &mut verdict);
+        self.compare_notified_levels(deliveries, overtaken, &mut verdict);
         verdict
     }
 
@@ -194,7 +211,7 @@ impl Reference {
     fn compare_notified_levels(
         &self,
         deliveries: &[(String, String)],
-        left_to_backfill: &BTreeSet<EventKey>,
+        overtaken: &BTreeSet<EventKey>,
         verdict: &mut Verdict,
     ) {
         let arrived: Vec<EventKey> = deliveries.iter().map(|delivery| read(delivery).0).collect();
@@ -210,7 +227,7 @@ impl Reference {
             if of_alert.iter().any(|(.., notified)| notified == level) {
                 continue;
             }
-            let mut queued = left_to_backfill.iter().filter(|(of, _, queued)| (of, queued) == (id, level));
+            let mut queued = overtaken.iter().filter(|(of, _, queued)| (of, queued) == (id, level));
             if queued.any(|(_, time, _)| of_alert.iter().any(|(_, later, _)| later > time)) {
                 verdict.excuses.push(Excuse::OvertakenBeforeBackfill);
             } else {
@@ -347,7 +364,7 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
 }
 
 #[test]
-fn a_missing_level_is_excused_only_if_a_rejoining_member_had_it_and_a_later_event_arrived() {
+fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived() {
     let reference = super::block_on(Reference::new());
     let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == "CRITICAL";
     let queued = BTreeSet::from_iter(reference.events.keys().filter(|key| is_missing(key)).cloned());
@@ -359,4 +376,18 @@ fn a_missing_level_is_excused_only_if_a_rejoining_member_had_it_and_a_later_even
     assert!(is_accepted(&|key| !is_missing(key), &queued));
     assert!(!is_accepted(&|key| !is_missing(key), &BTreeSet::new()));
     assert!(!is_accepted(&|key| key.0 != "levels/h0" || Some(key) < queued.first(), &queued));
+}
+
+#[test]
+fn only_a_later_event_of_another_member_overtakes() {
+    let (firing, recovery) =
+        (event_key("a", 0, model::Level::Critical), event_key("a", 1_000_000_000, model::Level::Ok));
+    let is_overtaken = |recovered_in: u64, accepted: &[&EventKey]| {
+        let left = [(firing.clone(), [1].into()), (recovery.clone(), [recovered_in].into())];
+        overtaken(&left.into(), &accepted.iter().copied().cloned().collect()).contains(&firing)
+    };
+    assert!(is_overtaken(2, &[&recovery]));
+    assert!(!is_overtaken(1, &[&recovery]));
+    assert!(!is_overtaken(2, &[&firing, &recovery]));
+    assert!(!is_overtaken(2, &[]));
 }

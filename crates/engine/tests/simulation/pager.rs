@@ -7,14 +7,13 @@ mod judge;
 mod rules;
 mod team;
 
-use super::oracle::EventKey;
+use super::oracle::{EventKey, LeftToBackfill, event_key};
 use super::story::Story;
 use engine::Engine;
 use futures::future::join_all;
 use judge::{Judge, View};
 use parking_lot::Mutex;
 use rules::{DELAY, RULES, Rules};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -91,7 +90,7 @@ impl Pager {
     }
 
     /// The events that members were seen to leave in their queues when they rejoined.
-    pub fn left_to_backfill(&self) -> BTreeSet<EventKey> {
+    pub fn left_to_backfill(&self) -> LeftToBackfill {
         self.team.judge.lock().left_to_backfill.clone()
     }
 
@@ -193,9 +192,6 @@ fn left_to_backfill(engine: &Engine) -> Vec<EventKey> {
     let Some(rejoining) = engine.alone().filter(|isolated| !isolated.host.replicated.is_delivering()) else {
         return Vec::new();
     };
-    let key = |state: &model::EventState| {
-        let time = jiff::Timestamp::from_nanosecond(state.time.into()).expect("a time");
-        (state.id.clone(), time.to_string(), state.level.to_string())
-    };
+    let key = |state: &model::EventState| event_key(&state.id, state.time, state.level);
     rejoining.catalog().deliveries().map(|delivery| key(&delivery.event.state)).collect()
 }

@@ -3,7 +3,7 @@
 use super::{TICK, home};
 use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
-use crate::simulation::oracle::EventKey;
+use crate::simulation::oracle::{EventKey, LeftToBackfill};
 use model::{Level, Time};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +54,7 @@ pub struct Judge {
     unmerged: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
-    pub left_to_backfill: BTreeSet<EventKey>,
+    pub left_to_backfill: LeftToBackfill,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -73,7 +73,7 @@ impl Judge {
             unlogged: BTreeMap::new(),
             unmerged: BTreeSet::new(),
             queues: BTreeMap::new(),
-            left_to_backfill: BTreeSet::new(),
+            left_to_backfill: BTreeMap::new(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -130,7 +130,11 @@ impl Judge {
     /// Takes the views of all members that run.
     pub fn observe(&mut self, mut views: Vec<View>) {
         self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
-        self.left_to_backfill.extend(views.iter().flat_map(|view| view.left_to_backfill.clone()));
+        for view in &mut views {
+            for event in view.left_to_backfill.drain(..) {
+                self.left_to_backfill.entry(event).or_default().insert(view.member);
+            }
+        }
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
         self.unmerged.retain(is_open);
