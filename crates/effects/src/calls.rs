@@ -1,7 +1,7 @@
 //! Executes the calls of nodes, sequentially for each node as in Kapacitor. The queues are bounded; when they are full, new
 //! calls are rejected.
 
-use crate::lanes::bytes;
+use crate::lanes::{bytes, is_post};
 use crate::{Effects, influx, posts};
 use model::Name;
 use pipeline::node::{Answer, Call, Influx, Request};
@@ -43,6 +43,11 @@ impl Effects {
         self.calls.len()
     }
 
+    /// Whether an `httpPost` node has run on this member.
+    pub fn has_posted(&self) -> bool {
+        !self.calls.waiting.lock().posting_shards.is_empty()
+    }
+
     /// Queues a call, or returns it if the queue is full.
     fn admit(&self, call: Arc<Call>) -> Option<Arc<Call>> {
         let mut waiting = self.calls.waiting.lock();
@@ -53,6 +58,9 @@ impl Effects {
             return Some(call);
         }
         waiting.bytes += size;
+        if is_post(&call) {
+            waiting.posting_shards.entry(call.identity.shard).or_default();
+        }
         let lane = waiting.lanes.entry(key.clone()).or_default();
         lane.calls.push_back(call);
         let begin = !std::mem::replace(&mut lane.running, true);

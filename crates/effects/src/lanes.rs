@@ -21,6 +21,8 @@ pub struct Lanes {
 pub struct Waiting {
     pub lanes: BTreeMap<(Name, Name), Lane>,
     pub bytes: usize,
+    /// The shards that have queued a post on this member, each with the log index of its last checkpoint.
+    pub posting_shards: BTreeMap<u32, u64>,
 }
 
 #[derive(Default)]
@@ -57,18 +59,29 @@ pub fn bytes(call: &Call) -> usize {
     body + 256
 }
 
+pub fn is_post(call: &Call) -> bool {
+    matches!(call.request, Request::Post { .. })
+}
+
 impl Lanes {
     pub fn new(bytes_max: usize) -> Lanes {
         Lanes { waiting: Mutex::default(), bytes_max, posts: tokio::sync::Semaphore::new(POSTS_MAX) }
     }
 
-    /// Drops the calls of a shard that this member no longer leads. The next leader repeats them.
+    pub fn note_checkpoint(&self, shard: u32, index: u64) {
+        self.waiting.lock().posting_shards.entry(shard).and_modify(|saved| *saved = index);
+    }
+
+    /// Drops the calls that the next leader of a shard repeats. It replays the log after the last checkpoint, which has only
+    /// the calls that await a response, so earlier posts without one stay queued.
     pub fn forget(&self, shard: u32) {
         let mut waiting = self.waiting.lock();
+        let saved = waiting.posting_shards.get(&shard).copied().unwrap_or(0);
+        let is_repeated = |call: &Call| call.answered || call.identity.index > saved;
         let mut freed = 0;
         for lane in waiting.lanes.values_mut() {
             lane.calls.retain(|call| {
-                let kept = call.identity.shard != shard;
+                let kept = call.identity.shard != shard || is_post(call) && !is_repeated(call);
                 freed += if kept { 0 } else { bytes(call) };
                 kept
             });

@@ -175,6 +175,7 @@ impl World for Effects {
     }
 
     fn save(&self, checkpoint: Checkpoint) {
+        self.calls.note_checkpoint(checkpoint.shard, checkpoint.index);
         self.outlet.checkpoint(checkpoint);
     }
 

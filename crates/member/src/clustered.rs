@@ -305,6 +305,7 @@ impl Member {
             let applied = *self.replicated().applied.borrow();
             let _ =
                 tokio::time::timeout(CONFIRMATION_TIMEOUT, self.settle_all(applied, Settled::InForce)).await;
+            self.host.checkpoint_posts().await;
         }
         let all = self.groups.all();
         let transfers = futures::future::join_all(all.iter().map(|group| self.transfer_leadership(group)));

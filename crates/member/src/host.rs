@@ -45,6 +45,9 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longest wait for the deliveries that the previous owner of a topic has in flight.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Longest wait for checkpoints before a planned change of leader.
+const HANDOVER_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// How long task statistics wait for busy workers.
 const STATS_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -68,6 +71,8 @@ pub struct Host {
     pub cardinality: Cardinality,
     /// When `group-memory-max` last evicted groups from a shard that runs here.
     pub(crate) evicted_at: Mutex<Option<std::time::Instant>>,
+    /// Locked during [`Host::checkpoint_posts`], which would not wait for the shards that another call is saving.
+    pub(crate) checkpointing: tokio::sync::Mutex<()>,
     /// Set when the server must restart.
     pub restart: watch::Sender<bool>,
     /// The nodes whose results a user is watching.
@@ -215,6 +220,17 @@ impl Host {
         drop(waiting);
         // Nothing is sent; this returns when the last sender is dropped.
         let _ = saved.recv().await;
+    }
+
+    /// Call this before a planned change of a shard's leader. The next leader repeats the posts since the last checkpoint.
+    pub(crate) async fn checkpoint_posts(&self) {
+        if self.effects.has_posted() {
+            let saved = async {
+                let _checkpointing = self.checkpointing.lock().await;
+                self.checkpoint().await;
+            };
+            let _ = tokio::time::timeout(HANDOVER_CHECKPOINT_TIMEOUT, saved).await;
+        }
     }
 
     /// The rows of a node's endpoint in the shards that run here.

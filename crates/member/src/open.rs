@@ -162,6 +162,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         trends: Trends::default(),
         cardinality: Cardinality::default(),
         evicted_at: Mutex::default(),
+        checkpointing: tokio::sync::Mutex::default(),
         watched: Watched::default(),
         arrivals: Arrivals::default(),
         targets: crate::targets::Targets::default(),

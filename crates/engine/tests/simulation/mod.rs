@@ -70,6 +70,7 @@ mod operations;
 mod oracle;
 mod pager;
 mod points;
+mod posts;
 mod power;
 mod renewals;
 mod scenes;
