@@ -43,9 +43,15 @@ impl Effects {
         self.calls.len()
     }
 
-    /// Whether an `httpPost` node has run on this member.
-    pub fn has_posted(&self) -> bool {
-        !self.calls.waiting.lock().posting_shards.is_empty()
+    /// The index of the last log entry that has caused a post on this member, or 0.
+    pub fn last_post_index(&self, shard: u32) -> u64 {
+        self.calls.waiting.lock().positions.get(&shard).map_or(0, |positions| positions.last_post)
+    }
+
+    pub fn has_queued_posts(&self, shard: u32) -> bool {
+        let waiting = self.calls.waiting.lock();
+        let mut queued = waiting.lanes.values().flat_map(|lane| &lane.calls);
+        queued.any(|call| call.identity.shard == shard && is_post(call))
     }
 
     /// Queues a call, or returns it if the queue is full.
@@ -59,7 +65,7 @@ impl Effects {
         }
         waiting.bytes += size;
         if is_post(&call) {
-            waiting.posting_shards.entry(call.identity.shard).or_default();
+            waiting.positions.entry(call.identity.shard).or_default().last_post = call.identity.index;
         }
         let lane = waiting.lanes.entry(key.clone()).or_default();
         lane.calls.push_back(call);

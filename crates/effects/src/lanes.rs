@@ -21,8 +21,15 @@ pub struct Lanes {
 pub struct Waiting {
     pub lanes: BTreeMap<(Name, Name), Lane>,
     pub bytes: usize,
-    /// The shards that have queued a post on this member, each with the log index of its last checkpoint.
-    pub posting_shards: BTreeMap<u32, u64>,
+    pub positions: BTreeMap<u32, Positions>,
+}
+
+/// Indexes in the log of one shard.
+#[derive(Default)]
+pub struct Positions {
+    pub last_post: u64,
+    /// Of the last checkpoint that was made here. If it is not committed, posts are repeated rather than lost.
+    checkpoint: u64,
 }
 
 #[derive(Default)]
@@ -69,14 +76,14 @@ impl Lanes {
     }
 
     pub fn note_checkpoint(&self, shard: u32, index: u64) {
-        self.waiting.lock().posting_shards.entry(shard).and_modify(|saved| *saved = index);
+        self.waiting.lock().positions.entry(shard).or_default().checkpoint = index;
     }
 
     /// Drops the calls that the next leader of a shard repeats. It replays the log after the last checkpoint, which has only
     /// the calls that await a response, so earlier posts without one stay queued.
     pub fn forget(&self, shard: u32) {
         let mut waiting = self.waiting.lock();
-        let saved = waiting.posting_shards.get(&shard).copied().unwrap_or(0);
+        let saved = waiting.positions.get(&shard).map_or(0, |positions| positions.checkpoint);
         let is_repeated = |call: &Call| call.answered || call.identity.index > saved;
         let mut freed = 0;
         for lane in waiting.lanes.values_mut() {

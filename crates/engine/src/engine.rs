@@ -76,7 +76,7 @@ impl Engine {
 
     /// Asks for a checkpoint of every shard, and waits until it is saved.
     pub async fn checkpoint(&self) {
-        self.host.checkpoint().await;
+        self.host.checkpoint(None).await;
     }
 
     /// Waits until all entries logged so far are processed, their events are in the topics, and stopped tasks have ended.

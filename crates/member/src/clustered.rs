@@ -20,6 +20,7 @@ mod frames;
 pub mod gather;
 #[cfg(test)]
 pub(crate) mod golden;
+mod handover;
 mod health;
 mod join;
 mod late;
@@ -305,7 +306,8 @@ impl Member {
             let applied = *self.replicated().applied.borrow();
             let _ =
                 tokio::time::timeout(CONFIRMATION_TIMEOUT, self.settle_all(applied, Settled::InForce)).await;
-            self.host.checkpoint_posts().await;
+            let replicas: Vec<_> = self.replicas.read().values().cloned().collect();
+            futures::future::join_all(replicas.iter().map(|replica| self.checkpoint_posts(replica))).await;
         }
         let all = self.groups.all();
         let transfers = futures::future::join_all(all.iter().map(|group| self.transfer_leadership(group)));

@@ -45,9 +45,6 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longest wait for the deliveries that the previous owner of a topic has in flight.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest wait for checkpoints before a planned change of leader.
-const HANDOVER_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// How long task statistics wait for busy workers.
 const STATS_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -71,8 +68,6 @@ pub struct Host {
     pub cardinality: Cardinality,
     /// When `group-memory-max` last evicted groups from a shard that runs here.
     pub(crate) evicted_at: Mutex<Option<std::time::Instant>>,
-    /// Locked during [`Host::checkpoint_posts`], which would not wait for the shards that another call is saving.
-    pub(crate) checkpointing: tokio::sync::Mutex<()>,
     /// Set when the server must restart.
     pub restart: watch::Sender<bool>,
     /// The nodes whose results a user is watching.
@@ -211,26 +206,15 @@ impl Host {
         }
     }
 
-    /// Checkpoints all shards and waits for completion.
-    pub async fn checkpoint(&self) {
+    /// Checkpoints one shard or all, and waits for completion. Skips a shard whose last checkpoint is still being saved.
+    pub async fn checkpoint(&self, shard: Option<u32>) {
         let (waiting, mut saved) = mpsc::channel(1);
         for worker in &self.workers {
-            worker.push(Job::Checkpoint { interval: None, waiting: Some(waiting.clone()) });
+            worker.push(Job::Checkpoint { shard, interval: None, waiting: Some(waiting.clone()) });
         }
         drop(waiting);
         // Nothing is sent; this returns when the last sender is dropped.
         let _ = saved.recv().await;
-    }
-
-    /// Call this before a planned change of a shard's leader. The next leader repeats the posts since the last checkpoint.
-    pub(crate) async fn checkpoint_posts(&self) {
-        if self.effects.has_posted() {
-            let saved = async {
-                let _checkpointing = self.checkpointing.lock().await;
-                self.checkpoint().await;
-            };
-            let _ = tokio::time::timeout(HANDOVER_CHECKPOINT_TIMEOUT, saved).await;
-        }
     }
 
     /// The rows of a node's endpoint in the shards that run here.

@@ -162,7 +162,6 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         trends: Trends::default(),
         cardinality: Cardinality::default(),
         evicted_at: Mutex::default(),
-        checkpointing: tokio::sync::Mutex::default(),
         watched: Watched::default(),
         arrivals: Arrivals::default(),
         targets: crate::targets::Targets::default(),
@@ -311,7 +310,7 @@ async fn checkpoint_regularly(host: Arc<Host>) {
         let large = limit > 0 && host.recovery.log.stats().segment_bytes > limit;
         let interval = (!large).then_some(host.options.checkpoint_interval);
         for worker in &host.workers {
-            worker.push(Job::Checkpoint { interval, waiting: None });
+            worker.push(Job::Checkpoint { shard: None, interval, waiting: None });
         }
     }
 }

@@ -386,7 +386,7 @@ impl Membership for Standalone {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
         };
-        futures::future::select(self.host.checkpoint().boxed(), is_full.boxed()).map(drop).boxed()
+        futures::future::select(self.host.checkpoint(None).boxed(), is_full.boxed()).map(drop).boxed()
     }
 
     fn check_disk_space(&self) -> store::Result<()> {

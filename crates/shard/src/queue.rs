@@ -37,6 +37,8 @@ pub enum Job {
     Oldest { shard: u32, part: f64, reply: oneshot::Sender<Option<i64>> },
     /// Makes checkpoints of the shards that have run anything since their last one.
     Checkpoint {
+        /// `None` for all shards.
+        shard: Option<u32>,
         /// Shortest time between two checkpoints of a shard. `None` makes all of them now.
         interval: Option<Duration>,
         waiting: Option<mpsc::Sender<()>>,

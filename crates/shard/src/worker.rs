@@ -164,9 +164,10 @@ impl Core {
                 let _ =
                     reply.send(running.and_then(|running| running.shard.oldest(crate::clock::wall(), part)));
             }
-            Job::Checkpoint { interval, waiting } => {
+            Job::Checkpoint { shard, interval, waiting } => {
                 let (now, shards) = (Instant::now(), self.shards.len() as u32);
-                for running in self.shards.values_mut() {
+                let is_selected = |number| shard.is_none_or(|shard| shard == number);
+                for running in self.shards.values_mut().filter(|running| is_selected(running.number)) {
                     running.written(self.world.written(running.number));
                     let log = &self.recovery.log;
                     let pinned_bytes = log

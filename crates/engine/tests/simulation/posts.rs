@@ -4,69 +4,126 @@ use super::scenes::cluster;
 use super::stage::{HOSTS, Scene};
 use super::story::Story;
 use crate::support::receivers::OK;
-use crate::support::sink::{SILENT, Sink};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use store::Sync;
 use test_support::chance::Chance;
-use test_support::{until, until_async};
+use test_support::http::{Response, Server};
+use test_support::until_async;
 use tokio::time::sleep;
 
-/// Enough for leaders to return to their preferred members, and to replay their logs.
+/// Enough for requests to time out, and for leaders to return to their preferred members.
 const QUIET_PERIOD: Duration = Duration::from_secs(15);
 
-/// Three members without periodic checkpoints, which post the points of `posted`.
-async fn posting_to(sink: &Sink) -> Scene {
-    let mut cluster = cluster(3, Sync::Always, None);
-    cluster.checkpoint_interval = Duration::from_secs(3600);
-    let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
-    let source = "stream|from().measurement('posted').groupBy('host')";
-    let script = format!("{source}|httpPost('http://{}/').timeout(10s)", sink.address);
-    scene.story.define_task("posts", &script).await.unwrap();
-    scene
+#[derive(Default)]
+struct Receiver {
+    is_stalled: AtomicBool,
+    /// The number of requests with each idempotency key.
+    requests: Mutex<BTreeMap<String, usize>>,
+}
+
+/// Three members that post points, without the simulation's forced checkpoints.
+struct Posts {
+    scene: Scene,
+    receiver: Arc<Receiver>,
+    points: usize,
+    _server: Server,
+}
+
+impl Posts {
+    async fn open() -> Posts {
+        let receiver = Arc::new(Receiver::default());
+        let served = receiver.clone();
+        let server = Server::start(move |request| {
+            let key = request.header("idempotency-key").unwrap().to_owned();
+            *served.requests.lock().entry(key).or_default() += 1;
+            if served.is_stalled.load(Relaxed) { Response::never() } else { Response::status(200) }
+        });
+        let mut cluster = cluster(3, Sync::Always, None);
+        cluster.checkpoint_interval = Duration::from_secs(3600);
+        let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
+        let source = "stream|from().measurement('posted').groupBy('host')";
+        let script = format!("{source}|httpPost('{}').timeout(10s)", server.url());
+        scene.story.define_task("posts", &script).await.unwrap();
+        Posts { scene, receiver, points: 0, _server: server }
+    }
+
+    async fn write(&mut self, member: u64) {
+        self.scene.write_to(member, "posted", &HOSTS, OK).await;
+        self.points += HOSTS.len();
+    }
+
+    /// Queues posts behind requests that get no response.
+    async fn write_backlog(&mut self) {
+        self.receiver.is_stalled.store(true, Relaxed);
+        for _ in 0..3 {
+            self.write(1).await;
+        }
+        sleep(Duration::from_millis(200)).await;
+        assert!(self.receiver.requests.lock().len() <= 3);
+        self.receiver.is_stalled.store(false, Relaxed);
+    }
+
+    async fn transfer_all(&self) {
+        for shard in 0..self.scene.on(1, async |engine| engine.catalog().cluster().unwrap().shards).await {
+            let transfer = async || {
+                self.scene.on(1, async move |engine| engine.hand_over(Some(shard), None).await).await
+            };
+            until_async("another leader", async || transfer().await.is_ok()).await;
+        }
+    }
+
+    /// Checks that every point was posted. Returns the number of repetitions.
+    async fn finish(self) -> usize {
+        sleep(QUIET_PERIOD).await;
+        self.scene.story.close().await;
+        let requests = self.receiver.requests.lock();
+        assert_eq!(requests.len(), self.points);
+        requests.values().sum::<usize>() - self.points
+    }
 }
 
 #[test]
-fn a_rolling_restart_repeats_no_completed_post() {
+fn planned_changes_of_leaders_repeat_no_post() {
     super::scene(async || {
-        let sink = Sink::start(200);
-        let mut scene = posting_to(&sink).await;
-        let post = async |scene: &Scene, member| {
-            let expected = sink.accepted().len() + HOSTS.len();
-            scene.write_to(member, "posted", &HOSTS, OK).await;
-            until("the posts", || sink.accepted().len() >= expected).await;
-        };
+        let mut posts = Posts::open().await;
         for member in 1..=3 {
-            post(&scene, member).await;
-            scene.story.members[member as usize - 1].stop().await;
-            post(&scene, member % 3 + 1).await;
-            scene.start(member).await;
+            posts.write(member).await;
+            posts.scene.story.members[member as usize - 1].stop().await;
+            posts.write(member % 3 + 1).await;
+            posts.scene.start(member).await;
             sleep(QUIET_PERIOD).await;
         }
-        assert_eq!(sink.accepted().len(), 6 * HOSTS.len());
-        scene.story.close().await;
+        posts.write(1).await;
+        sleep(Duration::from_millis(200)).await;
+        posts.transfer_all().await;
+        assert_eq!(posts.finish().await, 0);
     });
 }
 
 #[test]
-fn a_former_leader_sends_the_posts_that_were_queued_at_its_checkpoint() {
+fn a_former_leader_sends_only_the_posts_that_were_queued_at_its_checkpoint() {
     super::scene(async || {
-        let sink = Sink::start(SILENT);
-        let scene = posting_to(&sink).await;
-        for _ in 0..3 {
-            scene.write_to(1, "posted", &HOSTS, OK).await;
-        }
-        until("a request in flight", || sink.asked() > 0).await;
+        let mut posts = Posts::open().await;
+        posts.write_backlog().await;
         for member in 1..=3 {
-            scene.on(member, async |engine| engine.checkpoint().await).await;
+            posts.scene.on(member, async |engine| engine.checkpoint().await).await;
         }
-        for shard in 0..scene.on(1, async |engine| engine.catalog().cluster().unwrap().shards).await {
-            let transfer =
-                async || scene.on(1, async move |engine| engine.hand_over(Some(shard), None).await).await;
-            until_async("another leader", async || transfer().await.is_ok()).await;
-        }
-        sink.answer(200);
-        sleep(QUIET_PERIOD).await;
-        assert_eq!(usize::from(sink.asked()), 3 * HOSTS.len());
-        scene.story.close().await;
+        posts.write(1).await;
+        posts.transfer_all().await;
+        assert_eq!(posts.finish().await, 0);
+    });
+}
+
+#[test]
+fn the_next_leader_sends_the_backlog_of_a_member_that_stops() {
+    super::scene(async || {
+        let mut posts = Posts::open().await;
+        posts.write_backlog().await;
+        posts.scene.story.members[0].stop().await;
+        assert_eq!(posts.finish().await, 1, "the request in flight");
     });
 }

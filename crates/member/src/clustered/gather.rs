@@ -48,7 +48,7 @@ pub(super) fn serve(member: &Arc<Member>) {
         |member, GetCrashes(shard)| async move { member.host.recovery.crashes.of_shard(shard) },
     );
     calls.serve(member, |member, SaveShards| async move {
-        member.host.checkpoint().await;
+        member.host.checkpoint(None).await;
         let led = member.host.led().into_iter();
         led.filter_map(|shard| Some((shard, member.replica(shard)?.saved.get().0))).collect()
     });
@@ -64,7 +64,7 @@ impl Member {
         let deadline = Instant::now() + SAVE_TIMEOUT;
         while Instant::now() < deadline && self.no_quorum().is_none() {
             let (_, saved) = tokio::join!(
-                timeout_at(deadline, self.host.checkpoint()),
+                timeout_at(deadline, self.host.checkpoint(None)),
                 self.membership().call_all(&SaveShards)
             );
             for (shard, index) in saved.values().flatten() {

@@ -254,7 +254,7 @@ async fn change_voters(
             let both = wanted.union(voters).copied().collect();
             replica.group.set_voters(both).await.map_err(Failure::transient)?;
         }
-        member.host.checkpoint_posts().await;
+        member.checkpoint_posts(replica).await;
         return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(Failure::transient);
     }
     if !status.has_voters(wanted) {
@@ -290,7 +290,7 @@ async fn transfer_to_preferred(
     if !member.has_rejoined(next).await {
         return;
     }
-    member.host.checkpoint_posts().await;
+    member.checkpoint_posts(replica).await;
     if let Err(error) = replica.group.hand_over(next, TRANSFER_TIMEOUT).await {
         tracing::info!(shard = replica.shard, to = member.name_of(next), %error, "leadership stays here for now");
     }

@@ -255,7 +255,9 @@ impl Member {
             others.copied().max_by_key(|id| status.followers.get(id).copied().flatten())
         };
         let to = to.or_else(best).ok_or_else(|| transient!("no other voting member is available"))?;
-        self.host.checkpoint_posts().await;
+        if let Some(replica) = self.replica_of(number) {
+            self.checkpoint_posts(&replica).await;
+        }
         group.hand_over(to, SETTLE_TIMEOUT).await.map_err(Failure::transient)
     }
 }
