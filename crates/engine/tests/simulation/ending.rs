@@ -2,9 +2,10 @@
 
 use super::coverage::Excuse;
 use super::member::{Client, Member, name};
-use super::oracle::{Reference, Rows, Verdict, event_key, levels, overtaken, sorted};
+use super::oracle::{Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
 use super::points::{ENDPOINTS, next_point, probe};
+use super::rejoins::event_key;
 use super::story::Story;
 use super::writers::write_lines;
 use std::collections::BTreeSet;
@@ -169,13 +170,13 @@ impl Story {
             Err(why) => return vec![why],
         };
         let agreed = catalog::Catalog::load(catalogs[0].clone()).expect("a catalog");
-        let left = self.pager.as_ref().map(Pager::left_to_backfill).unwrap_or_default();
+        let rejoins = self.pager.as_ref().map(Pager::rejoins).unwrap_or_default();
         let accepted =
             agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
-        let overtaken = overtaken(&left, &accepted.collect());
+        let overtaken = rejoins.overtaken(&accepted.collect());
         let mut verdict = match self.is_unordered() {
             true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken),
-            false => reference.compare(&rows, &self.sink.accepted()),
+            false => reference.compare(&rows, &self.sink.accepted(), &rejoins.merged),
         };
         self.unkeyed.check(client, &mut verdict).await;
         let Verdict { mut wrong, excuses } = verdict.shortened();

@@ -72,6 +72,7 @@ mod pager;
 mod points;
 mod posts;
 mod power;
+mod rejoins;
 mod renewals;
 mod scenes;
 mod setup;

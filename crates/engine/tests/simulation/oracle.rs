@@ -13,24 +13,6 @@ const SHOWN_MAX: usize = 4;
 /// Id, time and level of an event.
 pub type EventKey = (String, String, String);
 
-/// The events that were still queued when members stopped notifying to rejoin, each with those members.
-pub type LeftToBackfill = BTreeMap<EventKey, BTreeSet<u64>>;
-
-pub fn event_key(id: &str, time: model::Time, level: model::Level) -> EventKey {
-    let time = jiff::Timestamp::from_nanosecond(time.into()).expect("a time");
-    (id.to_owned(), time.to_string(), level.to_string())
-}
-
-/// The events that the cluster never accepted, because it had a later one from another member. An event that was queued behind
-/// in the same member does not count: a backfill must keep their order.
-pub fn overtaken(left: &LeftToBackfill, accepted: &BTreeSet<EventKey>) -> BTreeSet<EventKey> {
-    let is_overtaken = |(event, members): &(&EventKey, &BTreeSet<u64>)| {
-        let next = accepted.range(*event..).next().filter(|(id, time, _)| *id == event.0 && *time > event.1);
-        next.is_some_and(|next| left.get(next).is_none_or(|others| !others.is_subset(members)))
-    };
-    left.iter().filter(is_overtaken).map(|(event, _)| event.clone()).collect()
-}
-
 #[derive(Clone, Debug)]
 pub struct Reference {
     rows: Rows,
@@ -169,7 +151,13 @@ impl Reference {
 
     /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
     /// alone without some points may have told otherwise of an alert; then receivers must know its last level.
-    pub fn compare(&self, rows: &Rows, deliveries: &[(String, String)]) -> Verdict {
+    /// `merged` has the deliveries that rejoining members reported.
+    pub fn compare(
+        &self,
+        rows: &Rows,
+        deliveries: &[(String, String)],
+        merged: &BTreeSet<EventKey>,
+    ) -> Verdict {
         let mut verdict = Verdict::default();
 
         for (endpoint, expected) in &self.rows {
@@ -185,7 +173,7 @@ impl Reference {
                 ));
             }
         }
-        self.compare_events(deliveries, &mut verdict);
+        self.compare_events(deliveries, merged, &mut verdict);
         verdict
     }
 
@@ -241,7 +229,12 @@ impl Reference {
         last.map_or(OK, |(.., level)| level)
     }
 
-    fn compare_events(&self, deliveries: &[(String, String)], verdict: &mut Verdict) {
+    fn compare_events(
+        &self,
+        deliveries: &[(String, String)],
+        merged: &BTreeSet<EventKey>,
+        verdict: &mut Verdict,
+    ) {
         let mut found: BTreeMap<EventKey, &str> = BTreeMap::new();
         // The last levels that receivers heard of alerts that a member alone did not see whole.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
@@ -271,8 +264,9 @@ impl Reference {
             let unknown = if key.2 == "OK" { "CRITICAL" } else { "OK" };
             let is_possible =
                 |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
-            // What a member sent just before its isolation is not provisional, and shows only in that another repeats it.
-            let has_both_sides = provisional.iter().chain(&repeated).any(is_possible);
+            // What a member sent just before its isolation is not provisional. It shows in the merge, or in a repetition.
+            let merged_earlier = merged.iter().filter(|key| found.contains_key(*key));
+            let has_both_sides = provisional.iter().chain(&repeated).chain(merged_earlier).any(is_possible);
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
@@ -379,15 +373,16 @@ fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived
 }
 
 #[test]
-fn only_a_later_event_of_another_member_overtakes() {
-    let (firing, recovery) =
-        (event_key("a", 0, model::Level::Critical), event_key("a", 1_000_000_000, model::Level::Ok));
-    let is_overtaken = |recovered_in: u64, accepted: &[&EventKey]| {
-        let left = [(firing.clone(), [1].into()), (recovery.clone(), [recovered_in].into())];
-        overtaken(&left.into(), &accepted.iter().copied().cloned().collect()).contains(&firing)
-    };
-    assert!(is_overtaken(2, &[&recovery]));
-    assert!(!is_overtaken(1, &[&recovery]));
-    assert!(!is_overtaken(2, &[&firing, &recovery]));
-    assert!(!is_overtaken(2, &[]));
+fn an_unknown_previous_level_is_excused_only_after_a_merged_delivery_of_that_alert() {
+    let reference = super::block_on(Reference::new());
+    let nth = |id: &str, n| reference.events.keys().filter(|key| key.0 == id).nth(n).unwrap().clone();
+    let mut events = reference.events.clone();
+    let altered = events.get_mut(&nth("windows/h3", 1)).unwrap();
+    *altered = altered.replace(r#""previousLevel":"CRITICAL""#, r#""previousLevel":"OK""#);
+    let deliveries: Vec<_> = events.into_values().map(|event| ("key".to_owned(), event)).collect();
+    let is_accepted =
+        |merged: EventKey| reference.compare(&reference.rows, &deliveries, &[merged].into()).wrong.is_empty();
+    assert!(is_accepted(nth("windows/h3", 0)));
+    assert!(!is_accepted(nth("windows/h3", 2)));
+    assert!(!is_accepted(nth("windows/h4", 0)));
 }

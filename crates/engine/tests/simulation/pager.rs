@@ -7,7 +7,7 @@ mod judge;
 mod rules;
 mod team;
 
-use super::oracle::{EventKey, LeftToBackfill, event_key};
+use super::rejoins::Rejoins;
 use super::story::Story;
 use engine::Engine;
 use futures::future::join_all;
@@ -89,9 +89,8 @@ impl Pager {
         self.team.judge.lock().status = status;
     }
 
-    /// The events that members were seen to leave in their queues when they rejoined.
-    pub fn left_to_backfill(&self) -> LeftToBackfill {
-        self.team.judge.lock().left_to_backfill.clone()
+    pub fn rejoins(&self) -> Rejoins {
+        self.team.judge.lock().rejoins.clone()
     }
 
     /// Completes the current steps, and ends all holds but inhibition.
@@ -184,14 +183,6 @@ fn view(engine: &Engine) -> View {
         is_delivering: replicated.is_delivering(),
         logged: ids.clone().filter(|id| endpoints(*id) >= 2).collect(),
         alerts: ids.map(state).collect(),
-        left_to_backfill: left_to_backfill(engine),
+        rejoin: Rejoins::of(engine),
     }
-}
-
-fn left_to_backfill(engine: &Engine) -> Vec<EventKey> {
-    let Some(rejoining) = engine.alone().filter(|isolated| !isolated.host.replicated.is_delivering()) else {
-        return Vec::new();
-    };
-    let key = |state: &model::EventState| event_key(&state.id, state.time, state.level);
-    rejoining.catalog().deliveries().map(|delivery| key(&delivery.event.state)).collect()
 }

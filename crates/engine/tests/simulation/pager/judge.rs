@@ -3,7 +3,7 @@
 use super::{TICK, home};
 use crate::simulation::coverage::{Excuse, Fault, Path};
 use crate::simulation::log::Log;
-use crate::simulation::oracle::{EventKey, LeftToBackfill};
+use crate::simulation::rejoins::Rejoins;
 use model::{Level, Time};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,8 +26,7 @@ pub struct View {
     pub alerts: BTreeMap<AlertId, (u8, Time)>,
     /// The alerts that the log has for both routed endpoints.
     pub logged: BTreeSet<AlertId>,
-    /// The queue of its isolated engine, once that has stopped notifying.
-    pub left_to_backfill: Vec<EventKey>,
+    pub rejoin: Rejoins,
 }
 
 /// Changes whenever a sender may have failed.
@@ -54,7 +53,7 @@ pub struct Judge {
     unmerged: BTreeSet<AlertId>,
     /// The queue and the time of each notification.
     queues: BTreeMap<String, (String, Instant)>,
-    pub left_to_backfill: LeftToBackfill,
+    pub rejoins: Rejoins,
     pub status: u16,
     pub wrong: Vec<String>,
 }
@@ -73,7 +72,7 @@ impl Judge {
             unlogged: BTreeMap::new(),
             unmerged: BTreeSet::new(),
             queues: BTreeMap::new(),
-            left_to_backfill: BTreeMap::new(),
+            rejoins: Rejoins::default(),
             status: 200,
             wrong: Vec::new(),
         }
@@ -131,9 +130,7 @@ impl Judge {
     pub fn observe(&mut self, mut views: Vec<View>) {
         self.isolated.extend(views.iter().filter(|view| view.is_isolated).map(|view| view.member));
         for view in &mut views {
-            for event in view.left_to_backfill.drain(..) {
-                self.left_to_backfill.entry(event).or_default().insert(view.member);
-            }
+            self.rejoins.include(std::mem::take(&mut view.rejoin));
         }
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
