@@ -27,9 +27,9 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
     let host = sample::host()?;
     let listen = flags.value("listen").unwrap_or(":8000");
     let address = if listen.starts_with(':') { format!("0.0.0.0{listen}") } else { listen.to_owned() };
-    let listener =
-        TcpListener::bind(&address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
-    say(&format!("Serving on {address}."));
+    let cannot = |error: std::io::Error| format!("cannot listen on {address}: {error}");
+    let listener = TcpListener::bind(&address).map_err(cannot)?;
+    say(&format!("Serving on {}.", listener.local_addr().map_err(cannot)?));
     let requests = Arc::new(AtomicU64::new(0));
     let counted = requests.clone();
     std::thread::spawn(move || {

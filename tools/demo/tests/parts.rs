@@ -88,12 +88,11 @@ fn the_feeder_writes_a_sample_again_with_the_same_key_until_it_is_taken() {
 fn the_application_counts_requests_and_writes_their_number() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
-    // The port is free a moment ago, and the part says on which it listens.
-    let own = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");
-    let mut part = Part::start(&["app", "-url", &url, "-listen", &own.to_string(), "-replicaset", "a b"]);
-    assert_eq!(part.line(), format!("Serving on {own}."));
+    let mut part = Part::start(&["app", "-url", &url, "-listen", "127.0.0.1:0", "-replicaset", "a b"]);
+    let first = part.line();
+    let address = first.strip_prefix("Serving on ").expect(&first).trim_end_matches('.');
     for count in 1..=2 {
-        let answer = post(&own.to_string(), "k", "");
+        let answer = post(address, "k", "");
         assert!(answer.ends_with(&format!("\r\n\r\nCurrent request count {count}\n")), "{answer}");
     }
     let written = loop {
