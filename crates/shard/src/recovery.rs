@@ -85,8 +85,7 @@ impl Recovery {
         let saved = SavedShard::new(&self.state, number);
         let before = saved.position().map_err(text)?;
         let position = before.clone().unwrap_or_default();
-        // The first entry of a log has index 0.
-        let next = before.as_ref().map_or(0, |position| position.id.index + 1);
+        let next = position.next_index();
         let quarantine = Quarantine::new(&self.crashes, number);
         let shard = self.load_pipeline(number, &saved, &quarantine, next)?;
         let mut running = RunningShard::new(number, generation, shard, position, self.crashes.marks.clone());
@@ -179,7 +178,7 @@ impl Recovery {
         world: &dyn World,
     ) -> Result<(), store::Error> {
         let number = running.number;
-        let from = if running.applied() == 0 { 0 } else { running.applied() + 1 };
+        let from = running.next_index();
         let mut quarantine = Quarantine::new(&self.crashes, number);
         quarantine.set_tasks_aside(running, from, 0);
         let mut texts = 0;

@@ -129,6 +129,10 @@ impl RunningShard {
         self.position.id.index
     }
 
+    pub(crate) fn next_index(&self) -> u64 {
+        self.position.next_index()
+    }
+
     /// The revisions of the runs in the shard, by task id.
     pub fn runs(&self) -> BTreeMap<String, u64> {
         let definitions = self.shard.definitions();

@@ -52,6 +52,11 @@ pub struct Position {
 }
 
 impl Position {
+    /// Index of the next entry to apply. Only the default position precedes entry 0: a saved state can have that index too.
+    pub fn next_index(&self) -> u64 {
+        if *self == Position::default() { 0 } else { self.id.index + 1 }
+    }
+
     /// Encodes the position, to be saved with the state that it belongs to.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(24 + self.membership.len());
