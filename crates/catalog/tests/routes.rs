@@ -2,6 +2,7 @@
 
 mod edits;
 mod pagers;
+mod rejoin;
 mod summaries;
 mod takeover;
 mod trial;

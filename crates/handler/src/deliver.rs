@@ -320,6 +320,13 @@ impl Deliverer {
         self.shared.unreported.lock().values().cloned().collect()
     }
 
+    pub fn in_flight_or_unreported(&self) -> Vec<DeliveryId> {
+        // In this order, so that an attempt that succeeds meanwhile is not missed.
+        let mut ids: Vec<_> = self.shared.lanes.lock().values().flat_map(|lane| lane.in_flight()).collect();
+        ids.extend(self.shared.unreported.lock().keys());
+        ids
+    }
+
     /// Those of [`Self::unreported`] that have one of these numbers.
     pub fn unreported_of(&self, ids: &[DeliveryId]) -> Vec<Delivery> {
         let unreported = self.shared.unreported.lock();

@@ -70,6 +70,11 @@ impl Notifier {
         self.state.lock().changes.append(catalog.take_plan_inputs());
     }
 
+    /// See [`Planner::doubt_unrecorded`]. The next [`Self::follow`] announces the results.
+    pub fn doubt_unrecorded(&self, catalog: &Catalog, deliveries: &[DeliveryId]) {
+        self.state.lock().planner.doubt_unrecorded(catalog.alerting(), deliveries);
+    }
+
     /// Passes on what was collected.
     pub fn follow(&self, catalog: &Catalog) {
         self.with_catalog(catalog, |_, _, _| ());

@@ -119,6 +119,9 @@ impl ReplicatedState {
         locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, Failure>> {
         let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
+        let is_merge = |command: &Command| matches!(command, Command::MergeReports { .. });
+        let has_merge = commands.iter().any(|(_, command)| is_merge(command));
+        let unrecorded = if has_merge { self.deliverer.in_flight_or_unreported() } else { Vec::new() };
         // Raft's threads call this, and must not wait for a long read.
         let mut catalog =
             self.catalog.try_write().unwrap_or_else(|| tokio::task::block_in_place(|| self.catalog.write()));
@@ -132,6 +135,9 @@ impl ReplicatedState {
         for (index, command) in &commands[responses.len()..] {
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
             self.leases.follow(&catalog, command);
+            if is_merge(command) {
+                self.notifier.doubt_unrecorded(&catalog, &unrecorded);
+            }
         }
         let is_traffic = is_alert_traffic(commands);
         let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());

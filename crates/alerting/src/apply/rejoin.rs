@@ -251,7 +251,11 @@ impl Alerting {
             listing.include(ours);
             listing.doubt();
         } else {
-            ours.retain(|(_, listed)| !listed.is_confirmed);
+            // The member's copy can lack its own last deliveries, so it has not necessarily resolved what it does not list.
+            let may_be_missing =
+                self.log.get(key).sent.is_some_and(|sent| sent.index > fork && !sent.isolated);
+            ours.retain(|(_, listed)| may_be_missing || !listed.is_confirmed);
+            ours.iter_mut().for_each(|(_, listed)| listed.is_confirmed = false);
             listing.include(ours);
         }
         let sent = self.merged(theirs, concurrent);

@@ -90,6 +90,13 @@ pub(crate) fn flush_schedule<'a>(
     Survey::of(state, topic, key, context).map(|survey| move |ready| survey.flush_after(ready))
 }
 
+/// The earliest flush at or after `ready`, of those that begin at `first`.
+pub(crate) fn next_flush(first: Time, interval: Time, ready: Time) -> Time {
+    let late = ready.saturating_sub(first).max(0);
+    let intervals = late / interval + i64::from(late % interval != 0);
+    first.saturating_add(intervals.saturating_mul(interval))
+}
+
 /// What holds an alert back from every route.
 pub(crate) fn hold(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Option<Hold> {
     let awaits_acknowledgement = state
@@ -336,9 +343,7 @@ impl<'a> Survey<'a> {
         let interval = self.timing.interval;
         let first =
             self.notified_at().map_or(ready, |at| self.context.plausible(at).saturating_add(interval));
-        let late = ready.max(self.context.released.unwrap_or(Time::MIN)).saturating_sub(first).max(0);
-        let intervals = late / interval + i64::from(late % interval != 0);
-        first.saturating_add(intervals.saturating_mul(interval))
+        next_flush(first, interval, ready.max(self.context.released.unwrap_or(Time::MIN)))
     }
 
     fn content(&self, alerts: Vec<(u64, Listed)>, incident: Incident) -> Content {

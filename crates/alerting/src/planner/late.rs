@@ -1,10 +1,11 @@
-//! The notifications that an owner may have had in flight when it vanished, and that may arrive after later ones.
+//! The notifications that an owner may have had in flight when it vanished or a member rejoined. Their order of arrival is unknown.
 
 use super::takeover::groups_of;
 use crate::Alerting;
 use crate::log::GroupKey;
 use crate::plan::{Action, Context, Latest, plan};
 use crate::results::Content;
+use alert::DeliveryId;
 use model::Time;
 use std::collections::BTreeMap;
 
@@ -38,6 +39,14 @@ impl Alerting {
     pub fn is_superseded(&self, key: &GroupKey, content: &Content, ended: Time) -> bool {
         let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
         level != content.level && at <= ended && self.queued(key).next().is_none()
+    }
+
+    /// The group of an alert's last queued event, if the last command has merged a delivery of another level.
+    pub(super) fn contradicted_by_merge(&self, id: DeliveryId) -> Option<GroupKey> {
+        let key = self.key_of(&self.outbox.delivery(id.0)?)?;
+        let merged = self.log.get(&key).sent.filter(|sent| sent.index == self.revision)?;
+        let last = self.queued(&key).next_back()?;
+        (last.id == id && last.event.state.level != merged.level).then_some(key)
     }
 
     /// Whether the cluster has sent another level since a member was isolated. The backfill does not correct that: it repeats

@@ -4,14 +4,15 @@
 mod recoveries;
 
 use crate::displaced::HANDOVER_MAX;
-use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
-use crate::plan::group::{hold, is_acknowledged, lasting_hold, listed};
+use crate::log::{GroupKey, Has, Listing, LogEntry, MemberKey, ReceiverId, fingerprint};
+use crate::plan::group::{hold, is_acknowledged, lasting_hold, listed, next_flush};
 use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
 use crate::subscription::Mode;
 use crate::{Alert, Alerting, Hold};
 use alert::incident::{Acknowledgement, Incident};
 use model::{Name, Time};
+use routing::Timing;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The groups of a receiver that may need something.
@@ -43,23 +44,25 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(&member.id, &labels);
         for ((receiver, name), group) in tree.groups_of(&alert) {
-            let (due, until) = (
-                alert.phase.first_since.saturating_add(group.timing.wait),
-                end.map_or(now, |end| end.phase.since),
-            );
+            let until = end.map_or(now, |end| end.phase.since);
             let was_free =
-                |at| tree.muted(&group.timing, at).is_none() && !was_held(state, &member, &alert, at);
-            // Another member's clock, or one that was set back, does not tell how long the alert has waited.
-            let has_waited = due <= until || until < alert.phase.since;
-            let was_due = has_waited
-                && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)));
+                |at| tree.muted(&group.timing, at).is_none() && !was_held(state, &member, &alert, at, now);
+            let was_due = |key: &GroupKey| {
+                let due = earliest_notification(&alert, &group.timing, state.log.get(key));
+                // Another member's clock, or one that was set back, does not tell how long the alert has waited.
+                let has_waited = due <= until || until < alert.phase.since;
+                has_waited
+                    && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)))
+            };
             let is_unrecorded = |key: &GroupKey| {
                 end.is_none_or(|end| state.log.receivers()[&key.receiver].pruned < end.revision)
                     && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
                     && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
             };
             let keys = state.log.keys(&receiver, &name).into_iter();
-            for key in keys.filter(|key| was_due && receivers.contains(&key.receiver) && is_unrecorded(key)) {
+            for key in
+                keys.filter(|key| receivers.contains(&key.receiver) && is_unrecorded(key) && was_due(key))
+            {
                 // The notification may have opened a further incident.
                 let incident = state.log.get(&key).incident().paged();
                 let empty =
@@ -78,6 +81,13 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
         outcome: Outcome::Uncertain(Content::of_group(state.revision, listing)),
     };
     listings.into_iter().map(doubt).collect()
+}
+
+/// An open incident is notified at its next flush, even before an alert's `group_wait` has passed.
+fn earliest_notification(alert: &Alert, timing: &Timing, entry: &LogEntry) -> Time {
+    let after_wait = alert.phase.first_since.saturating_add(timing.wait);
+    let Some(last) = entry.notified_at().filter(|_| !entry.listed().is_empty()) else { return after_wait };
+    after_wait.min(next_flush(last.saturating_add(timing.interval), timing.interval, alert.phase.since))
 }
 
 /// Doubts the acknowledgements that were due without entering the log, so that the next alert opens another incident.
@@ -138,8 +148,10 @@ fn just_held(state: &Alerting, key: &MemberKey, alert: &Alert, now: Time) -> Opt
 }
 
 /// Only silences and acknowledgements have times. Other holds count as they are now.
-fn was_held(state: &Alerting, key: &MemberKey, alert: &Alert, at: Time) -> bool {
-    let then = Alert { ack: alert.ack.clone().filter(|ack| ack.time <= at), ..alert.clone() };
+fn was_held(state: &Alerting, key: &MemberKey, alert: &Alert, at: Time, now: Time) -> bool {
+    // An acknowledgement that seems older than its alert has the time of another clock, and may be as late as now.
+    let latest = |time| if time < alert.phase.since { now } else { time };
+    let then = Alert { ack: alert.ack.clone().filter(|ack| latest(ack.time) <= at), ..alert.clone() };
     lasting_hold(state, key, &then, at).is_some()
 }
 

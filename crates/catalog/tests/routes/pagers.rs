@@ -15,7 +15,7 @@ fn story(send_acknowledged: bool) -> Story {
 }
 
 impl Story {
-    fn acknowledge(&mut self, host: &str, level: Level) -> &mut Story {
+    pub(super) fn acknowledge(&mut self, host: &str, level: Level) -> &mut Story {
         let (alerts, now) = (vec![("cpu".into(), host.into(), level)], self.now);
         self.apply(Command::Acknowledge { alerts, author: String::new(), comment: String::new(), now })
     }

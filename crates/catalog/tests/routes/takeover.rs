@@ -35,6 +35,27 @@ fn a_new_owner_resolves_an_unrecorded_alert_although_its_clock_is_behind() {
 }
 
 #[test]
+fn a_new_owner_resolves_an_unrecorded_alert_that_was_acknowledged_by_a_clock_that_is_behind() {
+    let mut story = after_an_unrecorded_page();
+    story.now = 50 * SECOND;
+    story.acknowledge("a", Critical);
+    story.now = 140 * SECOND;
+    story.until(200).report("a", Ok, |event| event.task = "t".into());
+    assert_eq!(story.until(300).got, ["210 webhook0 -a"]);
+}
+
+#[test]
+fn a_new_owner_resolves_an_alert_that_ended_within_group_wait_only_if_its_open_group_was_flushed() {
+    for (start, expected) in [(80, &["150 webhook0 +a -b"][..]), (100, &[])] {
+        let mut story = Story::routed(json!({ "repeat_interval": "4h" }));
+        story.level("a", Critical).until(start).level("b", Critical);
+        story.owner = Owner::new(2);
+        story.now += 20 * SECOND;
+        assert_eq!(story.level("b", Ok).until(300).got[1..], *expected);
+    }
+}
+
+#[test]
 fn a_new_owner_resolves_an_unrecorded_alert_whose_record_was_replaced() {
     // By another task's alert with its ID, or by its own further changes.
     for later in [[("other", Ok), ("other", Ok)], [("t", Warning), ("t", Ok)]] {
@@ -102,8 +123,7 @@ fn a_new_owner_repeats_nothing_for_an_alert_that_only_a_rejoining_member_has_see
     let [mut isolated, mut cluster] = [(); 2].map(|()| Story::routed(json!({ "repeat_interval": "4h" })));
     let fork = cluster.member.index;
     assert_eq!(isolated.level("a", Critical).until(100).got, ["30 webhook0 +a"]);
-    let reports = isolated.member.catalog.alerting().reports_after(fork);
-    cluster.until(100).apply(Command::MergeReports { member: 2, fork, reports });
+    cluster.until(100).merge(&isolated, fork);
     cluster.owner = Owner::new(2);
     cluster.until(110).report("a", Critical, |event| event.state.time = 0).end_rejoin();
     assert_eq!(cluster.until(300).got, [""; 0]);

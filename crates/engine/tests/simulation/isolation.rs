@@ -89,6 +89,28 @@ fn the_backfill_sends_what_an_isolated_member_could_not_unless_the_cluster_has_a
 }
 
 #[test]
+fn a_member_without_a_replica_of_a_shard_raises_its_first_alerts_in_isolation() {
+    super::scene(async || {
+        let mut scene = Scene::open(4).await;
+        let member = until_async("a member without a replica", async || {
+            for member in 1..=4 {
+                if scene.on(member, async |engine| engine.host.replica(0).is_none()).await {
+                    return Some(member);
+                }
+            }
+            None
+        })
+        .await;
+        scene.story.isolate(member).await;
+        scene.write(member, &HOSTS, CRITICAL).await;
+        scene.wait_for(&HOSTS, CRITICAL).await;
+        scene.settle().await;
+        wait_for_count(&scene, "t", HOSTS.len()).await;
+        scene.story.close().await;
+    });
+}
+
+#[test]
 fn an_orderly_restart_in_a_pair_repeats_no_notification() {
     super::scene(async || {
         let mut scene = Scene::open(2).await;
@@ -161,6 +183,27 @@ fn a_delivery_that_ends_after_the_loss_of_quorum_is_not_corrected_at_the_rejoin(
         scene.wait_for(&["h0"], OK).await;
         scene.settle().await;
         assert_eq!(scene.story.receivers.levels("script", "h0"), [CRITICAL, OK]);
+        scene.story.close().await;
+    });
+}
+
+#[test]
+fn an_old_level_from_an_isolated_member_is_corrected_although_the_response_to_the_new_one_comes_later() {
+    super::scene(async || {
+        let mut scene = Scene::open(3).await;
+        let isolated = scene.owner(1, "main:t:alert2").await % 3 + 1;
+        scene.story.isolate(isolated).await;
+        let held = scene.story.receivers.hold_next("script");
+        scene.write(isolated, &["h0"], WARNING).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        scene.story.receivers.set_delay(Duration::from_secs(8));
+        scene.write(isolated % 3 + 1, &["h0"], CRITICAL).await;
+        scene.wait_for(&["h0"], CRITICAL).await;
+        scene.story.receivers.set_delay(Duration::ZERO);
+        drop(held);
+        scene.wait_for(&["h0"], WARNING).await;
+        scene.settle().await;
+        assert_eq!(scene.story.receivers.levels("script", "h0"), [CRITICAL, WARNING, CRITICAL]);
         scene.story.close().await;
     });
 }

@@ -122,6 +122,10 @@ impl Lane {
         self.state.lock().running
     }
 
+    pub(super) fn in_flight(&self) -> Vec<DeliveryId> {
+        self.state.lock().in_flight.iter().copied().collect()
+    }
+
     pub(super) fn has_cancelled(&self) -> bool {
         !self.state.lock().cancelled.is_empty()
     }
