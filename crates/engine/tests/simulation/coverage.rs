@@ -124,6 +124,8 @@ counted! {
         ChangeHiddenByLatePoints,
         /// A level was still queued in a member when it rejoined, and the cluster had a later event by the time of its backfill.
         OvertakenBeforeBackfill,
+        /// An isolated member's alert got OK at the rejoin, because late points had kept the cluster's first window open.
+        RetractedBeforeFirstWindow,
         /// A late duplicate from a member that crashed before it could report it.
         LateDuplicateErased,
         /// A run whose clocks were set forward at the end, so that skewed timers end.

@@ -28,6 +28,9 @@ impl Excuse {
                 (AVAILABILITY, "can keep its previous level until its next point")
             }
             Excuse::OvertakenBeforeBackfill => (AVAILABILITY, "Receivers get only the later event"),
+            Excuse::RetractedBeforeFirstWindow => {
+                (AVAILABILITY, "fires again when the cluster closes that window")
+            }
             Excuse::LateDuplicateErased => (AVAILABILITY, "completes a delivery late and never reconnects"),
             Excuse::ClocksSetForward => (AVAILABILITY, "Members' clocks differ"),
             Excuse::StaleAlertInGroup => (AVAILABILITY, "lists alerts as it last knew them"),
@@ -59,6 +62,7 @@ impl Excuse {
             | Excuse::UnorderedRun
             | Excuse::ChangeHiddenByLatePoints
             | Excuse::OvertakenBeforeBackfill
+            | Excuse::RetractedBeforeFirstWindow
             | Excuse::StaleAlertInGroup
             | Excuse::ResolvedBeforeMerge
             | Excuse::ReminderAfterMove => was_isolated,

@@ -165,7 +165,7 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
         // A long run can be interrupted, and its failures can be examined while it continues.
         let announce = |(seed, outcome): &(u64, Outcome)| {
             if !outcome.has_passed {
-                print(&format!("seed {seed} has failed"));
+                print(&format!("\nseed {seed} has failed"));
             }
         };
         seeds.map(|seed| (*seed, test.run(*seed, &reference))).inspect(announce).collect::<Vec<_>>()

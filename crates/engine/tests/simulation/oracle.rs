@@ -1,5 +1,7 @@
 //! The expected rows and events: those of a member alone that gets the same points without faults.
 
+mod tests;
+
 use super::coverage::Excuse;
 use super::points::{self, BODIES, ENDPOINTS, WRITERS};
 use crate::support::receivers::{OK, Receivers, TOPIC};
@@ -83,6 +85,20 @@ fn read((idempotency_key, body): &(String, String)) -> (EventKey, &str, Value) {
     let event: Value = serde_json::from_str(body).expect("alerts are JSON");
     let text = |name: &str| event[name].as_str().unwrap_or_default().to_owned();
     ((text("id"), text("time"), text("level")), idempotency_key, event)
+}
+
+/// Whether a delivery retracts a window's alert that only isolated members have sent, and the cluster's first window ends later.
+fn is_retracted_before_first_window(deliveries: &[(String, String)], position: usize) -> bool {
+    let ((id, time, level), idempotency_key, _) = read(&deliveries[position]);
+    let [before, after] = [&deliveries[..position], &deliveries[position + 1..]]
+        .map(|part| Vec::from_iter(part.iter().map(read).filter(|((of, ..), ..)| *of == id)));
+    let first_of_cluster = after.iter().find(|(.., event)| event["provisional"] != true);
+    id.starts_with("windows/")
+        && level == OK
+        && is_correction(idempotency_key)
+        && before.iter().any(|((_, sent, _), ..)| *sent == time)
+        && before.iter().all(|(.., event)| event["provisional"] == true)
+        && first_of_cluster.is_some_and(|((_, later, _), ..)| *later > time)
 }
 
 impl Reference {
@@ -203,9 +219,14 @@ impl Reference {
         verdict: &mut Verdict,
     ) {
         let arrived: Vec<EventKey> = deliveries.iter().map(|delivery| read(delivery).0).collect();
-        for (id, time, level) in &arrived {
+        for (position, (id, time, level)) in arrived.iter().enumerate() {
             let expected = self.level_at(id, time);
-            if level != expected {
+            if level == expected {
+                continue;
+            }
+            if is_retracted_before_first_window(deliveries, position) {
+                verdict.excuses.push(Excuse::RetractedBeforeFirstWindow);
+            } else {
                 verdict.wrong.push(format!("{id} was notified as {level} at {time}, when it was {expected}"));
             }
         }
@@ -241,6 +262,8 @@ impl Reference {
         let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
         let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
         let mut repeated: Vec<EventKey> = Vec::new();
+        // Each explains the previous level of one notification.
+        let mut merged = merged.clone();
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
             let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
@@ -265,8 +288,11 @@ impl Reference {
             let is_possible =
                 |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
             // What a member sent just before its isolation is not provisional. It shows in the merge, or in a repetition.
-            let merged_earlier = merged.iter().filter(|key| found.contains_key(*key));
-            let has_both_sides = provisional.iter().chain(&repeated).chain(merged_earlier).any(is_possible);
+            let differs = expected.as_ref().is_some_and(|expected| expected["previousLevel"] != *previous);
+            let explains =
+                |earlier: &EventKey| differs && found.contains_key(earlier) && is_possible(earlier);
+            let has_both_sides = provisional.iter().chain(&repeated).any(is_possible)
+                || merged.extract_if(.., explains).next().is_some();
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
@@ -336,53 +362,4 @@ fn differences<T: PartialEq + std::fmt::Debug>(
     differing
         .map(|key| format!("{what} of {key} is {:?} instead of {:?}", found.get(key), expected.get(key)))
         .collect()
-}
-
-#[test]
-fn lost_and_false_alerts_are_found_when_points_have_no_order() {
-    let reference = super::block_on(Reference::new());
-    let wrong = |alter: fn(&str) -> Option<String>, levels: &Levels| {
-        let events = reference.events.values().filter_map(|event| alter(event));
-        let deliveries: Vec<_> = events.map(|event| ("key".to_owned(), event)).collect();
-        reference.compare_unordered(&reference.rows, &deliveries, levels, &BTreeSet::new()).wrong.join("\n")
-    };
-    let levels = &reference.levels;
-    assert_eq!(wrong(|event| Some(event.into()), levels), "");
-    assert!(wrong(|event| Some(event.into()), &Levels::new()).contains("the last level"));
-    assert!(wrong(|_| None, levels).contains("never notified"));
-    assert!(
-        wrong(|event| (!event.contains("levels/h4")).then(|| event.into()), levels)
-            .contains("levels/h4 was never")
-    );
-    assert!(wrong(|event| Some(event.replace(OK, "WARNING")), levels).contains("when it was OK"));
-}
-
-#[test]
-fn a_missing_level_is_excused_only_if_it_was_overtaken_and_a_later_event_arrived() {
-    let reference = super::block_on(Reference::new());
-    let is_missing = |(id, _, level): &EventKey| id == "levels/h0" && level == "CRITICAL";
-    let queued = BTreeSet::from_iter(reference.events.keys().filter(|key| is_missing(key)).cloned());
-    let is_accepted = |arrives: &dyn Fn(&EventKey) -> bool, queued: &BTreeSet<EventKey>| {
-        let events = reference.events.iter().filter(|(key, _)| arrives(key));
-        let deliveries: Vec<_> = events.map(|(_, event)| ("key".to_owned(), event.clone())).collect();
-        reference.compare_unordered(&reference.rows, &deliveries, &reference.levels, queued).wrong.is_empty()
-    };
-    assert!(is_accepted(&|key| !is_missing(key), &queued));
-    assert!(!is_accepted(&|key| !is_missing(key), &BTreeSet::new()));
-    assert!(!is_accepted(&|key| key.0 != "levels/h0" || Some(key) < queued.first(), &queued));
-}
-
-#[test]
-fn an_unknown_previous_level_is_excused_only_after_a_merged_delivery_of_that_alert() {
-    let reference = super::block_on(Reference::new());
-    let nth = |id: &str, n| reference.events.keys().filter(|key| key.0 == id).nth(n).unwrap().clone();
-    let mut events = reference.events.clone();
-    let altered = events.get_mut(&nth("windows/h3", 1)).unwrap();
-    *altered = altered.replace(r#""previousLevel":"CRITICAL""#, r#""previousLevel":"OK""#);
-    let deliveries: Vec<_> = events.into_values().map(|event| ("key".to_owned(), event)).collect();
-    let is_accepted =
-        |merged: EventKey| reference.compare(&reference.rows, &deliveries, &[merged].into()).wrong.is_empty();
-    assert!(is_accepted(nth("windows/h3", 0)));
-    assert!(!is_accepted(nth("windows/h3", 2)));
-    assert!(!is_accepted(nth("windows/h4", 0)));
 }

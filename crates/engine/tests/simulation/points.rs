@@ -31,6 +31,9 @@ const CALM: u64 = 25;
 /// Tasks and their endpoints.
 pub const ENDPOINTS: [(&str, &str); 3] = [("levels", "count"), ("windows", "sum"), ("visits", "visits")];
 
+/// The handler of each alert node that posts to the sink.
+pub const SINK_HANDLER: &str = "post0";
+
 const LEVELS: &str = r#"
 var data = stream
     |from()

@@ -1,5 +1,6 @@
 //! The requests of `httpPost` nodes while shards change their leaders.
 
+use super::member::SHARDS;
 use super::scenes::cluster;
 use super::stage::{HOSTS, Scene};
 use super::story::Story;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use store::Sync;
 use test_support::chance::Chance;
 use test_support::http::{Response, Server};
-use test_support::until_async;
+use test_support::{until, until_async};
 use tokio::time::sleep;
 
 /// Enough for requests to time out, and for leaders to return to their preferred members.
@@ -56,19 +57,22 @@ impl Posts {
         self.points += HOSTS.len();
     }
 
-    /// Queues posts behind requests that get no response.
+    async fn wait_for_requests(&self, count: usize) {
+        until(&format!("{count} requests"), || self.receiver.requests.lock().len() == count).await;
+    }
+
+    /// Queues posts behind a request that gets no response.
     async fn write_backlog(&mut self) {
         self.receiver.is_stalled.store(true, Relaxed);
         for _ in 0..3 {
             self.write(1).await;
         }
-        sleep(Duration::from_millis(200)).await;
-        assert!(self.receiver.requests.lock().len() <= 3);
+        self.wait_for_requests(1).await;
         self.receiver.is_stalled.store(false, Relaxed);
     }
 
     async fn transfer_all(&self) {
-        for shard in 0..self.scene.on(1, async |engine| engine.catalog().cluster().unwrap().shards).await {
+        for shard in 0..SHARDS {
             let transfer = async || {
                 self.scene.on(1, async move |engine| engine.hand_over(Some(shard), None).await).await
             };
@@ -98,7 +102,7 @@ fn planned_changes_of_leaders_repeat_no_post() {
             sleep(QUIET_PERIOD).await;
         }
         posts.write(1).await;
-        sleep(Duration::from_millis(200)).await;
+        posts.wait_for_requests(posts.points).await;
         posts.transfer_all().await;
         assert_eq!(posts.finish().await, 0);
     });

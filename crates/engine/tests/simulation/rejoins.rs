@@ -1,6 +1,7 @@
 //! What members were seen to hold once they had stopped notifying to rejoin. The oracle's excuses need it as evidence.
 
 use super::oracle::EventKey;
+use super::points::SINK_HANDLER;
 use catalog::rejoin::Report;
 use engine::Engine;
 use model::{Level, Time};
@@ -10,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Rejoins {
     /// The events that were still queued, each with its members.
     queued: BTreeMap<EventKey, BTreeSet<u64>>,
-    /// The deliveries that members had to merge into the cluster's log.
+    /// The deliveries to the sink that members had to merge into the cluster's log.
     pub merged: BTreeSet<EventKey>,
 }
 
@@ -34,7 +35,10 @@ impl Rejoins {
         }
         for report in catalog.alerting().reports_after(0) {
             let Report::Alert { alert, entries, .. } = report else { continue };
-            let sent = entries.iter().filter_map(|(_, entry)| entry.sent);
+            let receivers = catalog.alerting().log.receivers();
+            let of_sink =
+                entries.iter().filter(|(key, _)| *receivers[&key.receiver].handler == *SINK_HANDLER);
+            let sent = of_sink.filter_map(|(_, entry)| entry.sent);
             seen.merged.extend(sent.map(|sent| event_key(&alert.state.id, sent.time, sent.level)));
         }
         seen
