@@ -155,10 +155,7 @@ fn help_and_arguments() {
 
 #[test]
 fn no_server() {
-    // Nobody listens on a port that was free a moment ago.
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    drop(listener);
+    let address = format!("127.0.0.1:{}", test_support::free_port());
     let url = format!("http://user:secret@{address}");
     let (code, out, err) = run(&["-url", &url, "list", "tasks"], &surroundings());
     assert_eq!((code, out.as_str()), (3, ""));

@@ -4,7 +4,7 @@ use crate::manual::example;
 use crate::program::{Folder, LIMIT};
 use cluster_tests::{binary, http, wait};
 use std::fs::File;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::process::{Child, Command};
 
 /// Dropping it kills the server.
@@ -18,9 +18,7 @@ impl Farad {
     /// Starts a server that runs the script with a measurement. `more` is the end of its configuration.
     pub fn start(measurement: &str, more: &str) -> Farad {
         let folder = Folder::new();
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let address = listener.local_addr().expect("an address");
-        drop(listener);
+        let address = SocketAddr::from(([127, 0, 0, 1], test_support::free_port()));
         folder.write("kapacitor.conf", format!("[[influxdb]]\n  enabled = false\n{more}"));
         let log = File::create(folder.path("farad.log")).expect("a log");
         let mut command = Command::new(binary::kapacitord().expect("a kapacitord"));

@@ -13,7 +13,6 @@ use crate::support::{LIMIT, client};
 use regex::{Captures, Regex};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -165,8 +164,7 @@ impl Reader {
             ("/tmp/", format!("{}/", folder.path().display())),
         ]);
         for port in ["8080", "9090", "9091", "9092"] {
-            let free = TcpListener::bind(format!("{net}1:0")).and_then(|listener| listener.local_addr());
-            here.insert(port, free.expect("a free port").port().to_string());
+            here.insert(port, test_support::free_port().to_string());
         }
         let url = format!("{net}1:{}", here["9092"]);
         std::fs::write(folder.path().join(".curlrc"), "silent\nshow-error\n").expect("written");
