@@ -41,7 +41,7 @@ fn a_new_owner_resolves_an_unrecorded_alert_that_was_acknowledged_by_a_clock_tha
     story.acknowledge("a", Critical);
     story.now = 140 * SECOND;
     story.until(200).report("a", Ok, |event| event.task = "t".into());
-    assert_eq!(story.until(300).got, ["210 webhook0 -a"]);
+    assert_eq!(story.until(300).got, ["260 webhook0 -a"], "the first flush after the hold");
 }
 
 #[test]
