@@ -23,11 +23,14 @@ use std::time::{Duration, Instant};
 use store::{DataDir, Log, State};
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// Minimum time allowed at shutdown for committing the last delivery reports, and for joining threads.
-const REPORTS_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+/// Minimum time allowed for a step of the shutdown, such as committing the last delivery reports.
+const STEP_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
 /// Maximum time allowed at shutdown for the queued calls of nodes.
 const CALLS_DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a shutdown waits for a lost quorum, which an election may restore.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub struct Engine {
     /// For background tasks, which must not keep the engine alive.
@@ -212,12 +215,12 @@ impl Engine {
             Box::pin(isolated.stop(limit)).await;
         }
         let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
-        if tokio::time::timeout(limit, self.checkpoint()).await.is_err() {
+        if !self.wait_with_quorum(limit, self.checkpoint()).await {
             tracing::warn!(
                 "the tasks did not drain their queues in time; the remaining points are in the log and are processed after the next start"
             );
         }
-        let _ = tokio::time::timeout(left(limit), self.settle()).await;
+        self.wait_with_quorum(left(limit), self.settle()).await;
         let posts = self.host.effects.end_calls(left(limit).min(CALLS_DRAIN_TIMEOUT)).await;
         if posts > 0 {
             tracing::warn!(
@@ -237,15 +240,30 @@ impl Engine {
             );
         }
         // Commit the reports of the last deliveries too.
-        let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), self.reports_passed()).await;
+        self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports_passed()).await;
         self.membership.close().await;
         self.host.close();
         self.host.end_workers();
         let threads = std::mem::take(&mut *self.threads.lock());
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
-        let _ = tokio::time::timeout(left(limit).max(REPORTS_TIMEOUT_MIN), joined).await;
+        let _ = tokio::time::timeout(left(limit).max(STEP_TIMEOUT_MIN), joined).await;
         // This only shortens the next start.
-        let _ = tokio::time::timeout(REPORTS_TIMEOUT_MIN, self.host.replicated.checkpoint()).await;
+        let _ = tokio::time::timeout(STEP_TIMEOUT_MIN, self.host.replicated.checkpoint()).await;
+    }
+
+    /// Waits for a step of the shutdown that may need commits, and returns true if it has finished. When all members stop
+    /// together, the last one cannot commit.
+    async fn wait_with_quorum(&self, limit: Duration, step: impl Future<Output = ()>) -> bool {
+        let quorum_lost = async {
+            // A step with nothing to commit also finishes without quorum.
+            tokio::time::sleep(STEP_TIMEOUT_MIN).await;
+            self.wait_for_quorum_loss(QUORUM_TIMEOUT).await;
+        };
+        tokio::select! {
+            biased;
+            finished = tokio::time::timeout(limit, step) => finished.is_ok(),
+            () = quorum_lost => false,
+        }
     }
 
     /// Waits until all delivery reports so far are committed.

@@ -122,7 +122,7 @@ impl Engine {
     }
 
     /// Waits until quorum has been lost for `after`.
-    async fn wait_for_quorum_loss(&self, after: Duration) {
+    pub(crate) async fn wait_for_quorum_loss(&self, after: Duration) {
         while self.membership.lost().is_none_or(|lost| lost < after) {
             limits::pulse(QUORUM_POLL_INTERVAL).await;
         }

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use test_support::{until, until_async};
+use test_support::{LIMIT, until, until_async};
 
 #[test]
 fn groups_and_escalations_keep_firing_when_the_majority_returns() {
@@ -143,6 +143,34 @@ async fn with_slow_receiver() -> (Scene, u64, u64) {
     scene.story.prepare().await.unwrap();
     let owner = scene.owner(1, TOPIC).await;
     (scene, owner, owner % 3 + 1)
+}
+
+#[test]
+fn the_last_member_stops_without_waiting_for_a_commit() {
+    super::scene(async || {
+        let (mut scene, owner, other) = with_slow_receiver().await;
+        let held = scene.story.receivers.hold_next("slow");
+        scene.write(owner, &["h0"], CRITICAL).await;
+        until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+        for member in [other, other % 3 + 1] {
+            scene.kill(member).await;
+        }
+        drop(held);
+        until_async("a report that cannot be committed", async || {
+            scene.on(owner, |engine| async move { !engine.deliverer.unreported().is_empty() }).await
+        })
+        .await;
+        let stopped = tokio::time::timeout(LIMIT / 2, scene.story.members[owner as usize - 1].stop()).await;
+        assert!(stopped.is_ok(), "the shutdown waits for its limit, in simulated time");
+        scene.story.restart_all().await.unwrap();
+        scene.write(owner, &["h0"], OK).await;
+        scene.settle().await;
+        let mut levels = scene.story.receivers.levels("slow", "h0");
+        // The delivery was not recorded, so it may be repeated.
+        levels.dedup();
+        assert_eq!(levels, [CRITICAL, OK]);
+        scene.story.close().await;
+    });
 }
 
 #[test]
