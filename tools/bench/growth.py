@@ -8,6 +8,7 @@
 
 Prints one JSON object for each run. CPU, memory and disk are the sums over all members.
   define_s   to define the tasks
+  tasks_mb   the memory that they add before their first point
   probe_s    from the first write until another task has alerted on points that were sent after the last
   work_s     until all alerts have arrived too; cpu_s is for the same period
   other_s    during `alerts`, the longest time from a write to another task until its alert
@@ -96,9 +97,10 @@ def seconds_since(moment: float) -> float:
 async def measure(options: argparse.Namespace, workload: str, size: int, result: dict[str, Any]) -> None:
     """Adds each figure to `result` as soon as it is known."""
     async with listening_webhook() as webhook, deployed(options) as deployment:
-        began = time.monotonic()
+        began, empty_megabytes = time.monotonic(), deployment.memory_megabytes("RssAnon")
         await deployment.define(scripts(workload, size, webhook.url))
         result["define_s"] = seconds_since(began)
+        result["tasks_mb"] = deployment.memory_megabytes("RssAnon") - empty_megabytes
 
         unsent = lines(workload, size)
         began, cpu_before = time.monotonic(), sum(deployment.cpu_seconds())

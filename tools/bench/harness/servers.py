@@ -165,7 +165,7 @@ class Deployment:
         return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
 
     def memory_megabytes(self, field: str) -> int:
-        """The sum of VmRSS (resident) or VmHWM (peak resident) over all processes."""
+        """The sum of VmRSS (resident), RssAnon (resident, without files) or VmHWM (peak resident) over all processes."""
         self.check_alive()
         statuses = (Path(f"/proc/{process.pid}/status").read_text() for process in self.processes)
         return sum(int(status.partition(f"{field}:")[2].split()[0]) for status in statuses) // 1024
