@@ -240,7 +240,11 @@ impl Engine {
             );
         }
         // Commit the reports of the last deliveries too.
-        self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports_passed()).await;
+        if !self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports_passed()).await {
+            tracing::warn!(
+                "the results of the last notifications were not committed; they may be sent again"
+            );
+        }
         self.membership.close().await;
         self.host.close();
         self.host.end_workers();
