@@ -15,6 +15,7 @@ pub(super) const SHARDS: Command = Command {
 	A star after the leader: it is not the preferred leader (see leader transfer shards).
 	Moving: members that gain (+) or lose (-) a replica. Lag: entries that the slowest
 	follower is missing. Behind: entries that the shard's tasks have not processed yet.
+	Log: an even share of the member's log files, including their preallocated space.
 ",
     flags: &[],
     run,
