@@ -34,6 +34,7 @@ pub(crate) fn serve(listeners: &Arc<Listeners>) {
             let clusters = own.engine.host.effects.influx.load_full();
             let address = clusters.get(&influxdb)?.subscriptions.as_ref()?.address.clone();
             own.addresses.generations.lock().entry(influxdb).or_default().insert(sender, generation);
+            own.engine.host.replicated.members_changed.send_replace(());
             Some(address)
         },
     );

@@ -25,8 +25,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay after the first failure or problem. Later retries use the configured interval.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Interval between local checks for changes of the members, and between calls to a member that has not responded.
-const MEMBERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Changes of the members within this time share a check. Also the interval between calls to a member that has not responded.
+const MEMBERS_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 const UNSUBSCRIBING_VERSION: u32 = 4;
 
@@ -165,20 +165,32 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
     }
 }
 
-/// Returns when the topology differs from `known`, or the engine stops.
+/// Returns when the topology differs from `known`, or the engine is dropped.
 async fn topology_changed(
     listeners: &Weak<Listeners>,
     call: &GetAddress,
     settings: &Subscriptions,
     known: &Topology,
 ) {
+    let have_all_responded = known.live.iter().all(|(id, _)| known.responded.contains(id));
     loop {
-        limits::pulse(MEMBERS_POLL_INTERVAL).await;
+        limits::pulse(MEMBERS_CHECK_INTERVAL).await;
         let Some(running) = listeners.upgrade() else { return };
+        // Subscribe first, so that a change during the check causes another.
+        let mut defined = running.engine.host.replicated.defined.subscribe();
+        let mut members = running.engine.host.replicated.members_changed.subscribe();
         if running.engine.host.is_stopping()
             || running.topology(call, settings, known.responded.clone()).await != *known
         {
             return;
+        }
+        drop(running);
+        // Otherwise the next check repeats the calls.
+        if have_all_responded {
+            tokio::select! {
+                _ = defined.changed() => {}
+                _ = members.changed() => {}
+            }
         }
     }
 }

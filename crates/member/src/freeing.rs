@@ -13,7 +13,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Changes of the series within this time share a check.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(200);
+
+/// Without changes, checks retry failures, and notice deadlines, an isolation, and series that a busy worker has not reported.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 /// A shard without quorum must not hold up the others for longer.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -91,7 +95,11 @@ impl Evidence {
 pub(crate) async fn free_unused_series(host: Arc<Host>) {
     let mut collector = Collector::default();
     loop {
-        limits::pulse(POLL_INTERVAL).await;
+        tokio::select! {
+            () = host.router.memory.series.changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
+            () = host.statuses.series_changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
+            () = limits::pulse(CHECK_INTERVAL_MAX) => {}
+        }
         collector.poll(&host).await;
     }
 }

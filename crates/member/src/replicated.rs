@@ -39,6 +39,8 @@ pub struct ReplicatedState {
     pub applied: watch::Sender<u64>,
     /// Like `applied`, but it skips alert traffic, unless that changes the resets of alert nodes.
     pub defined: watch::Sender<u64>,
+    /// Notified when duties may have new owners, or a peer may have become reachable, unreachable or reconfigured.
+    pub members_changed: watch::Sender<()>,
     /// The ids of the tasks whose runs have changed, until the host takes them.
     pub changed_runs: Mutex<BTreeSet<Name>>,
     /// Set while deliveries are allowed, which requires an up-to-date catalog.
@@ -91,6 +93,7 @@ impl ReplicatedState {
             me,
             applied: watch::Sender::new(catalog.applied()),
             defined: watch::Sender::new(catalog.applied()),
+            members_changed: watch::Sender::default(),
             changed_runs: Mutex::new(catalog.runs().map(|(id, _)| id.clone()).collect()),
             catalog: RwLock::new(catalog),
             store,
@@ -253,6 +256,7 @@ impl ReplicatedState {
         }
         self.timers_changed.notify_one();
         self.flux_changed.notify_one();
+        self.members_changed.send_replace(());
     }
 
     /// Finds the due timers that this member owns.

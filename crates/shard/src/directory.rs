@@ -54,7 +54,9 @@ impl InFlight {
 impl Drop for InFlight {
     fn drop(&mut self) {
         for (directory, count) in self.0.values() {
-            directory.lock().settled += count;
+            let mut directory = directory.lock();
+            directory.settled += count;
+            directory.names.notify();
         }
     }
 }
@@ -167,4 +169,26 @@ impl Directory {
 /// The hash table needs 64 well-mixed bits, but the stored hash has 32.
 fn spread(hash: u32) -> u64 {
     u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn only_writes_of_new_series_notify_the_room() {
+        let room = Room::new(1000);
+        let was_notified = || room.changed.notified().now_or_never().is_some();
+        let directories = [Directory::default().shared_in(&room)];
+        let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
+        for is_new in [true, false] {
+            let mut write = InFlight::default();
+            directories[0].lock().number(&origin, &TagSet::empty());
+            write.claim_new(&directories);
+            assert_eq!(was_notified(), is_new, "during the write");
+            drop(write);
+            assert_eq!(was_notified(), is_new, "at its end");
+        }
+    }
 }

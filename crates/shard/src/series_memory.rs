@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use tokio::sync::Notify;
 
 /// Bytes of a series or a measurement beside its text: in its shard, its directory and their tables.
 const ENTRY_BYTES: usize = 128;
@@ -26,6 +27,8 @@ pub struct Room {
     bytes: AtomicUsize,
     /// Most of the content is freed once the room is full. Until then it may take twice the limit.
     is_reclaimable: AtomicBool,
+    /// Notified when the content has changed, and when a write that added series has ended.
+    pub changed: Notify,
 }
 
 /// The bytes of one owner in a [`Room`]. Dropping it makes room.
@@ -46,7 +49,12 @@ impl SeriesMemory {
 
 impl Room {
     pub fn new(bytes_max: usize) -> Arc<Room> {
-        Arc::new(Room { bytes_max, bytes: AtomicUsize::new(0), is_reclaimable: AtomicBool::new(false) })
+        Arc::new(Room {
+            bytes_max,
+            bytes: AtomicUsize::new(0),
+            is_reclaimable: AtomicBool::new(false),
+            changed: Notify::new(),
+        })
     }
 
     pub fn bytes_max(&self) -> usize {
@@ -93,6 +101,16 @@ impl Kept {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if let Some(room) = &self.room {
             room.bytes.fetch_add(bytes.wrapping_sub(before), Relaxed);
+        }
+        if bytes != before {
+            self.notify();
+        }
+    }
+
+    /// Notifies [`Room::changed`].
+    pub fn notify(&self) {
+        if let Some(room) = &self.room {
+            room.changed.notify_one();
         }
     }
 

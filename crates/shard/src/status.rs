@@ -10,6 +10,8 @@ pub struct ShardStatuses {
     shards: Vec<ShardStatus>,
     /// Notified when a shard wants a tick earlier than before.
     pub due_earlier: Notify,
+    /// Notified when the [`SeriesUse`] of a shard has changed.
+    pub series_changed: Notify,
 }
 
 struct ShardStatus {
@@ -31,7 +33,11 @@ impl ShardStatuses {
             expired: AtomicU64::new(0),
             series: Mutex::default(),
         };
-        ShardStatuses { shards: (0..shards).map(status).collect(), due_earlier: Notify::new() }
+        ShardStatuses {
+            shards: (0..shards).map(status).collect(),
+            due_earlier: Notify::new(),
+            series_changed: Notify::new(),
+        }
     }
 
     pub fn set(&self, number: u32, shard: &mut Shard) {
@@ -40,7 +46,7 @@ impl ShardStatuses {
             self.due_earlier.notify_one();
         }
         status.groups.store(shard.groups() as u64, Relaxed);
-        *status.series.lock() = shard.series_use();
+        self.set_series_use(number, shard.series_use());
         let expired = shard.take_expired();
         if expired > 0 {
             status.expired.fetch_add(expired, Relaxed);
@@ -51,7 +57,13 @@ impl ShardStatuses {
     pub fn clear(&self, number: u32) {
         self.shards[number as usize].due.store(Time::MAX, Relaxed);
         self.shards[number as usize].groups.store(0, Relaxed);
-        *self.shards[number as usize].series.lock() = SeriesUse::default();
+        self.set_series_use(number, SeriesUse::default());
+    }
+
+    fn set_series_use(&self, shard: u32, figures: SeriesUse) {
+        if std::mem::replace(&mut *self.shards[shard as usize].series.lock(), figures) != figures {
+            self.series_changed.notify_one();
+        }
     }
 
     pub fn series_use(&self, shard: u32) -> SeriesUse {

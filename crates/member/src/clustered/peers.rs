@@ -66,6 +66,7 @@ impl Report {
 pub async fn probe_all(member: Arc<Member>) {
     let mut tasks = JoinSet::new();
     let mut probes: BTreeMap<MemberId, AbortHandle> = BTreeMap::new();
+    let mut seen = member.network.changes();
     loop {
         let peers = member.probed_peers();
         for (id, probe) in probes.extract_if(.., |id, _| !peers.contains(id)) {
@@ -78,6 +79,9 @@ pub async fn probe_all(member: Arc<Member>) {
             probes.entry(id).or_insert_with(|| tasks.spawn(probe(member.clone(), id)));
         }
         member.assess();
+        if seen.borrow_and_update().has_changed() {
+            member.replicated().members_changed.send_replace(());
+        }
         limits::pulse(PROBE_INTERVAL).await;
     }
 }
@@ -141,6 +145,7 @@ impl Member {
 
     fn reroute(&self, id: MemberId, via: Option<MemberId>) {
         self.carrier.set_route(id, via);
+        self.replicated().members_changed.send_replace(());
         let member = self.name_of(id);
         match via {
             Some(via) => {

@@ -42,7 +42,7 @@ pub async fn place(member: Arc<Member>) {
             }
         }
         tokio::select! {
-            () = limits::pulse(POLL_INTERVAL) => {}
+            () = limits::pulse(POLL_INTERVAL) => continue,
             _ = defined.changed() => {}
             _ = seen.changed() => {}
         }
