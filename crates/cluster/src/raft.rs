@@ -38,6 +38,8 @@ mod types;
 mod wire;
 
 #[cfg(test)]
+mod follow_tests;
+#[cfg(test)]
 mod storage_tests;
 #[cfg(test)]
 mod wire_tests;

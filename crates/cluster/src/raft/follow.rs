@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use super::apply::{SnapshotData, meta_of};
 use super::group::Group;
 use super::ids::EntryId;
-use super::types::{AppendRequest, Types, from_log_id};
+use super::types::{AppendRequest, Types, from_log_id, to_log_id};
 use super::wire::{self, Append, Appended, Offer, Piece, TransferRequest, VoteRequest};
 use crate::carrier::{Frames, MemberId};
 
@@ -121,8 +121,26 @@ impl Group {
         let file = self.receive(received).await?;
         let meta = meta_of(&offer.position).map_err(|error| error.to_string())?;
         let snapshot = openraft::alias::SnapshotOf::<Types, _> { meta, snapshot: SnapshotData::File(file) };
+        self.truncate_later_terms(&offer).await?;
         let installed = self.raft().install_full_snapshot(offer.vote, snapshot).await;
         Ok(wire::encode(&installed.map_err(stopped)?.vote))
+    }
+
+    /// Removes uncommitted entries that precede the end of a snapshot but have a later term, so that the leader cannot
+    /// have them. openraft expects that there are none, but removes them only if the log reaches the snapshot's index.
+    async fn truncate_later_terms(&self, offer: &Offer) -> Answer<()> {
+        let snapshot = offer.position.id;
+        let first = self.raft().with_raft_state(move |state| {
+            let uncommitted = state.local_committed().map_or(0, |id| id.index() + 1);
+            let ids = (uncommitted..snapshot.index).map_while(|index| state.log_ids.get(index));
+            ids.map(from_log_id).find(|id| id.term > snapshot.term)
+        });
+        let Some(first) = first.await.map_err(stopped)? else { return Ok(()) };
+        // An append truncates the log at a previous entry that does not match, if the sender is still the leader.
+        let prev_log_id = Some(to_log_id(EntryId { term: snapshot.term, index: first.index }));
+        let request =
+            AppendRequest { vote: offer.vote, prev_log_id, entries: Vec::new(), leader_commit: None };
+        self.raft().append_entries(request).await.map(drop).map_err(stopped)
     }
 
     async fn receive(&self, mut received: Frames) -> Answer<std::fs::File> {

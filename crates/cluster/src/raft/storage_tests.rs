@@ -23,7 +23,7 @@ use super::types::Types;
 const GROUP: u64 = 7;
 
 /// A machine that keeps only its position, which always counts as saved.
-struct Place {
+pub(super) struct Place {
     position: Option<Position>,
     membership: Bytes,
 }
@@ -78,11 +78,11 @@ impl Machine for Place {
 }
 
 /// In memory if possible, because the disk is not what is tested.
-fn folder() -> TempDir {
+pub(super) fn folder() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
-fn open(dir: &TempDir) -> (Arc<Log>, Arc<State>) {
+pub(super) fn open(dir: &TempDir) -> (Arc<Log>, Arc<State>) {
     let options = store::Options { segment_bytes: 1 << 20, ..store::Options::default() };
     let (log, _) = Log::open(dir.path().join("log"), options).unwrap();
     (Arc::new(log), Arc::new(State::open(dir.path().join("state")).unwrap()))
