@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Changes of the series within this time share a check.
+/// Changes of the series within this time share a check. Also the interval at the memory limit, where series can be refused.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
 /// Without changes, checks retry failures, and notice deadlines, an isolation, and series that a busy worker has not reported.
@@ -94,11 +94,13 @@ impl Evidence {
 /// Runs for the lifetime of the member. Not for an isolated engine, whose log must stay readable for the backfill.
 pub(crate) async fn free_unused_series(host: Arc<Host>) {
     let mut collector = Collector::default();
+    let room = &host.router.memory.series;
     loop {
+        let interval = if room.is_at_limit() { CHECK_INTERVAL_MIN } else { CHECK_INTERVAL_MAX };
         tokio::select! {
-            () = host.router.memory.series.changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
+            () = room.changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
             () = host.statuses.series_changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
-            () = limits::pulse(CHECK_INTERVAL_MAX) => {}
+            () = limits::pulse(interval) => {}
         }
         collector.poll(&host).await;
     }
