@@ -10,6 +10,7 @@
 
 mod apply;
 mod codec;
+mod divergence;
 mod entries;
 mod error;
 mod failover;

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use super::apply::{SnapshotData, meta_of};
 use super::group::Group;
 use super::ids::EntryId;
-use super::types::{AppendRequest, Types, from_log_id, to_log_id};
+use super::types::{AppendRequest, Types, Vote, from_log_id, to_log_id};
 use super::wire::{self, Append, Appended, Offer, Piece, TransferRequest, VoteRequest};
 use crate::carrier::{Frames, MemberId};
 
@@ -72,7 +72,7 @@ impl Group {
         let heard = self.clone();
         let read = move |frame: Result<Bytes, crate::CarryError>| {
             let append = wire::decode::<Append>(frame.ok()?).map_err(unreadable);
-            match append.and_then(|append| heard.check(from, &append.request).map(|()| append)) {
+            match append.and_then(|append| heard.check_append(from, &append.request).map(|()| append)) {
                 Ok(Append { number, request }) => {
                     heard.hear_leader(&request);
                     numbers.send(number).ok().map(|()| request)
@@ -96,10 +96,19 @@ impl Group {
         answers.boxed()
     }
 
-    fn check(&self, from: MemberId, request: &AppendRequest) -> Answer<()> {
-        speaks_for(from, &request.vote)?;
+    fn check_append(&self, from: MemberId, request: &AppendRequest) -> Answer<()> {
         let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
-        if self.committed_before().is_some_and(|before| contradict(before, ids.map(from_log_id))) {
+        self.check_leader(from, &request.vote, ids.map(from_log_id))
+    }
+
+    fn check_leader(
+        &self,
+        from: MemberId,
+        vote: &Vote,
+        ids: impl IntoIterator<Item = EntryId>,
+    ) -> Answer<()> {
+        speaks_for(from, vote)?;
+        if self.committed_before().is_some_and(|before| before.is_lost(vote.leader_id.term, ids)) {
             self.diverge();
             return Err(
                 "the others have lost what was committed here: this member resets its replica".to_owned()
@@ -117,7 +126,7 @@ impl Group {
     pub(crate) async fn on_snapshot(&self, from: MemberId, mut received: Frames) -> Answer<Bytes> {
         let first = received.next().await.ok_or("a snapshot without content")?;
         let offer: Offer = wire::decode(first.map_err(broken)?).map_err(unreadable)?;
-        speaks_for(from, &offer.vote)?;
+        self.check_leader(from, &offer.vote, [offer.position.id])?;
         let file = self.receive(received).await?;
         let meta = meta_of(&offer.position).map_err(|error| error.to_string())?;
         let snapshot = openraft::alias::SnapshotOf::<Types, _> { meta, snapshot: SnapshotData::File(file) };
@@ -126,8 +135,8 @@ impl Group {
         Ok(wire::encode(&installed.map_err(stopped)?.vote))
     }
 
-    /// Removes uncommitted entries that precede the end of a snapshot but have a later term, so that the leader cannot
-    /// have them. openraft expects that there are none, but removes them only if the log reaches the snapshot's index.
+    /// Removes uncommitted entries that precede the end of a snapshot but have a later term, which the leader therefore
+    /// lacks. openraft expects that there are none, but removes them only if the log reaches the snapshot's index.
     async fn truncate_later_terms(&self, offer: &Offer) -> Answer<()> {
         let snapshot = offer.position.id;
         let first = self.raft().with_raft_state(move |state| {
@@ -170,13 +179,8 @@ impl Group {
     }
 }
 
-/// The entries of a leader stand in the place of others that were committed. Terms never fall within a log.
-fn contradict(committed: EntryId, mut entries: impl Iterator<Item = EntryId>) -> bool {
-    entries.any(|id| id.index <= committed.index && id.term > committed.term)
-}
-
 /// Refuses requests that a member makes in another member's name.
-fn speaks_for(from: MemberId, vote: &super::types::Vote) -> Answer<()> {
+fn speaks_for(from: MemberId, vote: &Vote) -> Answer<()> {
     let speaker = vote.leader_id.voted_for;
     if speaker == from { Ok(()) } else { Err(format!("member {from} speaks for member {speaker}")) }
 }
@@ -195,23 +199,4 @@ fn spooling(error: impl std::fmt::Display) -> String {
 
 fn stopped(error: impl std::fmt::Display) -> String {
     format!("the group has stopped: {error}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn entries_in_the_place_of_committed_ones() {
-        let id = |(term, index)| EntryId { term, index };
-        for (entries, expected) in [
-            (vec![], false),
-            (vec![(1, 3), (2, 4), (2, 7), (3, 8)], false),
-            (vec![(2, 7), (5, 8), (5, 9)], false),
-            (vec![(2, 6), (3, 7)], true),
-            (vec![(3, 2)], true),
-        ] {
-            assert_eq!(contradict(id((2, 7)), entries.iter().copied().map(id)), expected, "{entries:?}");
-        }
-    }
 }

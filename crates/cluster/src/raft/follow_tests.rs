@@ -8,6 +8,8 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
+use store::{Log, State};
+use tempfile::TempDir;
 use test_support::LIMIT;
 
 use super::storage_tests::{Place, folder, open};
@@ -36,20 +38,28 @@ impl Carrier for Silent {
     }
 }
 
-/// Appends an entry for each of `terms`, without committing them.
-async fn append(group: &Group, after: Option<EntryId>, terms: &[u64]) {
+async fn start(dir: &TempDir, (log, state): (Arc<Log>, Arc<State>)) -> Group {
+    let timing = Timing { heartbeat: LIMIT / 10, election: LIMIT..LIMIT * 2, patience: Duration::ZERO };
+    let spool = dir.path().join("spool");
+    let options = Options { me: 2, group: 1, timing, sync: false, spool, joins: false };
+    Group::start(options, log, state, Arc::new(Silent), Place::default()).await.unwrap()
+}
+
+/// Appends an entry for each of `terms`.
+async fn append(group: &Group, after: Option<EntryId>, terms: &[u64], committed: EntryId) {
     let indexes = after.map_or(0, |id| id.index + 1)..;
     let entries = indexes.zip(terms).map(|(index, &term)| entry(EntryId { term, index }, Payload::Blank));
     let request = AppendRequest {
         vote: Vote::new_committed(*terms.last().unwrap(), LEADER),
         prev_log_id: after.map(to_log_id),
         entries: entries.collect(),
-        leader_commit: None,
+        leader_commit: Some(to_log_id(committed)),
     };
     assert!(group.raft().append_entries(request).await.unwrap().is_success());
+    assert!(group.wait_applied(committed.index, LIMIT).await);
 }
 
-async fn send_snapshot(group: &Group, leader_term: u64, id: EntryId) {
+async fn send_snapshot(group: &Group, leader_term: u64, id: EntryId) -> Result<Bytes, String> {
     let position = Position { id, membership: Membership::default().encode() };
     let content = position.encode();
     let frames = [
@@ -57,32 +67,47 @@ async fn send_snapshot(group: &Group, leader_term: u64, id: EntryId) {
         [&[wire::PIECE_DATA], &content[..]].concat().into(),
         wire::encode_end(content.len() as u64),
     ];
-    group.on_snapshot(LEADER, stream::iter(frames).map(Ok).boxed()).await.unwrap();
+    group.on_snapshot(LEADER, stream::iter(frames).map(Ok).boxed()).await
 }
 
 #[tokio::test]
 async fn a_snapshot_replaces_a_shorter_log_that_has_later_terms() {
     let dir = folder();
-    let (log, state) = open(&dir);
-    let timing = Timing { heartbeat: LIMIT / 10, election: LIMIT..LIMIT * 2, patience: Duration::ZERO };
-    let spool = dir.path().join("spool");
-    let options = Options { me: 2, group: 1, timing, sync: false, spool, joins: false };
-    let group = Group::start(options, log, state, Arc::new(Silent), Place::default()).await.unwrap();
+    let group = start(&dir, open(&dir)).await;
     let last = async || {
         group.raft().with_raft_state(|state| state.log_ids.last().copied().map(from_log_id)).await.unwrap()
     };
-    append(&group, None, &[1, 1, 2, 2, 3]).await;
+    append(&group, None, &[1, 1, 2, 2, 3], EntryId { term: 1, index: 1 }).await;
     let snapshot = EntryId { term: 1, index: 6 };
 
-    send_snapshot(&group, 1, snapshot).await;
+    send_snapshot(&group, 1, snapshot).await.unwrap();
     assert_eq!(last().await, Some(EntryId { term: 3, index: 4 }), "a former leader changes nothing");
 
-    send_snapshot(&group, 4, snapshot).await;
+    send_snapshot(&group, 4, snapshot).await.unwrap();
     assert!(group.wait_applied(snapshot.index, LIMIT).await);
     assert_eq!(last().await, Some(snapshot));
 
-    append(&group, Some(snapshot), &[4]).await;
-    send_snapshot(&group, 4, snapshot).await;
+    append(&group, Some(snapshot), &[4], snapshot).await;
+    send_snapshot(&group, 4, snapshot).await.unwrap();
     assert_eq!(last().await, Some(EntryId { term: 4, index: 7 }), "a repeated snapshot changes nothing");
     group.stop().await;
+}
+
+#[tokio::test]
+async fn only_a_current_leader_that_lacks_a_committed_entry_resets_the_replica() {
+    for (leader_term, (term, index), diverges) in
+        [(3, (1, 5), false), (3, (3, 2), false), (5, (2, 2), false), (5, (1, 5), true), (5, (5, 2), true)]
+    {
+        let dir = folder();
+        let stores = open(&dir);
+        let group = start(&dir, stores.clone()).await;
+        append(&group, None, &[1, 1, 2, 2, 4], EntryId { term: 2, index: 3 }).await;
+        group.stop_and_drop_machine().await;
+
+        let group = start(&dir, stores).await;
+        let response = send_snapshot(&group, leader_term, EntryId { term, index }).await;
+        let case = format!("snapshot {term}.{index} in term {leader_term}: {response:?}");
+        assert_eq!((group.has_diverged(), response.is_err()), (diverges, diverges), "{case}");
+        group.stop().await;
+    }
 }

@@ -22,6 +22,7 @@ use tokio::sync::watch;
 
 use super::apply::Applier;
 use super::apply::Raft;
+use super::divergence::CommittedBefore;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
 use super::ids::{EntryId, Proposal};
@@ -97,8 +98,7 @@ struct Inner {
     heard: Arc<Mutex<Instant>>,
     joining: Joining,
     stopped: AtomicBool,
-    /// The last entry that was committed here before the start.
-    committed_before: Option<EntryId>,
+    committed_before: Option<CommittedBefore>,
     diverged: AtomicBool,
 }
 
@@ -130,7 +130,8 @@ impl Group {
             tokio::task::spawn_blocking(move || settle(&settled_log, &settled_marks, group, position));
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
-        let committed_before = entries.committed().max(position);
+        let vote_term = marks.vote()?.map_or(0, |vote| vote.leader_id.term);
+        let committed_before = entries.committed().max(position).map(|id| CommittedBefore { id, vote_term });
         let network = Network {
             carrier: carrier.clone(),
             me: options.me,
@@ -401,7 +402,7 @@ impl Group {
         &self.inner.joining
     }
 
-    pub(crate) fn committed_before(&self) -> Option<EntryId> {
+    pub(crate) fn committed_before(&self) -> Option<CommittedBefore> {
         self.inner.committed_before
     }
 
