@@ -94,7 +94,7 @@ impl Story {
                 loop {
                     // The probe counts once however often it is sent.
                     last = match write_lines(client, "liveness".to_owned(), probe()).await {
-                        Ok(()) if client.is_isolated().await => "it is isolated".to_owned(),
+                        Ok(()) if client.must_rejoin().await => "it has not rejoined".to_owned(),
                         Ok(()) => return,
                         Err(why) => why,
                     };

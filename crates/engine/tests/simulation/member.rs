@@ -103,6 +103,11 @@ impl Client {
         self.ask(|engine| async move { engine.is_isolated() }).await == Some(true)
     }
 
+    /// Also true for a member that has restarted with quorum and has yet to merge its isolation.
+    pub async fn must_rejoin(&self) -> bool {
+        self.ask(|engine| async move { engine.host.is_isolated() }).await == Some(true)
+    }
+
     pub async fn until_isolated(&self) {
         until_async("the isolation", async || self.is_isolated().await).await;
     }
