@@ -55,7 +55,8 @@ pub struct Incident {
     /// Open alerts that the sender cannot know of, until it lists them again. See "Known limits" in `guarantees.md`.
     pub excused: BTreeSet<AlertId>,
     last: Vec<(AlertId, u8)>,
-    at: i64,
+    /// When the interval until the next reminder began.
+    pub at: i64,
     /// The sender does not know that the last notification has arrived.
     is_unreported: bool,
     /// An edit has changed the grouping since it was opened.

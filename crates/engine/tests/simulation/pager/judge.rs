@@ -175,7 +175,15 @@ impl Judge {
             model.endpoints.get_mut(endpoint).expect("an endpoint").keys.insert(got.key);
             return;
         }
+        let is_repeat = excuses.iter().any(|(_, excuse)| matches!(excuse, Excuse::RepeatAfterRename));
+        let name = got.incident.clone();
+        let first_at = model.endpoints[endpoint].incidents.get(&name).map(|incident| incident.at);
         model.receive(endpoint, got);
+        if let Some(at) = first_at.filter(|_| is_repeat) {
+            // Like a repeat with the same key, it does not postpone the reminder.
+            let incidents = &mut model.endpoints.get_mut(endpoint).expect("an endpoint").incidents;
+            incidents.entry(name).and_modify(|incident| incident.at = at);
+        }
         for (property, excuse) in excuses {
             model.violations.remove(&property).inspect(|_| excuse.count());
         }
