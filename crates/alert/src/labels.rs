@@ -47,7 +47,7 @@ pub struct Matcher {
     /// Decides for alerts without the tag, in a matcher with [`LABEL_PREFIX`].
     fallback: Option<Box<Matcher>>,
     /// Cluster version 3 refuses it for its length or its pattern.
-    pub needs_version_4: bool,
+    pub exceeds_version_3: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,10 +96,10 @@ impl Matcher {
             // Only a value that is not a level can fail here. No level equals it.
             let fallback = Matcher::parse(&format!("{reserved}{rest}"))
                 .ok()
-                .filter(|fallback| of_tag.needs_version_4 || !fallback.needs_version_4)
+                .filter(|fallback| of_tag.exceeds_version_3 || !fallback.exceeds_version_3)
                 .unwrap_or_else(|| Matcher { label: Label::Level, ..of_tag.clone() });
-            let needs_version_4 = is_long || of_tag.needs_version_4;
-            return Ok(Matcher { fallback: Some(Box::new(fallback)), needs_version_4, ..of_tag });
+            let exceeds_version_3 = is_long || of_tag.exceeds_version_3;
+            return Ok(Matcher { fallback: Some(Box::new(fallback)), exceeds_version_3, ..of_tag });
         }
         let label = match name {
             "" => return Err(wrong("the name is missing")),
@@ -120,8 +120,9 @@ impl Matcher {
         } else {
             Test::Equal(value.to_owned())
         };
-        let needs_version_4 = is_long || matches!(&test, Test::Pattern(pattern) if pattern.needs_version_4());
-        Ok(Matcher { label, negated, test, fallback: None, needs_version_4 })
+        let exceeds_version_3 =
+            is_long || matches!(&test, Test::Pattern(pattern) if pattern.exceeds_version_3());
+        Ok(Matcher { label, negated, test, fallback: None, exceeds_version_3 })
     }
 
     /// The name, the value or pattern, whether it is a pattern, and whether the matcher is negated.

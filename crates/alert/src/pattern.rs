@@ -64,7 +64,7 @@ impl Pattern {
         }
     }
 
-    pub fn needs_version_4(&self) -> bool {
+    pub fn exceeds_version_3(&self) -> bool {
         matches!(self.engine, Engine::Nfa(_))
     }
 
@@ -142,7 +142,7 @@ mod tests {
             assert!((1..=DFA_BYTES_MAX + 2000).contains(&bytes), "{pattern}: {bytes}");
         }
         assert_eq!(Pattern::compile("db1|db2", false).expect("valid").bytes(), 0);
-        assert!(Pattern::compile("[ab]*a[ab]{20}", false).expect("valid").needs_version_4());
+        assert!(Pattern::compile("[ab]*a[ab]{20}", false).expect("valid").exceeds_version_3());
         assert!(Pattern::compile(r"(\pL{90}){90}", false).is_err());
     }
 }

@@ -201,7 +201,7 @@ impl Silence {
 
     fn has_version_3_matchers(&self) -> bool {
         self.matchers.len() <= VERSION_3_MATCHERS_MAX
-            && !self.matchers.iter().any(|matcher| matcher.needs_version_4)
+            && !self.matchers.iter().any(|matcher| matcher.exceeds_version_3)
     }
 
     pub fn matchers(&self) -> &[Matcher] {

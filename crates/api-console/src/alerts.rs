@@ -174,7 +174,7 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
     }
     let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
     // The matcher goes into a URL, which proxies limit.
-    if Matcher::parse(&ids).is_ok_and(|matcher| !matcher.needs_version_4) {
+    if Matcher::parse(&ids).is_ok_and(|matcher| !matcher.exceeds_version_3) {
         return [vec![ids], scope].concat();
     }
     let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();

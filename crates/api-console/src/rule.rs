@@ -22,12 +22,7 @@ fn matchers_of(tags: &TagSet) -> Vec<String> {
     tags.iter().map(|(name, value)| format!("{}{name}={}", prefix(name), quoted(value))).collect()
 }
 
-async fn list(
-    server: &Server,
-    task: &str,
-    matchers: Vec<String>,
-    limit: usize,
-) -> Result<TaskSummary, String> {
+async fn list(server: &Server, task: &str, matchers: Vec<String>, limit: usize) -> TaskSummary {
     let request = GetSummary {
         task: task.to_owned(),
         matchers,
@@ -35,7 +30,7 @@ async fn list(
         purpose: Purpose::List,
         limit,
     };
-    insight::summary(&server.engine, &request).await.map_err(|error| error.to_string())
+    insight::summary(&server.engine, &request).await
 }
 
 fn state(state: summaries::State) -> State {
@@ -52,14 +47,11 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
     task.alerts.first()?;
     let matchers: Vec<String> = search::split(asked.query.get("q")).into_iter().map(str::to_owned).collect();
     let query = asked.query.clone();
-    let found = async {
-        let tags = insight::tag_matchers(&matchers).map_err(|error| error.to_string())?;
-        Ok((tags, list(server, &task.id, matchers, LENGTH).await?))
+    let tags = match insight::tag_matchers(&matchers) {
+        Ok(tags) => tags,
+        Err(why) => return Some(Groups { query, problems: vec![why.to_string()], ..Groups::default() }),
     };
-    let (tags, mut summary) = match found.await {
-        Ok(found) => found,
-        Err(why) => return Some(Groups { query, problems: vec![why], ..Groups::default() }),
-    };
+    let mut summary = list(server, &task.id, matchers, LENGTH).await;
     let mut problems = insight::gaps(&server.engine, &summary);
     let lacks = |tag: &str| summary.groups.first().is_some_and(|one| one.group.tags.get(tag).is_none());
     let ungrouped = tags.iter().filter(|(tag, _)| lacks(tag));
@@ -152,7 +144,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
 
 /// The chart of an alert with the worst value of each hour instead of its points.
 pub async fn day(server: &Server, task: &str, tags: &TagSet, chart: &Chart) -> Chart {
-    let summary = list(server, task, matchers_of(tags), NODES_MAX).await.unwrap_or_default();
+    let summary = list(server, task, matchers_of(tags), NODES_MAX).await;
     let running = server.engine.running_task(task);
     let title = |node: usize| running.as_ref()?.graph.nodes.get(node)?.definition.traced();
     let group = summary.groups.iter().find(|one| title(one.node).is_some_and(|title| title == chart.title));

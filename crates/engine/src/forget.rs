@@ -10,11 +10,6 @@ impl Engine {
     /// Forgets the groups of alerts in their tasks, and in all tasks the groups that have all of `tags`, if there are any.
     /// Call it before the alerts are resolved, so that they cannot fire again in between.
     pub async fn forget_groups(&self, alerts: &[Selected], tags: TagSet) -> Result<(), TaskError> {
-        if frozen::is_active(&self.catalog()) {
-            return Err(TaskError::invalid(
-                "forgetting groups needs cluster version 4: finish the upgrade first",
-            ));
-        }
         let mut selector = GroupSelector { having: tags, ..GroupSelector::default() };
         for (task, group) in alerts.iter().filter_map(|alert| self.group_of(alert)) {
             selector.exact.entry(task).or_default().insert(group);

@@ -46,8 +46,6 @@ const IN_FLIGHT_MAX: usize = 2;
 pub enum Key {
     /// Only the first write with this name counts.
     Name(u64),
-    /// A name in a cluster whose version cannot read an entry with several names.
-    UnmergedName(u64),
     /// A task's sender and a number. Numbers that are not above the last one are duplicates.
     Sequence((u64, u64)),
 }
@@ -55,7 +53,7 @@ pub enum Key {
 impl Key {
     fn identity(self) -> (u64, u64) {
         match self {
-            Key::Name(name) | Key::UnmergedName(name) => (name, shard::taken::NAMED),
+            Key::Name(name) => (name, shard::taken::NAMED),
             Key::Sequence(identity) => identity,
         }
     }
@@ -175,7 +173,7 @@ impl GroupCommit {
     ) -> Submission {
         let mut state = self.state.lock();
         let identity = key.map(Key::identity);
-        let needs_own_entry = matches!(key, Some(Key::UnmergedName(_) | Key::Sequence(_)));
+        let needs_own_entry = matches!(key, Some(Key::Sequence(_)));
         if needs_own_entry || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
             self.flush(&mut state, None);
             drop(state);

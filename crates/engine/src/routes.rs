@@ -10,9 +10,6 @@ use serde_json::Value;
 /// Bytes of a tree with its templates, as JSON.
 const BYTES_MAX: usize = 4 << 20;
 
-/// The cluster version that can read every key of a tree.
-const ROUTES_VERSION: u32 = 4;
-
 const KEPT_URGENCY: &str = "alerts from Prometheus keep the default severity and priority that follow from their level; \
     add default_urgency: alertmanager to the file for those of Alertmanager";
 
@@ -33,9 +30,9 @@ impl Engine {
         is_dry_run: bool,
     ) -> Result<AppliedRoutes, TaskError> {
         let _guard = self.defining.lock().await;
-        let (stored, urgency, version) = {
+        let (stored, urgency) = {
             let catalog = self.catalog();
-            (catalog.routes().cloned(), catalog.alerting().urgency, catalog.version())
+            (catalog.routes().cloned(), catalog.alerting().urgency)
         };
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
         let mut errors = secrets::restore(&mut document, stored);
@@ -48,7 +45,6 @@ impl Engine {
         let (routes, findings) = Routes::read(document);
         let findings = handler::receivers::check(&routes, findings);
         errors.extend(findings.errors);
-        errors.extend(findings.of_version_4.into_iter().filter(|_| version < ROUTES_VERSION));
         if !errors.is_empty() {
             return Err(TaskError::Invalid(
                 errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
@@ -59,8 +55,7 @@ impl Engine {
             self.propose(Command::SetRoutes { json: Some(routes.document.to_string()), now: self.now() })
                 .await?;
         }
-        let keeps_urgency =
-            urgency == Urgency::Level && routes.urgency.is_none() && version >= ROUTES_VERSION;
+        let keeps_urgency = urgency == Urgency::Level && routes.urgency.is_none();
         let warnings = findings.warnings.iter().map(ToString::to_string).collect();
         Ok(AppliedRoutes { differs, warnings, notice: keeps_urgency.then_some(KEPT_URGENCY) })
     }

@@ -52,10 +52,7 @@ impl Engine {
                 .await;
         }
         let limits = self.host.replicated.outbox_limits();
-        let command = frozen::proposal(
-            &self.catalog(),
-            Command::ResolveSelected { alerts, author, comment, now: self.now(), limits },
-        );
+        let command = Command::ResolveSelected { alerts, author, comment, now: self.now(), limits };
         self.enforce(command).await.map(drop)
     }
 

@@ -101,9 +101,6 @@ impl Engine {
         self.check_topic(topic)?;
         alert::check_new_name(&spec.id).map_err(TaskError::invalid)?;
         spec.options.values().try_for_each(alert::spec::check_bounds).map_err(TaskError::invalid)?;
-        if frozen::is_active(&self.catalog()) && alert::catches_up(spec) == Ok(true) {
-            return Err(TaskError::invalid("catch-up needs cluster version 4: finish the upgrade first"));
-        }
         let inside = [alert::PUBLISH, alert::AGGREGATE, alert::ESCALATE, alert::ROUTE].contains(&&*spec.kind);
         match self.deliverer.check(spec) {
             Ok(()) => {}

@@ -14,10 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::time::Duration;
 
-/// The cluster version that has trials.
-const VERSION: u32 = 4;
-
-/// Longest wait of a definition for a new cluster to reach that version.
+/// Longest wait of a definition for a new cluster to raise its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The alerts at the end of a trial. An alert counts once in each of its topics.
@@ -66,12 +63,11 @@ impl Engine {
     /// Must precede every definition, which would make the cluster live.
     pub(crate) async fn begin_trial(&self) -> Result<(), Failure> {
         // A live cluster must not wait for its upgrade.
-        if !self.awaits_trial() || self.catalog().version() < VERSION && self.catalog().may_notify() {
+        if !self.awaits_trial() || self.catalog().is_outdated() && self.catalog().may_notify() {
             return Ok(());
         }
         let mut applied = self.host.replicated.applied.subscribe();
-        let is_raised =
-            async { while self.catalog().version() < VERSION && applied.changed().await.is_ok() {} };
+        let is_raised = async { while self.catalog().is_outdated() && applied.changed().await.is_ok() {} };
         if tokio::time::timeout(VERSION_TIMEOUT, is_raised).await.is_err() {
             return Err(transient!(
                 "the trial has not begun, because the cluster has not formed or has an earlier release; see kapacitorctl status"

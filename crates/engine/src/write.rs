@@ -159,17 +159,13 @@ impl Write<'_> {
         self.engine.drop_far_ahead(&mut lanes);
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = (!lanes.is_empty()).then(|| {
-            let key = match self.key {
-                Some(Key::Name(name)) if frozen::is_active(&host.catalog()) => Some(Key::UnmergedName(name)),
-                key => key,
-            };
             let points = Points {
                 lanes,
                 directories: self.database.lock().directories().clone(),
                 named: Default::default(),
             };
             let recycle = |run| self.builder.recycle(run);
-            group_commit.submit(&mut self.request, points, key, self.bytes, recycle)
+            group_commit.submit(&mut self.request, points, self.key, self.bytes, recycle)
         });
         // The next write can use the builder while this one waits.
         self.engine.builders.give(std::mem::take(&mut self.builder));

@@ -138,7 +138,7 @@ async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
     let points: String = (0..5000).map(|at| format!("m,host=h{at} v=11 {at}\n")).collect();
     member.write(&points).await;
     member.delivered().await;
-    until("the topics to be small", || frozen::alert_bytes(&member.engine.catalog()) <= 1 << 20).await;
+    until("the topics to be small", || member.engine.catalog().alerting().topics.bytes() <= 1 << 20).await;
     {
         let catalog = member.engine.catalog();
         let is_known = |id| catalog.topic("named").is_some_and(|topic| topic.event(id).is_some());

@@ -152,7 +152,7 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
         let members = join_all((0..3).map(open)).await;
         formed(&members).await;
         for member in &members {
-            test_support::until("cluster version 4", || member.engine.catalog().version() >= 4).await;
+            test_support::until("a version that runs tasks", || !member.engine.catalog().is_outdated()).await;
         }
         members
     };

@@ -7,28 +7,22 @@
 
 #[cfg(test)]
 mod golden;
+mod isolation;
 mod v2;
 mod v3;
 
-pub use v2::isolation::{Levels, upgrade_copy, upgrade_isolated};
-pub use v3::running::{alert_bytes, journal_after, proposal, timers, with_group};
+pub use isolation::{upgrade_copy, upgrade_isolated};
+pub use v2::isolation::Levels;
+pub use v3::rows::with_group;
 
 use catalog::{Catalog, Command, Error, Outcome, Rejection};
-
-/// The last version whose commands this crate applies.
-const NEWEST: u32 = 3;
-
-/// Whether an earlier version decides who is notified. No member plans until that ends.
-pub fn is_active(catalog: &Catalog) -> bool {
-    catalog.version() <= NEWEST
-}
 
 /// [`Catalog::load`] for a store of any version.
 pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     pairs: impl IntoIterator<Item = (K, V)>,
 ) -> Result<Catalog, Error> {
     let mut catalog = Catalog::load(pairs)?;
-    if is_active(&catalog) {
+    if catalog.version() <= v3::VERSION {
         v3::decode(&mut catalog)?;
     }
     Ok(catalog)
@@ -36,14 +30,26 @@ pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
 
 /// [`Catalog::apply`] for a log of any version.
 pub fn apply(catalog: &mut Catalog, index: u64, command: &Command) -> Result<Outcome, Rejection> {
-    if catalog.is_outdated() {
-        return apply_outdated(catalog, &[(index, command.clone())]).remove(0).map(|()| Outcome::Done);
+    match catalog.version() {
+        ..=v2::VERSION => v2::apply(catalog, &[(index, command.clone())]).remove(0).map(|()| Outcome::Done),
+        v3::VERSION => v3::apply(catalog, index, command),
+        _ => catalog.apply(index, command),
     }
-    if is_active(catalog) { v3::apply(catalog, index, command) } else { catalog.apply(index, command) }
 }
 
-/// Applies the leading `commands` that belong to an outdated version, up to the one that raises it, and returns one result for
-/// each. It stores all alerts again, once for the whole call.
+/// Applies the leading `commands` for as long as the catalog is outdated, and returns one result for each.
 pub fn apply_outdated(catalog: &mut Catalog, commands: &[(u64, Command)]) -> Vec<Result<(), Rejection>> {
-    if catalog.is_outdated() && !commands.is_empty() { v2::apply(catalog, commands) } else { Vec::new() }
+    let mut results = Vec::new();
+
+    // Version 2 stores all alerts again with each call, so it gets its commands together.
+    if catalog.version() <= v2::VERSION && !commands.is_empty() {
+        results = v2::apply(catalog, commands);
+    }
+
+    while catalog.is_outdated()
+        && let Some((index, command)) = commands.get(results.len())
+    {
+        results.push(apply(catalog, *index, command).map(drop));
+    }
+    results
 }

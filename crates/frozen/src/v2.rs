@@ -33,6 +33,8 @@ use std::mem::take;
 use std::sync::Arc;
 use suppressed::SuppressedEvents;
 
+pub(crate) const VERSION: u32 = 2;
+
 /// Takes the place of a silence's ID for events that an isolated member has already sent.
 const REJOINING: &str = "healing";
 
@@ -64,7 +66,7 @@ pub(crate) fn apply(catalog: &mut Catalog, commands: &[(u64, Command)]) -> Vec<R
     for (index, command) in commands {
         let is_new = machine.base.catalog.advance(*index);
         results.push(if is_new { machine.execute(command) } else { Ok(()) });
-        if !machine.base.catalog.is_outdated() {
+        if machine.base.catalog.version() > VERSION {
             machine.upgrade();
             return results;
         }

@@ -22,8 +22,7 @@ mod rejoin;
 mod resets;
 mod resolved;
 mod routes;
-mod rows;
-pub mod running;
+pub mod rows;
 mod script_topics;
 mod silences;
 pub mod store;
@@ -76,6 +75,8 @@ use std::sync::Arc;
 use store::of_topic;
 use unsettled::{Known, UnsettledAlerts};
 
+pub const VERSION: u32 = 3;
+
 /// The decoded records, between commands.
 #[derive(Clone, Default)]
 struct State {
@@ -121,7 +122,7 @@ pub fn apply(catalog: &mut Catalog, index: u64, command: &Command) -> Result<Out
     if !catalog.advance(index) {
         return Ok(Outcome::Repeated);
     }
-    if matches!(command, Command::RaiseVersion { version } if *version > crate::NEWEST) {
+    if matches!(command, Command::RaiseVersion { version } if *version > VERSION) {
         // Loading merges handlers to which a rename has given one ID. Members must agree whether or not they have restarted.
         decode_state(catalog).expect("the records were decoded or encoded by this process");
     }
@@ -190,7 +191,7 @@ impl<'c> Machine<'c> {
 
     /// Returns the borrowed parts. If the version has risen, the converted state replaces the records.
     pub fn close(mut self) {
-        let has_risen = !crate::is_active(self.catalog);
+        let has_risen = self.catalog.version() > VERSION;
         if has_risen {
             self.mark_all();
             self.convert(&self.keys());

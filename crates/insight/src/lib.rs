@@ -7,24 +7,17 @@ mod why;
 pub use noise::{NOISE_PERIOD, noise};
 pub use why::{tag_matchers, why};
 
+use engine::Engine;
 use engine::summaries::{GetSummary, TaskSummary, gather};
-use engine::{Engine, TaskError};
 use jiff::Timestamp;
 use model::Time;
 
 const SECOND: i64 = 1_000_000_000;
 const MINUTE: i64 = 60 * SECOND;
 
-/// The cluster version in which members share their summaries.
-const SUMMARIES_VERSION: u32 = 4;
-
 /// What the shards of all members have recorded of a task. The request's matchers must be valid.
-pub async fn summary(engine: &Engine, request: &GetSummary) -> Result<TaskSummary, TaskError> {
-    let version = engine.catalog().version();
-    if version < SUMMARIES_VERSION && !engine.membership.peers().is_empty() {
-        return Err(TaskError::unavailable("this needs cluster version 4; see kapacitorctl status"));
-    }
-    Ok(gather(&engine.host, &*engine.membership, request).await)
+pub async fn summary(engine: &Engine, request: &GetSummary) -> TaskSummary {
+    gather(&engine.host, &*engine.membership, request).await
 }
 
 /// Why a summary may lack groups.

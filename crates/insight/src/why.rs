@@ -95,9 +95,9 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
         purpose: Purpose::Explain,
         limit: GROUPS_MAX,
     };
-    let (view, summary, freed) =
+    let (view, mut summary, freed) =
         tokio::join!(engine.task(id), crate::summary(engine, &request), engine.series_freed_at());
-    let (view, mut summary) = (view.ok_or(TaskError::NoTask)?, summary?);
+    let view = view.ok_or(TaskError::NoTask)?;
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
     if let Some(task) = view.running.as_deref().filter(|_| view.executing()) {
         // A member that has not applied an edit yet may report another script's nodes.

@@ -11,9 +11,6 @@ use std::collections::BTreeSet;
 /// The protocol that needs a port for each subscription.
 pub(crate) const UDP: &str = "udp";
 
-/// From this cluster version on, every member reports its cluster in response to a ping.
-const IDENTIFYING_VERSION: u32 = 4;
-
 const ADDRESS_ADVICE: &str = "set kapacitor-hostname and http-port in [[influxdb]] to an address at which InfluxDB reaches this server";
 
 /// Whose server is at an address.
@@ -84,12 +81,7 @@ impl Listeners {
                 Owner::ThisCluster
             }
             Responder::Farad { cluster } => Owner::Other(format!("another cluster, {cluster}")),
-            Responder::EarlierFarad if self.engine.catalog().version() >= IDENTIFYING_VERSION => {
-                Owner::Other("another cluster, of an earlier release".to_owned())
-            }
-            Responder::EarlierFarad => {
-                Owner::Unknown("the release there does not report its cluster".to_owned())
-            }
+            Responder::EarlierFarad => Owner::Other("another cluster, of an earlier release".to_owned()),
             Responder::Unknown(why) => Owner::Unknown(why),
         }
     }

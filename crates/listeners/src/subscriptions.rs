@@ -28,8 +28,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Changes of the members within this time share a check. Also the interval between calls to a member that has not responded.
 const MEMBERS_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-const UNSUBSCRIBING_VERSION: u32 = 4;
-
 /// A subscription that this member maintains.
 #[derive(PartialEq)]
 struct Subscribers {
@@ -223,9 +221,6 @@ impl Listeners {
 
     /// Drops this cluster's subscriptions at all InfluxDBs, until they are renewed or a member restarts.
     pub async fn drop_subscriptions(&self) -> Result<(), Failure> {
-        if self.engine.catalog().version() < UNSUBSCRIBING_VERSION {
-            return Err(Failure::permanent("this needs cluster version 4: finish the upgrade first"));
-        }
         let own = self.subscribe_everywhere(false).await;
         self.engine.membership.command_all(&Unsubscribe, own).await
     }

@@ -94,9 +94,10 @@ fn batch_of(changes: Vec<catalog::Change>, encoding: fn(Vec<u8>) -> Vec<u8>) -> 
     batch
 }
 
-/// Converts an encoded record or command into its shortest form that all members can read.
+/// Converts an encoded record or command into its shortest form that all members can read. An outdated cluster may
+/// still return to a build that cannot decompress.
 pub(crate) fn encoding(catalog: &Catalog) -> fn(Vec<u8>) -> Vec<u8> {
-    if frozen::is_active(catalog) { std::convert::identity } else { codec::compress }
+    if catalog.is_outdated() { std::convert::identity } else { codec::compress }
 }
 
 pub(crate) fn has_position(state: &State) -> store::Result<bool> {

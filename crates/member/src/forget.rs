@@ -44,7 +44,7 @@ impl ForgetGroups {
     }
 }
 
-/// Needs cluster version 4. After a failure, some shards may have forgotten their groups.
+/// After a failure, some shards may have forgotten their groups.
 pub async fn forget(
     host: &Host,
     membership: &dyn Membership,

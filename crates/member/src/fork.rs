@@ -43,7 +43,7 @@ pub(crate) type RecentSeries = Vec<(TagSet, i64)>;
 pub struct Begin {
     /// Index of the first entry after the copy, by shard.
     pub first: Vec<u64>,
-    /// This and the ID of the last committed delivery are read only if the copy is outdated: see [`upgrade`].
+    /// This and the ID of the last committed delivery are read only if the copy has version 2: see [`upgrade`].
     levels: Levels,
     last_delivery: u64,
 }
@@ -114,7 +114,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
     for (index, command) in (catalog.applied() + 1..).zip(commands) {
         // These cannot be rejected: the others are members, and this one remains.
-        let _ = frozen::apply(&mut catalog, index, &command);
+        let _ = catalog.apply(index, &command);
     }
     let mut batch = Batch::new();
     // Raft's keys would identify the copy as a cluster member's data.

@@ -26,10 +26,8 @@ pub(crate) fn serve(host: &Arc<Host>) {
 
 impl Backfilling {
     pub async fn announce(self, host: &Host, membership: &dyn Membership) {
-        if !frozen::is_active(&host.catalog()) {
-            self.note(host);
-            membership.call_all(&self).await;
-        }
+        self.note(host);
+        membership.call_all(&self).await;
     }
 
     fn note(self, host: &Host) {
@@ -52,7 +50,7 @@ pub(crate) async fn log(host: &Host, replica: &Replica) -> bool {
         return false;
     }
     let Some(since) = replica.interrupted.lock().take() else { return true };
-    if !has_deadman(host) || frozen::is_active(&host.catalog()) {
+    if !has_deadman(host) {
         return true;
     }
     let entry = TaskEntry::Resume { gap: host.recovery.clock.now().saturating_sub(since) };

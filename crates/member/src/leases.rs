@@ -45,8 +45,7 @@ impl Leases {
         let Some((logged, current)) = catalog.deadline(id).zip(self.deadline(catalog, id)) else {
             return false;
         };
-        !frozen::is_active(catalog)
-            && current > now + MARGIN
+        current > now + MARGIN
             && (logged..=now + TERM_MAX).contains(until)
             && catalog.alerting().is_renewal(event)
     }

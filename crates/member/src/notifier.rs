@@ -29,7 +29,7 @@ pub struct Notifier {
 struct State {
     planner: Planner,
     changes: Changes,
-    /// This member may deliver, and no earlier cluster version decides.
+    /// This member may deliver.
     is_active: bool,
 }
 
@@ -83,7 +83,7 @@ impl Notifier {
     /// Plans everything again, because owners or the whole catalog may have changed.
     pub fn reassign(&self, catalog: &Catalog, may_deliver: bool) {
         self.with_state(|State { planner, is_active, .. }| {
-            *is_active = may_deliver && !frozen::is_active(catalog);
+            *is_active = may_deliver;
             planner.reassign(
                 catalog.alerting(),
                 self.clock.wall(),

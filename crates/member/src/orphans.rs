@@ -56,8 +56,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
 }
 
 fn is_responsible(host: &Host) -> bool {
-    let catalog = host.catalog();
-    !frozen::is_active(&catalog) && catalog.is_owner(host.replicated.me, Duty::Reconciler)
+    host.catalog().is_owner(host.replicated.me, Duty::Reconciler)
 }
 
 fn may_act(host: &Host) -> bool {

@@ -150,7 +150,7 @@ pub async fn bound_alerts(host: Arc<Host>, membership: Arc<dyn Membership>) {
     applied.mark_changed();
     while applied.changed().await.is_ok() {
         limits::pulse(ALERTS_CHECK_INTERVAL).await;
-        let bytes = frozen::alert_bytes(&host.catalog());
+        let bytes = host.catalog().alerting().topics.bytes() as u64;
         if bytes > max {
             tracing::warn!(
                 bytes,

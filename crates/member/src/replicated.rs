@@ -52,7 +52,7 @@ pub struct ReplicatedState {
     handler_warnings: HandlerWarnings,
     /// Since when this member is the one that expires received alerts.
     expires_since: Mutex<Option<Instant>>,
-    /// Notified when aggregate windows may have to be closed.
+    /// Notified when the pending [`timers`] or their owners may have changed.
     pub timers_changed: Notify,
     /// Notified when runs of Flux tasks may have to begin or end.
     pub flux_changed: Notify,
@@ -413,7 +413,7 @@ impl FollowUps {
             _ => {}
         }
         self.changed_handlers.note(command);
-        let outcome = frozen::apply(catalog, index, command).map_err(Failure::permanent)?;
+        let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
         let mut applied = Applied { index, ..Applied::default() };
         match &outcome {
             Outcome::Published(published) => {

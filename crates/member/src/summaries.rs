@@ -24,7 +24,6 @@ const SILENCE_MIN: i64 = 5 * MINUTE;
 
 const WORKER_TIMEOUT: Duration = Duration::from_millis(900);
 
-/// Needs cluster version 4.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct GetSummary {
     pub task: String,

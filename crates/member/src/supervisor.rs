@@ -83,8 +83,8 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
     is_logged
 }
 
-fn is_imported(catalog: &Catalog, alert: &alerting::Alert) -> bool {
-    alert.origin == alerting::record::Origin::Imported && !frozen::is_active(catalog)
+fn is_imported(alert: &alerting::Alert) -> bool {
+    alert.origin == alerting::record::Origin::Imported
 }
 
 /// The resets of a task's alert nodes. `None` if it has none.
@@ -98,7 +98,7 @@ fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<Restored> {
             let found = found.get_or_insert_default();
             found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
             let catalog = host.catalog();
-            if catalog.alerting().topics.latest(topic, id).is_some_and(|alert| is_imported(&catalog, alert)) {
+            if catalog.alerting().topics.latest(topic, id).is_some_and(is_imported) {
                 found.set_reset_imported(&alert.node, id);
             }
         }
@@ -244,9 +244,7 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
     let mut restored = Restored::default();
     // A task continues the alerts that another has left in its topic, but not those of one that runs beside it.
     let is_own = |(_, alert): &(_, &alerting::Alert)| {
-        alert.source.task == task.id
-            || catalog.run(&alert.source.task).is_none()
-            || frozen::is_active(catalog)
+        alert.source.task == task.id || catalog.run(&alert.source.task).is_none()
     };
     for alert in &task.alerts {
         let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
@@ -257,10 +255,10 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
             .map(|(_, alert)| (&alert.state.id, alert))
             .collect();
         for (id, record @ alerting::Alert { state, source, .. }) in firing {
-            if is_imported(catalog, record) {
+            if is_imported(record) {
                 restored.set_imported(&alert.node, id);
             }
-            if source.task != task.id && !source.task.is_empty() && !frozen::is_active(catalog) {
+            if source.task != task.id && !source.task.is_empty() {
                 restored.set_inherited(&alert.node, id);
             }
             restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));

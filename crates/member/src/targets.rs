@@ -21,7 +21,6 @@ pub struct Scrape {
     pub error: String,
 }
 
-/// Needs cluster version 4.
 #[derive(Serialize, Deserialize)]
 pub struct GetTargets;
 

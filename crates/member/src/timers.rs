@@ -27,8 +27,8 @@ pub struct Timers {
 /// The pending commands, each with the time at which it is due.
 pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
     let (alerting, limits) = (catalog.alerting(), outbox_limits(catalog));
-    let mut timers = frozen::timers(catalog, now, limits).unwrap_or_default();
-    timers.extend(catalog.rejoin_timers().map(|(_, due)| (due, Command::Reconcile { now, limits })));
+    let mut timers: Vec<_> =
+        catalog.rejoin_timers().map(|(_, due)| (due, Command::Reconcile { now, limits })).collect();
     timers.extend(
         alerting.deadlines.due(Time::MAX).next().map(|(due, _)| (*due, Command::EndReceived { now, limits })),
     );
@@ -38,7 +38,6 @@ pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
 /// Who proposes a timed command.
 pub fn duty(command: &Command) -> Duty<'_> {
     match command {
-        Command::CloseWindow { topic, .. } => Duty::Topic(topic),
         Command::EndReceived { .. } => Duty::Topic(RECEIVED),
         _ => Duty::Reconciler,
     }

@@ -29,7 +29,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
 /// Also returns the names of the members that did not respond.
 pub async fn withheld(host: &Host, membership: &dyn Membership) -> (BTreeMap<Kind, Withheld>, Vec<String>) {
     let mut all = host.replicated.deliverer.gate().withheld();
-    // Members of an earlier cluster version do not know the call.
+    // Without a trial, no member has withheld anything.
     if host.catalog().trial() == Trial::None {
         return (all, Vec::new());
     }

@@ -79,11 +79,6 @@ pub enum DotView {
 const WAYS_MAX: u64 = 64;
 
 impl Graph {
-    /// A node or property that needs cluster version 4.
-    pub fn version_4_feature(&self) -> Option<&'static str> {
-        self.nodes.iter().find_map(|node| node.definition.version_4_feature())
-    }
-
     /// Whether an alert has `.resolveOnExpiry()`.
     pub fn resolves_on_expiry(&self) -> bool {
         self.nodes

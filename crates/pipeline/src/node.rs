@@ -164,11 +164,6 @@ pub trait Definition: Any + Send + Sync {
         false
     }
 
-    /// The name of the node or property that members of cluster version 3 cannot run, if it uses one.
-    fn version_4_feature(&self) -> Option<&'static str> {
-        None
-    }
-
     /// True if the node buffers points and can send each of them several times.
     fn keeps_points(&self) -> bool {
         false

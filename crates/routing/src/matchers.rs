@@ -79,9 +79,6 @@ impl Matchers {
                 all.extend(matcher.map_err(|why| pairs.report(&[name], why)));
             }
         }
-        if all.iter().any(|matcher| matcher.test.needs_version_4) {
-            section.needs_version_4(&[&key]);
-        }
         all.sort_by_cached_key(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
             (matcher.name.clone(), value.to_owned(), is_pattern, negated)

@@ -72,13 +72,10 @@ impl Routes {
         let root = Route::read_root(&file.section("route"), &known);
         let inhibit_rules = file.sections("inhibit_rules").iter().map(Rule::read).collect();
         let severities = Severities::read(&file.section("severities"));
-        let urgency = file.parsed("default_urgency", |text| {
-            file.needs_version_4(&["default_urgency"]);
-            match text {
-                "alertmanager" => Ok(Urgency::Alertmanager),
-                "level" => Ok(Urgency::Level),
-                _ => Err("expected alertmanager or level".to_owned()),
-            }
+        let urgency = file.parsed("default_urgency", |text| match text {
+            "alertmanager" => Ok(Urgency::Alertmanager),
+            "level" => Ok(Urgency::Level),
+            _ => Err("expected alertmanager or level".to_owned()),
         });
         IGNORED.iter().for_each(|key| file.ignore(key, "it does not affect notifications"));
         let mut library = templates::library();
@@ -148,7 +145,6 @@ fn named<'a, T>(
 
 fn check_acknowledgements(settings: &Section<'_>, kind: &str, send_resolved: bool) {
     let key = &["send_acknowledged"];
-    settings.needs_version_4(key);
     if !PAGERS.contains(&kind) {
         settings.report(key, "only PagerDuty, Opsgenie and VictorOps take acknowledgements");
     } else if !send_resolved {

@@ -25,8 +25,6 @@ impl Display for Problem {
 pub struct Findings {
     pub errors: Vec<Problem>,
     pub warnings: Vec<Problem>,
-    /// The settings that members of cluster version 3 would misread.
-    pub of_version_4: Vec<Problem>,
 }
 
 pub type Problems = RefCell<Findings>;
@@ -96,15 +94,6 @@ impl<'a> Section<'a> {
         if self.value(key).is_some_and(|value| *value != false) {
             self.warn(&[key], format_args!("ignored: {why}"));
         }
-    }
-
-    /// Notes the use of settings that members of cluster version 3 would misread.
-    pub fn needs_version_4(&self, keys: &[&str]) {
-        self.note(
-            |findings| &mut findings.of_version_4,
-            keys,
-            "needs cluster version 4: upgrade all members first",
-        );
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {

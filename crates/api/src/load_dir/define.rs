@@ -34,9 +34,6 @@ pub enum Content {
     Silence(SilenceSpec),
 }
 
-/// The cluster version from which all members read [`Definition::Table`] and [`Definition::Silence`].
-const TABLES_VERSION: u32 = 4;
-
 /// Adds to `warnings` what the file says without effect. `root` is the load directory.
 pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
     let mut document = |read: fn(Document) -> Document| {
@@ -121,11 +118,6 @@ impl Content {
     pub async fn define(self, jobs: &Jobs, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
         let engine = &*jobs.engine;
         match self {
-            Content::Table { .. } | Content::Silence(_) if engine.catalog().version() < TABLES_VERSION => {
-                Err(TaskError::Invalid(
-                    "loading it needs cluster version 4: finish the upgrade, then reload".to_owned(),
-                ))
-            }
             Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
             Content::Silence(spec) => define_silence(engine, spec).await,
             Content::Routes(document) => engine

@@ -28,7 +28,7 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
     }
     // Without the log, every receiver would appear not to have been notified.
     if catalog.is_outdated() {
-        let text = "the notification log needs cluster version 3; see kapacitorctl status";
+        let text = "the notification log is unavailable until the cluster version has risen; see kapacitorctl status";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text);
     }
     let (alerting, now) = (catalog.alerting(), engine::clock::wall());

@@ -43,7 +43,7 @@ impl Owner {
 
     /// Plans and commits until nothing more is due.
     pub fn plan(&mut self, member: &mut Member, now: i64) {
-        if frozen::is_active(&member.catalog) {
+        if member.catalog.is_outdated() {
             return;
         }
         if !std::mem::replace(&mut self.has_started, true) {

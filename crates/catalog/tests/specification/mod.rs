@@ -2,9 +2,10 @@
 //!
 //! `FARAD_SEQUENCES=100000` runs more than usual, and `FARAD_SEED` draws others.
 
+mod version_3;
 mod world;
 
-use catalog::version::SUPPORTED;
+use catalog::version::{OLDEST, SUPPORTED};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
@@ -67,7 +68,15 @@ fn the_five_properties_hold_after_every_step() {
 }
 
 #[test]
-fn an_upgrade_repeats_nothing_loses_nothing_and_closes_what_was_open() {
+fn the_five_properties_hold_across_a_rolling_upgrade() {
+    let steps = || prop::collection::vec(step(), 1..20);
+    let sequences =
+        (steps(), steps()).prop_map(|(before, after)| [before, vec![Step::Upgrade], after].concat());
+    check(OLDEST, 100, sequences);
+}
+
+#[test]
+fn an_upgrade_from_version_3_repeats_nothing_loses_nothing_and_closes_what_was_open() {
     // Before the upgrade, only what version 3 gets right. It resolves a group around a held alert, so each has its own.
     let before = prop_oneof![
         5 => (select(&[(0, 0), (RECEIVED_RULE, 1)]), select(&[0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),

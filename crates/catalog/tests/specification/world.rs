@@ -1,5 +1,6 @@
 //! Takes each step both in a catalog with its planner and in the model.
 
+use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert::{Delivery, DropReason, HandlerSpec, SilenceSpec};
@@ -129,7 +130,7 @@ impl World {
     }
 
     fn apply(&mut self, command: Command) {
-        let command = frozen::proposal(&self.member.catalog, command);
+        let command = if self.member.catalog.is_outdated() { version_3::proposal(command) } else { command };
         self.member.apply(&command).unwrap_or_else(|rejection| panic!("{command:?}: {rejection}"));
     }
 
@@ -289,7 +290,7 @@ impl World {
                 orphans.push(Orphan { key, revision: alert.revision, reason: "its task was deleted".into() });
             }
         }
-        if !frozen::is_active(&self.member.catalog) {
+        if !self.member.catalog.is_outdated() {
             self.apply(Command::EndOrphans { orphans, now: self.now(), limits: limits() });
         }
         for id in self.model.alerts.keys().filter(|(of, _)| *of == rule).copied().collect::<Vec<_>>() {
@@ -356,8 +357,11 @@ impl World {
 
     fn plan(&mut self) {
         let now = self.now();
-        let timers = frozen::timers(&self.member.catalog, now, limits()).unwrap_or_default();
-        timers.into_iter().filter(|(due, _)| *due <= now).for_each(|(_, command)| self.apply(command));
+        if self.member.catalog.is_outdated() {
+            for command in version_3::timers(&self.member.catalog, now, limits()) {
+                self.apply(command);
+            }
+        }
         self.owner.plan(&mut self.member, now);
     }
 

@@ -55,7 +55,6 @@ impl Engine {
         user: Option<&User>,
     ) -> Result<(), TaskError> {
         let encoded = command.encode();
-        let command = frozen::proposal(&self.catalog(), command);
         if self.options().provisional.is_none() {
             return self.propose(command).await.map(drop);
         }
@@ -113,7 +112,6 @@ impl Engine {
         if let Command::AcknowledgeSelected { alerts, .. } = &mut command {
             alerts.retain(|alert| still_applies(alert, &isolated.catalog(), &self.catalog()));
         }
-        let command = frozen::proposal(&self.catalog(), command);
         self.membership.propose_until_applied(command).await.map(drop)
     }
 }

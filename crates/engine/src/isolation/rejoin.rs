@@ -7,7 +7,7 @@ use catalog::Command;
 use catalog::rejoin::Report;
 use futures::future::try_join_all;
 use limits::{Failure, permanent, transient};
-use member::batches::{command_parts, sized_parts};
+use member::batches::sized_parts;
 use member::fork::Begin;
 use member::host::Host;
 use member::interruption::Backfilling;
@@ -67,7 +67,7 @@ impl Engine {
         let fork = isolated.catalog().alerting().rejoins.fork;
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
         // A member that has restarted does not know what became of its last attempts.
-        let has_restarted = isolated.options().is_quiet() && !frozen::is_active(&self.catalog());
+        let has_restarted = isolated.options().is_quiet();
         let in_flight = || isolated.catalog().alerting().possibly_in_flight(self.now(), |_| has_restarted);
         let mut doubted = in_flight();
         doubted.retain(|key, content| self.catalog().alerting().is_contradicted(key, content, fork));
@@ -160,21 +160,16 @@ impl Engine {
 
     /// Merges the isolated engine's alerts and notification log after its command index `merged`, and advances `merged`.
     async fn merge(&self, isolated: &Engine, fork: u64, merged: &mut u64) -> Result<(), Failure> {
-        let (member, is_frozen) = (self.host.replicated.me, frozen::is_active(&self.catalog()));
-        let commands: Vec<Command> = {
+        let member = self.host.replicated.me;
+        let reports = {
             let catalog = isolated.catalog();
             let after = std::mem::replace(merged, catalog.applied());
-            if is_frozen {
-                let parts = command_parts(frozen::journal_after(&catalog, after), |alert| &alert.event);
-                at_least_one(parts).map(|alerts| Command::Merge { member, fork, alerts }).collect()
-            } else {
-                let parts = sized_parts(catalog.alerting().reports_after(after), Report::bytes);
-                at_least_one(parts).map(|reports| Command::MergeReports { member, fork, reports }).collect()
-            }
+            catalog.alerting().reports_after(after)
         };
-        for command in commands {
+
+        for reports in at_least_one(sized_parts(reports, Report::bytes)) {
             // A leader change must not abort the rejoin: new points would overtake the older ones.
-            self.membership.propose_until_applied(command).await?;
+            self.membership.propose_until_applied(Command::MergeReports { member, fork, reports }).await?;
         }
         Ok(())
     }

@@ -8,9 +8,6 @@ use pipeline::task::Task;
 use shard::definition::Definition;
 use std::sync::Arc;
 
-/// The cluster version from which all members read [`Definition::placement`].
-const PLACEMENT_VERSION: u32 = 4;
-
 impl Engine {
     /// Sets the locality and the placement of a definition, and builds it. State that the run takes over stays in its shards.
     /// Call it within one [`Self::compile`], so that no request holds a built task while it waits for a slot.
@@ -28,19 +25,10 @@ impl Engine {
         definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
         definition.placement = None;
         let built = self.build_run(definition)?;
-        if let Some(feature) = built.graph.version_4_feature().filter(|_| frozen::is_active(&self.catalog()))
-        {
-            return Err(TaskError::Start(format!(
-                "{feature}() needs cluster version 4: finish the upgrade first"
-            )));
-        }
 
         let ordered = built.ordered_placement();
-        let placement = match before.and_then(|before| kept_placement(before, &built)) {
-            Some(kept) => kept,
-            None if self.catalog().version() >= PLACEMENT_VERSION => ordered.clone(),
-            None => built.placement.clone(),
-        };
+        let kept = before.and_then(|before| kept_placement(before, &built));
+        let placement = kept.unwrap_or_else(|| ordered.clone());
         let built = if placement == built.placement {
             built
         } else {
@@ -53,7 +41,7 @@ impl Engine {
         if built.placement != ordered && built.placement != built.ordered_placement() {
             tracing::warn!(
                 task = &*built.id,
-                advice = "disable and enable the task once all members are upgraded and its alerts are OK",
+                advice = "disable and enable the task once its alerts are OK",
                 "groups that share an alert ID can be in different shards, so their events can arrive out of order"
             );
         }

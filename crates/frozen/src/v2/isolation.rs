@@ -1,10 +1,9 @@
-//! Converts the copy of the catalog that an isolated member has. No other member applies its commands.
+//! Derives the journal of version 3 for a member that became isolated in version 2.
 
 use super::{Machine, key};
 use alert::AlertKey;
+use catalog::Catalog;
 use catalog::retired::Sent;
-use catalog::version::{OLDEST, advertise, split};
-use catalog::{Catalog, Command, Member};
 use model::{Level, Time};
 use std::collections::BTreeMap;
 
@@ -14,20 +13,9 @@ const PENDING_AGE_MAX: Time = 3600 * 1_000_000_000;
 /// The level that receivers have of each alert, with the time of its event.
 pub type Levels = BTreeMap<AlertKey, (Time, Level)>;
 
-/// Raises the version of an outdated copy, whichever builds its members have registered.
-pub fn upgrade_copy(catalog: &mut Catalog, now: Time) {
-    let registrations = catalog.members().map(|member| {
-        let (release, _) = split(&member.version);
-        Command::PutMember { member: Member { version: advertise(release), ..member.clone() }, now }
-    });
-    let commands = registrations.chain([Command::RaiseVersion { version: OLDEST }]);
-    let commands: Vec<_> = (catalog.applied() + 1..).zip(commands).collect();
-    crate::apply_outdated(catalog, &commands);
-}
-
-/// Upgrades the copy of a member that became isolated in version 2, and derives the journal that its rejoin merges.
+/// The levels that the member has delivered during its isolation.
 /// `committed` and `last_delivery` are from the start of the isolation.
-pub fn upgrade_isolated(catalog: &mut Catalog, committed: &Levels, last_delivery: u64, now: Time) {
+pub fn sent_in_isolation(catalog: &mut Catalog, committed: &Levels, last_delivery: u64, now: Time) -> Levels {
     let mut sent = decided_levels(catalog);
     // The cluster takes over the pending deliveries. The oldest one of an alert says what its receivers have.
     for delivery in catalog.deliveries().collect::<Vec<_>>().into_iter().rev() {
@@ -45,9 +33,7 @@ pub fn upgrade_isolated(catalog: &mut Catalog, committed: &Levels, last_delivery
         }
     }
     sent.retain(|alert, sent| committed.get(alert) != Some(sent));
-    let fork = catalog.applied();
-    upgrade_copy(catalog, now);
-    write_journal(catalog, fork, sent);
+    sent
 }
 
 /// The levels that receivers have once the outbox is delivered.
@@ -65,7 +51,8 @@ fn decided_levels(catalog: &mut Catalog) -> Levels {
     levels
 }
 
-fn write_journal(catalog: &mut Catalog, fork: u64, sent: Levels) {
+/// The catalog must have version 3. `fork` is an index before the one that raised it.
+pub fn write_journal(catalog: &mut Catalog, fork: u64, sent: Levels) {
     let (index, mut state) = (catalog.applied(), crate::v3::Machine::open(catalog));
     let reports =
         sent.iter().map(|((topic, id), (time, level))| state.report_of_level(topic, id, *level, *time));

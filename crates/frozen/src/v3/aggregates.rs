@@ -6,7 +6,7 @@ use super::*;
 
 /// Bytes of the events that become one. A window with more is closed at once, so that no message is too large for
 /// the memory, and the outbox does not drop what waits.
-pub const BATCH_BYTES_MAX: u64 = 16 << 20;
+const BATCH_BYTES_MAX: u64 = 16 << 20;
 
 impl Machine<'_> {
     fn window_due(&self, topic: &Name, handler: &Name, waiting: &BTreeSet<(Time, u64)>) -> Option<Time> {

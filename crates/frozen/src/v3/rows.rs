@@ -1,9 +1,10 @@
 //! Version 3 queues the notification of a group as an event with a data row for each alert.
 
-use alert::AlertKey;
 use alert::incident::Incident;
 use alert::notification::{Alert, Notification, Occasion, Urgency, texts};
+use alert::{AlertKey, Delivery, RECEIVER_PREFIX};
 use model::{Event, Identity, Level, Name, Row, TagSet, Value};
+use std::sync::Arc;
 
 /// The columns of an alert's row. Its annotations follow.
 const COLUMNS: [&str; 5] = ["time", "endsAt", "level", "topic", "id"];
@@ -76,4 +77,10 @@ pub fn decode(event: &Event) -> Notification {
         incident,
         ..Notification::default()
     }
+}
+
+/// Adds the group to a routed notification that version 3 has queued. Those outlast the upgrade.
+pub fn with_group(delivery: Delivery) -> Delivery {
+    let group = delivery.topic.starts_with(RECEIVER_PREFIX).then(|| Arc::new(decode(&delivery.event)));
+    Delivery { group, ..delivery }
 }

@@ -183,11 +183,6 @@ impl UnsettledAlerts {
         self.waiting.range(..=Wake::At(now)).chain(queues).flat_map(|(_, alerts)| alerts)
     }
 
-    /// The earliest time that an alert waits for.
-    pub fn next(&self) -> Option<Time> {
-        self.waiting.keys().next().and_then(|wake| if let Wake::At(time) = wake { Some(*time) } else { None })
-    }
-
     /// The alerts that were added, changed or removed since the last call.
     pub fn take_changed(&mut self) -> BTreeSet<AlertKey> {
         take(&mut self.changed)

@@ -47,7 +47,7 @@ fn logs_and_their_conversion_give_the_released_catalogs() {
             assert_eq!(store.apply(first) + store.apply(second), STRIDE);
             digests ^= store.catalog().digest();
         }
-        store.apply(&[(log.len() as u64 + 1, Command::RaiseVersion { version: OLDEST })]);
+        store.apply(&[(log.len() as u64 + 1, Command::RaiseVersion { version: 3 })]);
         assert_eq!(format!("{digests:016x} {:016x}", store.catalog().digest()), expected, "seed {seed}");
     }
 }
@@ -55,6 +55,7 @@ fn logs_and_their_conversion_give_the_released_catalogs() {
 #[test]
 fn commands_after_the_raise_are_left_to_the_caller() {
     let (mut log, mut store) = (commands::log(0), Store::default());
+    log[49] = (50, Command::RaiseVersion { version: 3 });
     log[99] = (100, Command::RaiseVersion { version: OLDEST });
     assert_eq!(store.apply(&log), 100);
     assert_eq!((store.apply(&log[100..]), store.catalog().applied()), (0, 100));

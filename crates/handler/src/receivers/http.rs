@@ -115,7 +115,6 @@ fn proxy(section: &Section<'_>) -> Proxy {
         }
         return if uses_environment == Some(false) { Proxy::None } else { Proxy::FromEnvironment };
     };
-    section.needs_version_4(&["proxy_url"]);
     if url != HIDDEN
         && !Url::parse(&url).is_ok_and(|url| ["http", "https", "socks5", "socks5h"].contains(&url.scheme()))
     {
@@ -127,12 +126,8 @@ fn proxy(section: &Section<'_>) -> Proxy {
 pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
     let [ca, cert, key] = ["ca", "cert", "key"].map(|key| {
         let (inline, path) = (section.filled(key), section.filled(&format!("{key}_file")));
-        match &inline {
-            Some(pem) if pem != HIDDEN && !pem.contains("-----BEGIN") => {
-                section.report(&[key], "expected text in PEM form")
-            }
-            Some(_) => section.needs_version_4(&[key]),
-            None => {}
+        if inline.as_ref().is_some_and(|pem| pem != HIDDEN && !pem.contains("-----BEGIN")) {
+            section.report(&[key], "expected text in PEM form");
         }
         inline.or(path).unwrap_or_default()
     });
@@ -165,7 +160,6 @@ pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
 }
 
 fn oauth(section: &Section<'_>) -> (Grant, Connection) {
-    section.needs_version_4(&[]);
     let parameters = section.section("endpoint_params");
     let grant = Grant {
         setting: "token_url",

@@ -75,7 +75,6 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
             return (None, key);
         }
         let nested = s.with(s.own.section(key));
-        nested.own.needs_version_4(&[]);
         kept.extend((nested.own.flag("enable_update") == Some(false)).then_some(key));
         (Some(nested), "template")
     });

@@ -35,7 +35,6 @@ payload! {
 }
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    s.own.needs_version_4(&[]);
     let url = s.url("webhook_url", "mattermost_webhook_url", "");
     let body = s.body("text", "mattermost.default.text").escaped(Markup::Chat, CHARS_MAX);
     let (own, listed) = (attachment(s, true), s.own.sections("attachments"));

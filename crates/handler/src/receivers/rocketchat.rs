@@ -23,7 +23,6 @@ payload! {
 }
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    s.own.needs_version_4(&[]);
     s.own.ignore("link_names", "Rocket.Chat has no such option");
     let url = s.url("api_url", "rocketchat_api_url", "https://open.rocket.chat/");
     let (token, user) =

@@ -69,10 +69,7 @@ fn endpoint(s: &Settings<'_>) -> (String, String) {
     let inherits_token = s.own.filled("api_url").is_none() && !has_authorization;
     let app_url = s.url("app_url", "slack_app_url", APP_URL);
     match s.inherited("app_token", if inherits_token { "slack_app_token" } else { "" }) {
-        Some(token) => {
-            s.own.needs_version_4(&["app_token"]);
-            (app_url, token)
-        }
+        Some(token) => (app_url, token),
         None => (s.url("api_url", "slack_api_url", ""), String::new()),
     }
 }

@@ -71,9 +71,6 @@ impl Account {
                 .map(|key| section.text(key).unwrap_or_default());
         section.ignore("service_name", "the service is always SNS");
         let role = (!arn.is_empty()).then_some(Role { arn, external_id });
-        if role.is_some() {
-            section.needs_version_4(&["role_arn"]);
-        }
         let uses_fips = section.flag("use_fips_sts_endpoint").unwrap_or(false);
         Account { settings: aws::Settings { region, access_key, secret_key, profile }, role, uses_fips }
     }

@@ -16,9 +16,6 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let ((source, url), alerts_max) = (url(s), alerts_max(s));
     let payload =
         s.own.value("payload").map(|payload| s.structured("payload", payload, |text, _| typed(text)));
-    if payload.is_some() {
-        s.own.needs_version_4(&["payload"]);
-    }
     Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
         let url = url
             .get(group)
@@ -78,10 +75,7 @@ fn secrets(url: &str) -> Vec<&str> {
 /// The URL as it is written, and as it is rendered.
 fn url(s: &Settings<'_>) -> (String, Setting<Option<String>>) {
     let source = match s.own.text("url") {
-        Some(template) if template.contains("{{") => {
-            s.own.needs_version_4(&["url"]);
-            template
-        }
+        Some(template) if template.contains("{{") => template,
         _ => s.url("url", "", ""),
     };
     let url = s.template("url", &source).map(|url| Some(url?.to_url()).filter(|url| is_http_url(url)));

@@ -28,7 +28,6 @@ payload! {
 }
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    s.own.needs_version_4(&[]);
     let url = s.url("api_url", "wechat_api_url", "https://qyapi.weixin.qq.com/cgi-bin/");
     let (secret, corporation) =
         (s.required("api_secret", "wechat_api_secret"), s.required("corp_id", "wechat_api_corp_id"));

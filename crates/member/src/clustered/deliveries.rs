@@ -66,9 +66,6 @@ pub(super) fn serve(member: &Arc<Member>) {
 
 /// Learns the pauses that this member has missed while it was down or cut off.
 pub(super) async fn fetch_pauses(member: &Member) {
-    if frozen::is_active(&member.catalog()) {
-        return;
-    }
     let responses = member.membership().call_all(&SharePauses(None)).await;
     for pause in responses.received.into_iter().flat_map(|(_, pauses)| pauses) {
         member.replicated().deliverer.pause(pause);
@@ -119,9 +116,6 @@ impl Peers for Delegator {
     fn available(&self) -> Vec<MemberId> {
         let Some(member) = self.member.upgrade() else { return Vec::new() };
         let catalog = member.catalog();
-        if frozen::is_active(&catalog) {
-            return Vec::new();
-        }
         let workers = catalog.members().filter(|peer| !peer.is_witness()).map(|peer| peer.id);
         workers.filter(|id| *id != member.me() && catalog.is_available(*id)).collect()
     }
@@ -136,7 +130,7 @@ impl Peers for Delegator {
     }
 
     fn announce(&self, pause: Pause) {
-        if let Some(member) = self.member.upgrade().filter(|member| !frozen::is_active(&member.catalog())) {
+        if let Some(member) = self.member.upgrade() {
             member
                 .host
                 .clone()

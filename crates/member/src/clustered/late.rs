@@ -22,7 +22,8 @@ impl Member {
         let gossiped =
             move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
         let catalog = self.catalog();
-        let Some(before) = gossiped(self).filter(|seen| !seen.left && !frozen::is_active(&catalog)) else {
+        // An outdated cluster has no deliveries in flight.
+        let Some(before) = gossiped(self).filter(|seen| !seen.left && !catalog.is_outdated()) else {
             return;
         };
         let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));

@@ -87,7 +87,7 @@ impl Call for GetTrace {
 /// How long a chart waits for a busy worker.
 const TRACE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The events that the latest points of firing alerts would give. Needs cluster version 4.
+/// The events that the latest points of firing alerts would give.
 #[derive(Serialize, Deserialize)]
 pub struct GetLatest(pub Arc<AlertIds>);
 
@@ -99,7 +99,7 @@ impl Call for GetLatest {
 /// How long a reminder waits for a busy worker. It leaves time to respond with the events of the others.
 const LATEST_TIMEOUT: Duration = Duration::from_millis(700);
 
-/// Which of these alerts still have a group, for each shard that the member runs. Needs cluster version 4.
+/// Which of these alerts still have a group, for each shard that the member runs.
 #[derive(Serialize, Deserialize)]
 pub struct GetLive(pub Arc<ExpiringAlerts>, pub LiveSearch);
 

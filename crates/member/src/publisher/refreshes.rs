@@ -59,7 +59,7 @@ impl Refreshes {
 fn may_wait(host: &Host, more: &Events) -> bool {
     let (catalog, now) = (host.catalog(), host.recovery.clock.wall());
     let alerting = catalog.alerting();
-    // A replayed event has been counted, and earlier cluster versions cannot count superseded ones.
+    // A replayed event has been counted.
     let is_new_refresh = |event| alerting.is_refresh(event, now) && !alerting.marks.is_taken(event);
-    !frozen::is_active(&catalog) && more.events.iter().all(|(event, _)| is_new_refresh(event))
+    more.events.iter().all(|(event, _)| is_new_refresh(event))
 }

@@ -363,10 +363,6 @@ impl Definition for Alert {
         }
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        self.resolve_on_expiry.then_some("resolveOnExpiry")
-    }
-
     /// The catalog knows by the node's name which alerts its groups inhibit.
     fn is_known_by_name(&self) -> bool {
         !self.inhibits.is_empty()

@@ -38,10 +38,6 @@ impl Definition for CopyTags {
         true
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        Some(KIND.name)
-    }
-
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         if cx.parents.iter().any(|by| *by != cx.parents[0]) {
             return Err("both inputs of copyTags must be grouped by the same tags".into());

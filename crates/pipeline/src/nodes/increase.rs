@@ -54,10 +54,6 @@ impl Definition for Increase {
         !self.is_enabled
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        Some(KIND.name)
-    }
-
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         Ok(Box::new(self.clone()))
     }

@@ -76,10 +76,6 @@ impl Definition for Regression {
         matches!(property, "period" | "every")
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        self.is_sustained.then_some("sustained")
-    }
-
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         let Regression { period, every, .. } = *self;
         let has_steps = every > 0 && period % every == 0 && (1..=STEPS_MAX).contains(&(period / every));

@@ -71,10 +71,6 @@ impl Definition for MarkDuplicates {
         Some(GroupBy { all: true, exclude: vec![self.name.as_str().into()], ..GroupBy::default() })
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        Some(KIND.name)
-    }
-
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         Ok(Box::new(self.clone()))
     }

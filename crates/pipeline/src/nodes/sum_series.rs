@@ -43,10 +43,6 @@ impl Definition for SumSeries {
         true
     }
 
-    fn version_4_feature(&self) -> Option<&'static str> {
-        Some(KIND.name)
-    }
-
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         Ok(Box::new(self.clone()))
     }
