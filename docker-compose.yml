@@ -5,19 +5,22 @@
 #   docker compose start kapacitor-1      it catches up
 #   docker compose down -v                all gone
 #
-# The first start compiles Farad, which takes some minutes. docs/manual/deploy/docker.md says more.
+# The first start compiles the image farad-demo, which is not optimized. See docs/manual/deploy/docker.md, and
+# docs/internals/dependencies.md#build-times for how long that takes.
 #
 #   FARAD_SECRET                    what members know each other by: 32 random characters or more. Without it
 #                                   the first member that starts makes one for all, in a volume.
 #   FARAD_BIND, FARAD_PORT_1 to 3   where the API is published: 127.0.0.1, ports 9092, 9192 and 9292.
 #                                   It asks nobody for a password.
-#   FARAD_IMAGE                     an image that is built already (with `up --no-build`).
+#   FARAD_IMAGE                     another image. `up --no-build` uses it as it is; if Compose builds it, it is optimized.
 
 x-farad: &farad
-  image: ${FARAD_IMAGE:-farad}
+  image: &image ${FARAD_IMAGE:-farad-demo}
   build:
     context: .
     dockerfile: deploy/docker/Dockerfile
+    args:
+      IMAGE_NAME: *image
   networks: [farad]
   restart: unless-stopped
   # The name of a member that was killed is unknown. To learn that must not take long.

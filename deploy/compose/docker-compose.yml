@@ -1,4 +1,4 @@
-# Three members behind one address. docs/manual/deploy/docker.md has the steps.
+# Three members behind one address. docs/manual/deploy/docker.md has the steps, which begin with building the image farad.
 #
 #   cp .env.example .env      then set the password and the URL in it
 #   docker compose up -d      only for the first start: it would recreate all members at once

@@ -57,16 +57,14 @@ COPY . .
 ARG FARAD_COMMIT=unknown
 ARG FARAD_BRANCH=unknown
 
-# The caches spare a second build most of its time: crates, RocksDB, cargo's results. What they hold is not
-# part of the image, hence the copy; the libraries beside the binaries are not executable. The server keeps
-# its symbol names for backtraces and CPU profiles.
+# The name farad-demo selects the unoptimized build, which compiles faster.
+ARG IMAGE_NAME=farad
+
+# The caches keep crates, RocksDB and cargo's results for the next build. They are not part of the image.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/root/.cache/farad \
     --mount=type=cache,target=/farad/target \
-    FARAD_PROGRESS=/proc/$$/fd/2 cargo build --release --locked -p farad-node -p farad-cli -p farad-demo \
-    && mkdir /binaries \
-    && find target/release -maxdepth 1 -type f -executable -exec cp {} /binaries/ \; \
-    && find /binaries -type f ! -name kapacitord -exec strip {} + \
+    FARAD_PROGRESS=/proc/$$/fd/2 deploy/docker/build.sh "$IMAGE_NAME" /binaries \
     && python3 -B deploy/packages/notices.py farad-node farad-cli farad-demo >/THIRD-PARTY-NOTICES.txt
 
 FROM runtime
