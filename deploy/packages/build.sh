@@ -6,7 +6,7 @@
 #   deploy/packages/build.sh dist BINARIES FOLDER   for other systems: FOLDER/kapacitor-VERSION_linux_ARCH.tar.gz
 #
 # A release sets VERSION. Otherwise the version tells the commit, and each is higher than those before.
-# NOTICES names a file of third-party licence notices to include.
+# NOTICES names a file of third-party licence notices to include. COMPRESSION=none compresses as little as possible.
 set -eu
 
 [ $# = 3 ] || { echo "usage: $0 deb|rpm|dist BINARIES FOLDER" >&2; exit 2; }
@@ -36,10 +36,10 @@ put() {
 }
 
 files() {
-    for program in kapacitord kapacitor kapacitorctl tickfmt; do
-        put 755 usr/bin "$binaries/$program"
-    done
-    strip "$root"/usr/bin/kapacitor "$root"/usr/bin/kapacitorctl "$root"/usr/bin/tickfmt
+    put 755 usr/bin "$binaries/kapacitord" "$binaries/kapacitor"
+    ln -s kapacitor "$to/kapacitorctl"
+    ln -s kapacitor "$to/tickfmt"
+    strip "$root"/usr/bin/kapacitor
     # The server's backtraces and CPU profiles need its symbol names.
     strip --strip-debug "$root"/usr/bin/kapacitord
     put 755 usr/bin deploy/run-kapacitor/run-kapacitor
@@ -58,8 +58,7 @@ files() {
 
 # Unless the binaries are portable, they need the libraries of this machine, to which they were linked.
 libraries() {
-    if deploy/packages/check-portable.sh "$binaries/kapacitord" "$binaries/kapacitor" "$binaries/kapacitorctl" \
-        "$binaries/tickfmt" 2>/dev/null; then
+    if deploy/packages/check-portable.sh "$binaries/kapacitord" "$binaries/kapacitor" 2>/dev/null; then
         echo ", libc6 (>= 2.28), libgcc-s1 | libgcc1"
         return
     fi
@@ -113,7 +112,9 @@ dist() {
     files
     put 755 . deploy/packages/install.sh deploy/packages/scripts/postinst
     package="$folder/${name}_linux_$arch.tar.gz"
-    tar -C "$work" --owner=0 --group=0 -czf "$package" "$name"
+    level=6
+    [ "${COMPRESSION:-}" != none ] || level=1
+    tar -C "$work" --owner=0 --group=0 --use-compress-program "gzip -$level" -cf "$package" "$name"
 }
 
 case "$kind" in

@@ -64,7 +64,9 @@ void _start(void) {
     _exit(write(1, line, sizeof line - 1) < 0);
 }
 """
-PROGRAMS = ["kapacitor", "kapacitorctl", "kapacitord", "tickfmt"]
+PROGRAMS = ["kapacitor", "kapacitord"]
+LINKS = ["kapacitorctl", "tickfmt"]
+EXPORTER = "docker-stats-exporter"
 
 
 def target():
@@ -74,9 +76,15 @@ def target():
     return Path(json.loads(found)["target_directory"]) / "debug"
 
 
-def build(kind, version, folder):
+def strip_binaries(directory: Path) -> None:
+    """Copies the tests' binaries without their symbols, which each package would otherwise copy and checksum."""
+    binaries = Path(os.environ.get("FARAD_BINARIES") or target())
+    for program in PROGRAMS:
+        subprocess.run(["strip", "-o", directory / program, binaries / program], check=True)
+
+
+def build(kind, version, binaries, folder):
     """Builds a package, and returns its path."""
-    binaries = os.environ.get("FARAD_BINARIES") or target()
     made = subprocess.run([HERE / "build.sh", kind, binaries, folder], capture_output=True, text=True, check=True,
                           env={**os.environ, "VERSION": version, "COMPRESSION": "none"})
     return made.stdout.strip()
@@ -134,12 +142,17 @@ class Packages(unittest.TestCase):
             raise unittest.SkipTest("the packages are not tried: this machine cannot run another in namespaces")
         cls.machine = Machine(made.stdout.strip())
         cls.addClassCleanup(cls.machine.end)
+
+        binaries = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        strip_binaries(binaries)
+        subprocess.run([ROOT / "deploy/tests/copy-libraries.sh", binaries / "kapacitord", cls.machine.root], check=True)
+
         folder = cls.machine.root / "packages"
         for version in "0.1.0", "0.1.1":
-            build("deb", version, folder)
+            build("deb", version, binaries, folder)
             if shutil.which("rpmbuild"):
-                build("rpm", version, folder)
-        build("dist", "0.1.2", folder)
+                build("rpm", version, binaries, folder)
+        build("dist", "0.1.2", binaries, folder)
 
     def setUp(self):
         self.addCleanup(self.machine.run, "dpkg --purge kapacitor")
@@ -154,6 +167,11 @@ class Packages(unittest.TestCase):
 
     def assert_task_runs(self):
         self.machine.until("kapacitor list tasks | grep -q 'cpu *stream *enabled *true'")
+
+    def assert_links_work(self) -> None:
+        self.assertEqual(self.machine.run("readlink /usr/bin/kapacitorctl /usr/bin/tickfmt"), "kapacitor\nkapacitor\n")
+        self.machine.until("kapacitorctl status | grep -q '^Healthy: yes'")
+        self.assertEqual(self.machine.run("echo 'stream|from()' | tickfmt"), "stream\n    |from()\n")
 
     def test_reload_and_an_invalid_configuration(self):
         run = self.machine.run
@@ -184,6 +202,7 @@ class Packages(unittest.TestCase):
         before = run("systemctl show -P MainPID kapacitor; cat /var/lib/kapacitor/server.id").split()
         self.install("0.1.1")
         self.assert_task_runs()
+        self.assert_links_work()
         after = run("systemctl show -P MainPID kapacitor; cat /var/lib/kapacitor/server.id").split()
         self.assertNotEqual(before[0], after[0])
         self.assertEqual(before[1], after[1])
@@ -251,6 +270,7 @@ class Packages(unittest.TestCase):
         self.define_task()
         self.machine.run("echo '<__MINE__>' >/mine; /packages/install-kapacitor --package /packages/*.tar.gz --config-file /mine")
         self.assert_task_runs()
+        self.assert_links_work()
         self.machine.run("grep -q MINE /etc/kapacitor/kapacitor.conf.template; run-kapacitor --help")
 
     def install_rpm(self, version: str) -> None:
@@ -277,6 +297,7 @@ class Packages(unittest.TestCase):
         before = run("systemctl show -P MainPID kapacitor")
         self.install_rpm("0.1.1")
         self.assert_task_runs()
+        self.assert_links_work()
         self.assertNotEqual(run("systemctl show -P MainPID kapacitor"), before)
         run("systemctl is-enabled kapacitor; grep -q '# mine' /etc/kapacitor/kapacitor.conf")
 
@@ -323,7 +344,7 @@ class Release(unittest.TestCase):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.binaries, self.artifacts = self.directory / "binaries", self.directory / "artifacts"
         self.binaries.mkdir()
-        for program in PROGRAMS:
+        for program in *PROGRAMS, EXPORTER:
             self.compile(program)
 
     def compile(self, program: str, *flags: str, source: str = STAND_IN) -> None:
@@ -333,10 +354,10 @@ class Release(unittest.TestCase):
     def release(self, *flags: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([HERE / "release.sh", *flags, self.binaries, self.artifacts], capture_output=True, text=True)
 
-    def assert_rejected(self, reason: str) -> None:
+    def assert_rejected(self, reason: str, program: str = "kapacitord") -> None:
         done = self.release()
         self.assertEqual(done.returncode, 1)
-        self.assertIn(f"kapacitord is not portable: it needs {reason}", done.stderr)
+        self.assertIn(f"{program} is not portable: it needs {reason}", done.stderr)
         self.assertEqual(list(self.artifacts.iterdir()), [])
 
     def test_a_newer_glibc_is_rejected(self) -> None:
@@ -356,6 +377,16 @@ class Release(unittest.TestCase):
         self.compile("kapacitord", "-Wl,-rpath,/opt/compiler/lib")
         self.assert_rejected("the directory /opt/compiler/lib")
 
+    def test_a_library_in_a_cache_is_rejected(self) -> None:
+        library = str(self.binaries / "librocksdb.so")
+        self.compile("librocksdb.so", "-shared", source="int version;")
+        self.compile("kapacitord", "-Wl,--no-as-needed", "-xnone", library)
+        self.assert_rejected(library)
+
+    def test_the_exporter_must_be_portable_too(self) -> None:
+        self.compile(EXPORTER, source="int gettid(void); void _start(void) { gettid(); }")
+        self.assert_rejected("GLIBC_2.30 for gettid", EXPORTER)
+
     @unittest.skipUnless(shutil.which("rpmbuild"), "there is no rpmbuild")
     def test_files(self) -> None:
         find_helm = [sys.executable, "-B", ROOT / "tools/ci/tool.py", "--find", "kubernetes-helm"]
@@ -369,13 +400,17 @@ class Release(unittest.TestCase):
         arch = output("dpkg", "--print-architecture").strip()
         archive, deb = f"kapacitor-7.8.9_linux_{arch}.tar.gz", f"kapacitor_7.8.9_{arch}.deb"
         rpm, chart = f"kapacitor-7.8.9-1.{platform.machine()}.rpm", "kapacitor-7.8.9.tgz"
+        exporter = f"{EXPORTER}-7.8.9_linux_{arch}.tar.gz"
         checked = output("sha256sum", "--check", "SHA256SUMS", directory=self.artifacts).splitlines()
-        self.assertCountEqual(checked, [f"{name}: OK" for name in (archive, deb, rpm, chart, "THIRD-PARTY-NOTICES.txt")])
+        self.assertCountEqual(checked, [f"{name}: OK" for name in (archive, deb, rpm, chart, exporter, "THIRD-PARTY-NOTICES.txt")])
 
         for listing in ["tar", "-tf", archive], ["dpkg-deb", "--contents", deb], ["rpm", "-qlp", rpm]:
             files = output(*listing, directory=self.artifacts)
             for path in *(f"bin/{name}" for name in PROGRAMS), "share/doc/kapacitor/THIRD-PARTY-NOTICES.txt":
                 self.assertIn(f"/usr/{path}\n", files, listing)
+        for listing in ["tar", "-tvf", archive], ["dpkg-deb", "--contents", deb], ["rpm", "-qlvp", rpm]:
+            for link in LINKS:
+                self.assertIn(f"/usr/bin/{link} -> kapacitor\n", output(*listing, directory=self.artifacts))
         self.assertEqual(output("dpkg-deb", "--field", self.artifacts / deb, "Version", "Depends"),
                          "Version: 1:7.8.9\nDepends: ca-certificates, passwd, libc6 (>= 2.28), libgcc-s1 | libgcc1\n")
         self.assertIn("libc.so.6(GLIBC_", output("rpm", "-qp", "--requires", self.artifacts / rpm))
@@ -386,11 +421,20 @@ class Release(unittest.TestCase):
         output("tar", "-xf", self.artifacts / archive, directory=self.directory)
         self.assertIn(" _start\n", output("nm", self.directory / "kapacitor-7.8.9/usr/bin/kapacitord"))
 
+        output("tar", "-xf", self.artifacts / exporter, directory=self.directory)
+        unpacked = self.directory / f"{EXPORTER}-7.8.9"
+        self.assertCountEqual(os.listdir(unpacked), [EXPORTER, "LICENSE", "THIRD-PARTY-NOTICES.txt"])
+        self.assertIn("7.8.9", output(unpacked / EXPORTER))
+        licences = (unpacked / "THIRD-PARTY-NOTICES.txt").read_text()
+        self.assertTrue("\nreqwest " in licences)
+
     def test_cli_archive(self) -> None:
         done = self.release("--cli")
         self.assertEqual(done.returncode, 0, done.stderr)
         with tarfile.open(done.stdout.strip()) as archive:
             names = {name.removeprefix("kapacitor-cli-7.8.9/") for name in archive.getnames()}
+            for link in LINKS:
+                self.assertEqual(archive.getmember(f"kapacitor-cli-7.8.9/{link}").linkname, "kapacitor")
         self.assertLessEqual({"kapacitor", "kapacitorctl", "tickfmt", "LICENSE", "THIRD-PARTY-NOTICES.txt"}, names)
         self.assertNotIn("kapacitord", names)
 

@@ -16,7 +16,7 @@ SCRIPTS = DEPLOY / "kubernetes/chart/scripts"
 class Scripts(unittest.TestCase):
     @unittest.skipUnless(shutil.which("shellcheck"), "there is no shellcheck")
     def test_shellcheck(self) -> None:
-        run(["shellcheck", "--external-sources", *SCRIPTS.iterdir()])
+        run(["shellcheck", "--external-sources", *SCRIPTS.iterdir(), DEPLOY / "docker/build.sh", *DEPLOY.glob("tests/*.sh")])
 
     def test_readiness_probe_falls_back_only_without_the_route(self) -> None:
         statuses: dict[str, int] = {}

@@ -38,6 +38,7 @@ class Sandbox:
         for writable in "tmp", "var/lib/kapacitor":
             (root / writable).mkdir(parents=True)
             (root / writable).chmod(0o777)
+        run([DEPLOY / "tests/copy-libraries.sh", binaries() / "kapacitord", root])
 
         host = {path: Path(path) for path in HOST_DIRECTORIES if os.path.exists(path)}
         script = [f"hostname {hostname}"]
