@@ -90,6 +90,22 @@ class Templates(unittest.TestCase):
         self.assertEqual(self.variables(scopeToNamespace=True)["KAPACITOR_KUBERNETES_NAMESPACE"], "default")
         self.assertNotIn("ClusterRole", self.render(PRODUCTION, rbac=rbac))
 
+    def test_discovery_permits_only_the_metrics_of_kubelets(self) -> None:
+        def may_get(subresource: str) -> bool:
+            """Asks the API server what a kubelet would ask."""
+            attributes = {"verb": "get", "resource": "nodes", "subresource": subresource, "name": "node-1"}
+            spec = {"user": "system:serviceaccount:default:scraper-kapacitor", "resourceAttributes": attributes}
+            review = json.dumps({"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec})
+            return self.cluster.run("kubectl", "create", "--output=jsonpath={.status.allowed}", "-f-", input=review) == "true"
+
+        roles = self.template("--show-only=templates/rbac.yaml", name="scraper", rbac={"discovery": True})
+        self.cluster.run("kubectl", "apply", "-f-", input=roles)
+        self.cluster.wait("permission", lambda: may_get("metrics"))
+        self.assertFalse(may_get("proxy"))
+
+        self.assertNotIn("nodes/metrics", self.template())
+        self.assertNotIn("nodes/metrics", self.template(rbac={"discovery": True}, scopeToNamespace=True))
+
     def test_output_is_reproducible_with_existing_secrets(self) -> None:
         values = {"existingSharedSecret": "own", "auth": {"existingSecret": "own"}}
         self.assertEqual(self.template(PRODUCTION, **values), self.template(PRODUCTION, **values))

@@ -114,6 +114,7 @@ rbac:
   # Grants rights only in the release's namespace.
   namespaced: false
   # Also allows scrapers to list their targets: in all namespaces, even if `namespaced` is set, unless `scopeToNamespace` is.
+  # Without `scopeToNamespace`, it also allows reading the kubelets' metrics.
   discovery: false
 
 serviceAccount:

@@ -75,6 +75,12 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
+  {{- if $prefix }}
+  # A kubelet checks this permission before it serves /metrics.
+  - apiGroups: [""]
+    resources: [nodes/metrics]
+    verbs: [get]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $prefix }}RoleBinding
