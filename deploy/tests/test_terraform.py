@@ -39,6 +39,17 @@ class Terraform(unittest.TestCase):
         self.aws.terraform(directory, "destroy", "-auto-approve", "-input=false")
         self.assertIsNone(self.aws.group(name))
 
+    def test_example_avoids_the_zone_without_its_instance_type(self) -> None:
+        zones = self.aws.call("ec2", "describe-instance-type-offerings", "--location-type", "availability-zone", "--filters",
+                              "Name=instance-type,Values=t3.medium", "--query", "InstanceTypeOfferings[].Location")
+        subnets = self.aws.call("ec2", "describe-subnets")["Subnets"]
+        usable = [subnet["SubnetId"] for subnet in subnets if subnet["AvailabilityZone"] in zones]
+        self.assertLess(len(usable), len(subnets), "moto must have a zone without t3.medium")
+
+        self.aws.choose_images()
+        name = self.aws.apply(self.aws.modules / "examples/kapacitor-cluster")["asg_name"]
+        self.assertCountEqual(self.aws.group(name)["VPCZoneIdentifier"].split(","), usable)
+
     def test_upgrade_of_the_released_example_replaces_nothing(self) -> None:
         self.aws.choose_images()
         modules = released_directory("deploy/terraform", self.aws.root / "released")

@@ -33,6 +33,29 @@ data "aws_subnets" "all" {
   }
 }
 
+# A launch fails in a zone that lacks the instance type. For example, one zone of us-east-1 has no t3 instances.
+data "aws_ec2_instance_type_offerings" "zones" {
+  location_type = "availability-zone"
+
+  filter {
+    name   = "instance-type"
+    values = [var.instance_type]
+  }
+}
+
+data "aws_subnets" "with_instance_type" {
+  filter {
+    name   = "vpc-id"
+    values = [local.vpc_id]
+  }
+
+  # A filter needs at least one value.
+  filter {
+    name   = "availability-zone"
+    values = coalescelist(data.aws_ec2_instance_type_offerings.zones.locations, ["none"])
+  }
+}
+
 data "aws_ami" "kapacitor" {
   filter {
     name   = "image-id"
@@ -44,6 +67,11 @@ locals {
   vpc_id     = var.vpc_id == null ? one(data.aws_vpcs.default.ids) : var.vpc_id
   subnet_ids = var.subnet_ids == null ? data.aws_subnets.all.ids : var.subnet_ids
   tags       = merge(var.tags, { Name = var.cluster_name })
+
+  # Only the instances avoid those zones, because removing a subnet from the load balancer can replace it. If no zone lists
+  # the type, AWS decides at the launch.
+  narrows_subnets     = var.subnet_ids == null && length(data.aws_subnets.with_instance_type.ids) > 0
+  instance_subnet_ids = local.narrows_subnets ? data.aws_subnets.with_instance_type.ids : local.subnet_ids
 }
 
 resource "aws_launch_template" "kapacitor" {
@@ -133,7 +161,7 @@ resource "aws_autoscaling_group" "kapacitor" {
   min_size                  = var.cluster_size
   max_size                  = var.cluster_size + 1 # Room for the new instance when one is replaced.
   desired_capacity          = var.cluster_size
-  vpc_zone_identifier       = local.subnet_ids
+  vpc_zone_identifier       = local.instance_subnet_ids
   health_check_type         = var.health_check_type
   health_check_grace_period = var.health_check_grace_period
   wait_for_capacity_timeout = var.wait_for_capacity_timeout

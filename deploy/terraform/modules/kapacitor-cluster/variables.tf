@@ -43,7 +43,7 @@ variable "vpc_id" {
 }
 
 variable "subnet_ids" {
-  description = "The subnets to run in, preferably in several availability zones. Default: all that exist in the VPC."
+  description = "The subnets to run in, preferably in several availability zones. Default: those of the VPC whose zone offers instance_type."
   type        = list(string)
   default     = null
 }

@@ -89,6 +89,11 @@ run "all_inputs_of_the_document" {
   }
 
   assert {
+    condition     = aws_autoscaling_group.kapacitor.vpc_zone_identifier == toset(["subnet-3"])
+    error_message = "Subnets that are given must not be filtered."
+  }
+
+  assert {
     condition     = [for rule in aws_vpc_security_group_ingress_rule.ssh_from_cidr_blocks : rule.cidr_ipv4] == ["10.0.0.0/8", "192.168.0.0/16"]
     error_message = "The CIDR blocks may connect by SSH."
   }
@@ -161,6 +166,29 @@ run "wrong_inputs" {
   }
 
   expect_failures = [var.cluster_size, var.tenancy, var.cluster_name, var.readiness_timeout]
+}
+
+run "zone_without_the_instance_type" {
+  command = plan
+
+  variables {
+    load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"] }
+  }
+
+  override_data {
+    target = data.aws_subnets.with_instance_type
+    values = { ids = ["subnet-2"] }
+  }
+
+  assert {
+    condition     = aws_autoscaling_group.kapacitor.vpc_zone_identifier == toset(["subnet-2"])
+    error_message = "Instances must launch only in zones that offer their type."
+  }
+
+  assert {
+    condition     = aws_lb.api[0].subnets == toset(["subnet-1", "subnet-2"])
+    error_message = "The load balancer must keep all subnets, or an existing one could be replaced."
+  }
 }
 
 run "load_balancer_and_volumes" {
