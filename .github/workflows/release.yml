@@ -1,5 +1,5 @@
-# Builds a release with the Makefile's targets. A tag such as v0.4.0 also pushes the image and drafts a GitHub release;
-# a manual run only keeps the files as artifacts.
+# Runs CI, and then builds a release with the Makefile's targets. A tag such as v0.5.0 also pushes the image and drafts a
+# GitHub release; a manual run only keeps the files as artifacts.
 name: Release
 
 on:
@@ -35,8 +35,12 @@ jobs:
           fi
           echo "version=$version" >>"$GITHUB_OUTPUT"
 
-  linux:
+  ci:
     needs: version
+    uses: ./.github/workflows/ci.yml
+
+  linux:
+    needs: [version, ci]
     strategy:
       matrix:
         include:
@@ -52,7 +56,8 @@ jobs:
           docker run --rm --volume "$PWD/target/artifacts:/artifacts:ro" almalinux:8 bash -ec '
             dnf install -y /artifacts/*.rpm util-linux
             runuser -u kapacitor kapacitord &
-            timeout 60 sh -c "until kapacitor list tasks; do sleep 1; done"'
+            timeout 60 sh -c "until kapacitor list tasks; do sleep 1; done"
+            kapacitorctl status'
       - uses: actions/upload-artifact@v4
         with:
           name: release-linux-${{ matrix.arch }}
@@ -69,7 +74,7 @@ jobs:
             target/artifacts/THIRD-PARTY-NOTICES.txt
 
   macos:
-    needs: version
+    needs: [version, ci]
     strategy:
       matrix:
         include:
@@ -86,7 +91,7 @@ jobs:
           path: target/artifacts/*.tar.gz
 
   image:
-    needs: version
+    needs: [version, ci]
     strategy:
       matrix:
         include:
@@ -110,7 +115,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [version, linux, macos, image]
+    needs: [version, ci, linux, macos, image]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
