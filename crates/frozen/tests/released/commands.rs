@@ -1,6 +1,8 @@
 //! Seeded logs with every command of versions 2 and 3 that concerns alerts. The digests depend on each draw, so this file is as
 //! frozen as the code that it tests.
 
+pub mod v4;
+
 use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use catalog::retired::{Heard, Merged, Sent};
 use catalog::{Command, OutboxLimits, Status, Task, TaskKind, TaskPatch, received};

@@ -1,6 +1,7 @@
-//! Logs of versions 2 and 3 lead to the same bytes as in the released builds.
+//! Logs of versions 2 to 4 lead to the same bytes as in the released builds.
 
 mod commands;
+mod v4;
 
 use catalog::version::OLDEST;
 use catalog::{Catalog, Command};
@@ -8,6 +9,13 @@ use std::collections::BTreeMap;
 
 /// Commands between two digests.
 const STRIDE: usize = 20;
+
+/// The seeds and lines of a file of digests.
+fn recorded(file: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines: Vec<&str> = file.lines().filter(|line| !line.starts_with('#')).collect();
+    assert_eq!(lines.len(), 200);
+    lines.into_iter().enumerate()
+}
 
 /// A member that restarts after each batch.
 #[derive(Default)]
@@ -38,9 +46,7 @@ impl Store {
 
 #[test]
 fn logs_and_their_conversion_give_the_released_catalogs() {
-    let recorded: Vec<&str> = include_str!("v2.txt").lines().filter(|line| !line.starts_with('#')).collect();
-    assert_eq!(recorded.len(), 200);
-    for (seed, expected) in recorded.into_iter().enumerate() {
+    for (seed, expected) in recorded(include_str!("v2.txt")) {
         let (log, mut store, mut digests) = (commands::log(seed as u64), Store::default(), 0);
         for commands in log.chunks(STRIDE) {
             let (first, second) = commands.split_at(seed % STRIDE);
@@ -72,9 +78,7 @@ fn a_replayed_log_changes_nothing() {
 
 #[test]
 fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
-    let recorded: Vec<&str> = include_str!("v3.txt").lines().filter(|line| !line.starts_with('#')).collect();
-    assert_eq!(recorded.len(), 200);
-    for (seed, expected) in recorded.into_iter().enumerate() {
+    for (seed, expected) in recorded(include_str!("v3.txt")) {
         let (mut store, mut catalog, mut digests) = (Store::default(), Catalog::new(), 0);
         for commands in commands::log_of_version_3(seed as u64).chunks(STRIDE) {
             catalog = store.catalog();
@@ -82,16 +86,46 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
             store.save(&mut catalog);
             digests ^= catalog.digest();
         }
-        assert_eq!(format!("{digests:016x}"), expected, "seed {seed}");
+
         let (index, raise, mut restarted) =
             (catalog.applied() + 1, Command::RaiseVersion { version: 4 }, store.catalog());
         frozen::apply(&mut catalog, index, &raise).unwrap();
         frozen::apply(&mut restarted, index, &raise).unwrap();
         store.save(&mut catalog);
+        assert_eq!(format!("{digests:016x} {:016x}", catalog.digest()), expected, "seed {seed}");
+
         let [one, other] = [store.catalog(), restarted]
             .map(|catalog| std::collections::BTreeSet::from_iter(catalog.entries()));
         let differences = one.symmetric_difference(&other).map(|(key, _)| catalog::key::Key::decode(key));
         assert_eq!(Vec::from_iter(differences), [], "seed {seed}");
         assert!(store.catalog().retired.records.is_empty());
     }
+}
+
+#[test]
+fn an_isolated_copy_of_version_3_keeps_its_queue_and_what_its_rejoin_reports() {
+    // The timers of escalations move from the queue to the log.
+    let queued = |catalog: &Catalog| -> Vec<_> {
+        let deliveries = catalog.deliveries().filter(|delivery| *delivery.handler.kind != *alert::ESCALATE);
+        deliveries.map(|delivery| delivery.key()).collect()
+    };
+    let mut reports = 0;
+
+    for seed in 0..20 {
+        let mut store = Store::default();
+        store.apply(&commands::log_of_version_3(seed));
+        let before = store.catalog();
+        let Some(fork) = before.alerting().rejoins.fork else { continue };
+
+        let mut upgraded = store.catalog();
+        frozen::upgrade_isolated(&mut upgraded, &frozen::Levels::new(), 0, 1000);
+        store.save(&mut upgraded);
+
+        let after = store.catalog();
+        assert_eq!((after.version(), after.alerting().rejoins.fork), (OLDEST, Some(fork)), "seed {seed}");
+        assert_eq!(queued(&after), queued(&before), "seed {seed}");
+        assert_eq!(after.alerting().reports_after(0), before.alerting().reports_after(0), "seed {seed}");
+        reports += after.alerting().reports_after(0).len();
+    }
+    assert!(reports >= 20, "only {reports} reports were compared");
 }
