@@ -56,7 +56,6 @@ fn most_generated_commands_take_effect() {
     }
 
     let percent = 100 * effective.values().sum::<usize>() / (SEEDS * COMMANDS);
-    println!("{percent}% took effect, of {} kinds: {effective:?}", effective.len());
-    assert!(percent >= 70);
-    assert!(effective.values().all(|count| *count > 0), "each kind must take effect");
+    assert!(percent >= 70, "only {percent}% took effect: {effective:?}");
+    assert!(effective.values().all(|count| *count > 0), "each kind must take effect: {effective:?}");
 }
