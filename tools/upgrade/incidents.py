@@ -2,7 +2,7 @@
 
 A case is a group of the routing tree. Its timers are longer than any test, so it is flushed only when the clock jumps:
 
-    clock    0:15   1:10           2:10            2:15   2:19    3:30    3:35    3:40    3:55
+    clock    0:15   1:10           2:10            2:15   2:19    3:30    3:35    3:40    3:57
     flush           yes            yes                            yes                     yes
     seconds  0-6    7-13 | 14-16   17-20   kill           21-32           33-34   35-49
 
@@ -13,8 +13,8 @@ gets seconds 19 and 20.
 from dataclasses import dataclass
 from typing import Any
 
-from receivers import FIRING, FLAKY, RESOLVED, Receivers, receiver_url, statuses, tree_receiver
-from servers import Failure, Server
+from receivers import ACKNOWLEDGED, FIRING, FLAKY, RESOLVED, Receivers, receiver_url, statuses, tree_receiver
+from servers import Failure, Server, wait_until
 from workload import DBRPS, EPOCH
 
 # The second from which no host fails.
@@ -30,6 +30,7 @@ class Case:
     # The notifications of the group's webhook before the kill.
     notified: list[str]
     task: str = "routed"
+    first_format: int = 3
 
 
 CASES = {
@@ -59,14 +60,25 @@ CASES = {
     "kept_firing": Case({"a": range(13)}, [FIRING], task="pending"),
     # Sent by Prometheus.
     "received": Case({}, [FIRING]),
+    # PagerDuty gets the acknowledgement of both. A second incident follows: for host b after the restart, and for an
+    # undone acknowledgement before the kill.
+    "pager_acknowledged": Case({"a": ALWAYS, "b": range(25, 33)}, [FIRING], first_format=4),
+    "pager_reopened": Case({"a": ALWAYS}, [FIRING], first_format=4),
+    # A silence and a route that match derived labels.
+    "silenced_by_label": Case({"a": ALWAYS}, [], first_format=4),
+    "routed_by_label": Case({"a": ALWAYS}, [FIRING], first_format=4),
 }
 
 
-def points(seconds: range) -> str:
+def cases_of(storage_format: int) -> dict[str, Case]:
+    return {name: case for name, case in CASES.items() if case.first_format <= storage_format}
+
+
+def points(seconds: range, storage_format: int) -> str:
     return "\n".join(
         f"{case.task},case={name},host={host} failing={str(second in failing).lower()} {EPOCH + second}"
         for second in seconds
-        for name, case in CASES.items()
+        for name, case in cases_of(storage_format).items()
         for host, failing in case.failing.items()
     )
 
@@ -76,7 +88,7 @@ def received_alerts(ends: str) -> list[dict[str, Any]]:
     return [{"labels": labels, "annotations": {"summary": "a is down"}, "startsAt": "2090-01-01T00:09:00Z", "endsAt": ends}]
 
 
-def tree(url: str, receiver_of_moved: str) -> dict[str, Any]:
+def tree(url: str, storage_format: int, receiver_of_moved: str) -> dict[str, Any]:
     routes = [
         {"matchers": ['case=~"reminded|acknowledged"'], "repeat_interval": "2h"},
         {"matchers": ['case="muted"'], "mute_time_intervals": ["night"]},
@@ -84,10 +96,23 @@ def tree(url: str, receiver_of_moved: str) -> dict[str, Any]:
         {"matchers": ['case=~"queued_.*"'], "receiver": FLAKY},
         {"matchers": ['case=~"urgent_.*"'], "group_wait": "0s", "group_interval": "1s"},
     ]
+    receivers = [tree_receiver(url, name) for name in ("ops", "db", FLAKY)]
+    urgency = {}
+    if storage_format >= 4:
+        pager = tree_receiver(url, "pager")
+        pager["pagerduty_configs"][0]["send_acknowledged"] = True
+        receivers.append(pager)
+        routes += [
+            {"matchers": ['case=~"pager_.*"'], "receiver": "pager"},
+            {"matchers": ['case="routed_by_label"', 'task="routed"'], "receiver": "db"},
+        ]
+        urgency = {"default_urgency": "level"}
+
     timers = {"group_wait": "15m", "group_interval": "15m", "repeat_interval": "24h"}
     return {
         "route": {"receiver": "ops", "group_by": ["case"], **timers, "routes": routes},
-        "receivers": [tree_receiver(url, name) for name in ("ops", "db", FLAKY)],
+        "receivers": receivers,
+        **urgency,
         "inhibit_rules": [{"source_matchers": ['case="shrinking"', 'host="b"'], "target_matchers": ['case="inhibited"']}],
         "time_intervals": [{"name": "night", "time_intervals": [{"times": [{"start_time": "00:00", "end_time": "03:00"}]}]}],
     }
@@ -105,14 +130,18 @@ def handlers(url: str) -> list[dict[str, Any]]:
     ]
 
 
-def define(server: Server, url: str) -> None:
+def define(server: Server, url: str, storage_format: int) -> None:
     pagerduty = {"enabled": True, "url": receiver_url(url, "pagerduty", "topic"), "routing-key": "key-of-topic"}
     server.call("POST", "/config/pagerduty2/", {"set": pagerduty})
-    server.call("PUT", "/alerts/routes", {"config": tree(url, receiver_of_moved="ops")})
+    server.call("PUT", "/alerts/routes", {"config": tree(url, storage_format, receiver_of_moved="ops")})
     for handler in handlers(url):
         server.call("POST", "/alerts/topics/services/handlers", handler)
     nightly = {"start": "2090-01-01T00:00:00Z", "end": "2090-01-01T03:00:00Z", "every": "1d", "time-zone": "Europe/Berlin"}
     server.call("POST", "/alerts/silences", {"id": "zoned", "matchers": ["case=silenced"], "author": "ops", **nightly})
+    if storage_format >= 4:
+        # The last pattern is too large for format 3.
+        matchers = ["case=silenced_by_label", "alertname=routed", "severity=critical", "host!~[ab]*a[ab]{20}"]
+        server.call("POST", "/alerts/silences", {"id": "by_label", "matchers": matchers, "author": "ops", **nightly})
     for name, periods in (("routed", ""), ("pending", f".for({PENDING_SECONDS}s).keepFiringFor({PENDING_SECONDS}s)")):
         script = (
             f"stream|from().measurement('{name}').groupBy('case', 'host')"
@@ -124,18 +153,35 @@ def define(server: Server, url: str) -> None:
     server.send_alerts(received_alerts(ends="2099-01-01T00:00:00Z"))
 
 
-def change(server: Server, url: str) -> None:
-    server.call("PUT", "/alerts/routes", {"config": tree(url, receiver_of_moved="db")})
+def change(server: Server, url: str, storage_format: int, receivers: Receivers) -> None:
+    server.call("PUT", "/alerts/routes", {"config": tree(url, storage_format, receiver_of_moved="db")})
     server.call("POST", "/alerts/acknowledge", {"matchers": ["case=acknowledged"], "author": "ops", "comment": "on it"})
+    if storage_format < 4:
+        return
+
+    def acknowledged_incidents() -> int:
+        return sum(ACKNOWLEDGED in statuses(received) for received in receivers.incidents(merge_copies=True).values())
+
+    server.call("POST", "/alerts/acknowledge", {"matchers": ["case=~pager_.*"], "author": "ops"})
+    wait_until("PagerDuty has both acknowledgements", lambda: acknowledged_incidents() == 2)
+    server.call("POST", "/alerts/acknowledge", {"matchers": ["case=pager_reopened"], "undo": True})
+
+    options = {"url": receiver_url(url, "post", "late"), "catch-up": True}
+    late = {"id": "late", "kind": "post", "options": options, "match": "\"case\" == 'open'"}
+    server.call("POST", "/alerts/topics/services/handlers", late)
 
 
-def require_cases(receivers: Receivers) -> None:
+def require_cases(receivers: Receivers, storage_format: int, *, is_isolated: bool) -> None:
     """Fails unless the notifications before the kill show every case in the state that it stands for."""
     if receivers.refused_by != {f"{protocol}/{FLAKY}" for protocol in ("webhook", "pagerduty", "post")}:
         raise Failure(f"notifications are queued only for {sorted(receivers.refused_by)}")
     notified = {key: got for key, got in receivers.incidents(merge_copies=True).items() if key.startswith("webhook/")}
-    for name, case in CASES.items():
+    for name, case in cases_of(storage_format).items():
         groups = [notifications for key, notifications in notified.items() if key.endswith(f':{{case="{name}"}}')]
         actual = [status for notifications in groups for status in statuses(notifications)]
-        if actual != case.notified:
-            raise Failure(f"the webhook of case {name} got {groups}, expected {case.notified}")
+        expected = case.notified
+        if name == "urgent_recovery" and is_isolated and storage_format >= 4:
+            # An isolated member reports the alert's recovery, but keeps the group open until it rejoins.
+            expected = [FIRING, FIRING]
+        if actual != expected:
+            raise Failure(f"the webhook of case {name} got {groups}, expected {expected}")

@@ -14,6 +14,8 @@ from servers import API, current_binaries, deployment, wait_until, wait_until_he
 
 SCRIPT = "stream|from().measurement('m').groupBy('host')|cumulativeSum('v')|httpOut('sums')"
 HOSTS = 20
+# A new data directory has this format until its member has joined.
+INITIAL_FORMAT = 2
 
 
 class OldCluster(unittest.TestCase):
@@ -45,18 +47,18 @@ class OldCluster(unittest.TestCase):
 
         wait_until(f"every host has {self.writes} points", has_counted_all)
 
-    def assert_refuses(self, server):
+    def assert_refuses(self, server, storage_format):
         status, output = server.run(self.new)
         self.assertEqual(status, 1, output)
         self.assertIn(f"runs a release with cluster version {self.release.storage_format}", output)
         self.assertIn("stop them all", output)
-        self.assertEqual(server.storage_format(), self.release.storage_format)
+        self.assertEqual(server.storage_format(), storage_format)
 
     def test_an_upgraded_member_can_go_back_and_a_full_stop_upgrades_all(self):
         first, _, last = self.members
         last.stop()
         self.write_and_count(first)
-        self.assert_refuses(last)
+        self.assert_refuses(last, self.release.storage_format)
         self.start(self.old, [last])
         # The quorum needs the member that went back.
         first.kill()
@@ -68,7 +70,7 @@ class OldCluster(unittest.TestCase):
         self.assertGreater(first.storage_format(), self.release.storage_format)
 
     def test_a_new_member_does_not_join_until_it_has_the_old_build(self):
-        self.assert_refuses(self.newcomer)
+        self.assert_refuses(self.newcomer, INITIAL_FORMAT)
         self.assertEqual(len(self.members[0].call("GET", "/cluster").json()["control"]["voters"]), 3)
         self.write_and_count(self.members[0])
         self.members.append(self.newcomer)

@@ -8,9 +8,9 @@ from typing import Any
 
 PATH = "/incidents/"
 FLAKY = "flaky"
-FIRING, RESOLVED = "firing", "resolved"
+FIRING, ACKNOWLEDGED, RESOLVED = "firing", "acknowledged", "resolved"
 
-# The notifications of each incident in order of arrival, by "PROTOCOL/RECEIVER KEY". Each begins with FIRING or RESOLVED.
+# The notifications of each incident in order of arrival, by "PROTOCOL/RECEIVER KEY". Each begins with its status.
 Incidents = dict[str, list[str]]
 
 
@@ -32,7 +32,7 @@ def from_webhook(body: dict[str, Any], idempotency_key: str) -> Notification:
 
 
 def from_pagerduty(body: dict[str, Any], _: str) -> Notification:
-    status = {"trigger": FIRING, "resolve": RESOLVED}[body["event_action"]]
+    status = {"trigger": FIRING, "acknowledge": ACKNOWLEDGED, "resolve": RESOLVED}[body["event_action"]]
     return Notification(body["dedup_key"], f"{status} {body['routing_key']}", json.dumps(body))
 
 
@@ -77,7 +77,7 @@ def statuses(notifications: list[str]) -> list[str]:
 
 
 def still_open(incidents: Incidents) -> list[str]:
-    return sorted(key for key, notifications in incidents.items() if statuses(notifications)[-1] == FIRING)
+    return sorted(key for key, notifications in incidents.items() if statuses(notifications)[-1] != RESOLVED)
 
 
 class Receivers:

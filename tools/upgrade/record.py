@@ -22,7 +22,7 @@ import shipped
 import workload
 from releases import Release, releases
 from servers import Failure, Server, compile_library, wait_until
-from stored import ADMIN, ARCHIVES, BACKUP, Installation, differences, installed, unpacked
+from stored import ADMIN, ARCHIVES, BACKUP, Installation, differences, installed, unexpected_differences, unpacked
 from workload import DBRPS, EPOCH
 
 KINDS = ("single", "cluster", "isolated", "backup")
@@ -44,7 +44,7 @@ def kinds_of(release: Release) -> tuple[str, ...]:
 
 
 def points(seconds: range, storage_format: int) -> str:
-    return workload.points(seconds) + (f"\n{incidents.points(seconds)}" if storage_format >= 3 else "")
+    return workload.points(seconds) + (f"\n{incidents.points(seconds, storage_format)}" if storage_format >= 3 else "")
 
 
 def create_task(server: Server, name: str, script: str, status: str = "enabled") -> None:
@@ -84,7 +84,40 @@ def define(server: Server, url: str, storage_format: int) -> None:
     server.call("PUT", "/tables/owners", {"rows": {"h1": {"team": "Zürich", "code": "007", "paged": True}}})
     for name, script in workload.format_3_tasks().items():
         create_task(server, name, script)
-    incidents.define(server, url)
+    incidents.define(server, url, storage_format)
+    if storage_format < 4:
+        return
+    for name, script in workload.format_4_tasks(url).items():
+        create_task(server, name, script)
+
+
+def prepare_format_4(installation: Installation) -> None:
+    """Makes the servers begin with a trial, read a load directory, and end orphaned alerts promptly."""
+    for name, text in workload.LOADED_FILES.items():
+        path = installation.root / "load" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+    for server in installation.servers:
+        server.environment |= {
+            "KAPACITOR_FARAD_TRIAL": "true",
+            "KAPACITOR_FARAD_ORPHAN_GRACE": "1s",
+            "KAPACITOR_LOAD_ENABLED": "true",
+            # Absolute, but without a path of the recording machine.
+            "KAPACITOR_LOAD_DIR": "/proc/self/cwd/load",
+        }
+
+
+def end_trial(server: Server) -> None:
+    wait_until("the trial runs", lambda: server.call("GET", "/trial").json()["state"] == "running")
+    server.call("POST", "/trial/end", {"topics": []})
+
+
+def end_alerts(server: Server) -> None:
+    """Ends alerts without a point: one by forgetting its group, and others by deleting their task."""
+    server.call("POST", "/alerts/resolve", {"matchers": ["id=h1", "topic=forgetting"], "author": "ops", "forget": True})
+    server.call("DELETE", "/tasks/orphaned")
+    wait_until("the orphaned alerts end", lambda: server.call("GET", "/alerts/topics/orphaned").json()["level"] == "OK")
 
 
 def change_tasks(server: Server, storage_format: int) -> None:
@@ -124,8 +157,12 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
     installation.services.outage = True
     # Differs from what the source serves later, which shows whether the stored content is used.
     installation.services.threshold = 20.0
+    if storage_format >= 4:
+        prepare_format_4(installation)
 
     installation.start(binaries, KAPACITOR_FARAD_CHECKPOINT_INTERVAL="1s")
+    if storage_format >= 4:
+        end_trial(server)
     define(server, installation.services.url, storage_format)
     for now, seconds in ((at(0, 15), range(7)), (at(1, 10), range(7, 14))):
         installation.clock.set(now)
@@ -145,9 +182,11 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
     installation.services.receivers.outage = True
     server.write(points(range(14, 17), storage_format))
     change_tasks(server, storage_format)
+    if storage_format >= 4:
+        end_alerts(server)
     if storage_format >= 3:
         server.call("PATCH", "/tables/limits", {"rows": {"cpu/h2": None, "cpu/h3": {"crit": 70}}})
-        incidents.change(server, installation.services.url)
+        incidents.change(server, installation.services.url, storage_format, installation.services.receivers)
         time.sleep(QUIET_SECONDS)
     # Format 1 must be killed before its next checkpoints.
     pause = QUIET_SECONDS if storage_format >= 2 else QUIET_SECONDS / 3
@@ -172,7 +211,7 @@ def fill(installation: Installation, binaries: Path, kind: str) -> None:
         time.sleep(QUIET_SECONDS)
     if storage_format >= 3:
         installation.manifest["notified"] = installation.incidents()
-        incidents.require_cases(installation.services.receivers)
+        incidents.require_cases(installation.services.receivers, storage_format, is_isolated=bool(isolation))
         # The servers must also have stored that the last notifications were delivered.
         time.sleep(QUIET_SECONDS)
     if kind == "backup":
@@ -193,6 +232,8 @@ def probes(installation: Installation) -> list[str]:
     if installation.manifest["format"] >= 3:
         found += ["incidents", "/alerts/routes", "/alerts/pending", f"login {ON_CALL}"]
         found += ["/tables", "/tables/limits", "/tables/owners"]
+    if installation.manifest["format"] >= 4:
+        found += ["/trial", "/tables/loaded"]
     return found
 
 
@@ -261,11 +302,12 @@ def stages_of(storage_format: int) -> list[dict[str, Any]]:
         {"name": "end", "clock": at(3, 35), "points": points(range(33, 35), storage_format)},
     ]
     if storage_format >= 3:
-        healthy = incidents.points(range(incidents.RECOVERY, 50))
+        healthy = incidents.points(range(incidents.RECOVERY, 50), storage_format)
         resolved = incidents.received_alerts(ends="2090-01-01T03:39:00Z")
         stages += [
             {"name": "recovery", "clock": at(3, 40), "points": healthy, "alerts": resolved},
-            {"name": "closed", "clock": at(3, 55), "points": ""},
+            # More than one group interval after the recovery, which `enter` delays by a minute.
+            {"name": "closed", "clock": at(3, 57), "points": ""},
         ]
     return stages
 
@@ -274,6 +316,7 @@ def record(binaries: Path, release: Release, kind: str) -> Path:
     stages = stages_of(release.storage_format)
     manifest = {
         "release": release.commit,
+        "archive": f"{release.commit}-{kind}",
         "format": release.storage_format,
         "members": 3 if kind in ("cluster", "isolated") else 1,
         "shards": 3 if release.storage_format >= 2 else 12,
@@ -292,10 +335,13 @@ def record(binaries: Path, release: Release, kind: str) -> Path:
         draft = root / archive.name
         pack(root, names, manifest, draft)
         first, second = observe_stages(draft, binaries), observe_stages(draft, binaries)
-        if unstable := [*differences(first, second, "stage")]:
-            raise Failure("two runs of the release differ:\n" + "\n".join(unstable[:40]))
-        for stage, expected in zip(stages, first, strict=True):
+        for stage, expected, repeated in zip(stages, first, second, strict=True):
             stage["expected"] = expected
+            unstable = [
+                line for probe in expected for line in unexpected_differences(manifest, stage, probe, repeated.get(probe))
+            ]
+            if unstable:
+                raise Failure("\n".join([f"two runs of the release differ in stage {stage['name']}:", *unstable[:40]]))
         pack(root, names, manifest, archive)
     return archive
 

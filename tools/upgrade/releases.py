@@ -9,7 +9,8 @@ from pathlib import Path
 
 from servers import REPOSITORY
 
-PROGRAMS = ("kapacitord", "kapacitorctl")
+# The tests run only the server of a release. The profile `quick` is unoptimized.
+BUILD = ("cargo", "build", "--locked", "--profile=quick", "--package=farad-node", "--bin=kapacitord")
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,7 @@ def releases() -> list[Release]:
 
 
 def build(release: Release) -> Path:
-    """Returns the directory with a release's debug binaries, building them into the user's cache the first time."""
+    """Returns the directory with a release's kapacitord, building it into the user's cache the first time."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "farad/releases" / release.commit
     binaries, source, target = cache / "bin", cache / "source", cache / "target"
     source.mkdir(parents=True, exist_ok=True)
@@ -39,13 +40,11 @@ def build(release: Release) -> Path:
         if tree.returncode != 0:
             raise SystemExit(f"Cannot read commit {release.commit}. In a shallow clone, run `git fetch --unshallow`.")
         subprocess.run(["tar", "-x"], cwd=source, input=tree.stdout, check=True)
-        command = ["cargo", "build", "--locked", "--workspace", *(f"--bin={program}" for program in PROGRAMS)]
-        subprocess.run(command, cwd=source, env=os.environ | {"CARGO_TARGET_DIR": str(target)}, check=True)
+        subprocess.run(BUILD, cwd=source, env=os.environ | {"CARGO_TARGET_DIR": str(target)}, check=True)
         # Renamed into place, so that an interrupted build is never taken for a complete one.
         staging = cache / "bin.partial"
         staging.mkdir(exist_ok=True)
-        for program in PROGRAMS:
-            shutil.copy(target / "debug" / program, staging)
+        shutil.copy(target / "quick/kapacitord", staging)
         staging.rename(binaries)
         shutil.rmtree(target)
         return binaries

@@ -42,6 +42,8 @@ BUILT_IN_TOPIC = "farad"
 
 # Response fields that describe the running process or the moment of the request, by the start of the path.
 VOLATILE_FIELDS = {"/tasks?": {"stats", "dot", "node-errors"}, "/alerts?": {"duration"}}
+# A recovery with this message has the time at which a timer ran.
+EXPIRED = "its group expired without new points"
 
 # Results that may differ from the release: (release or archive, pattern for the start of "STAGE DIFFERENCE", reason).
 EXCLUSIONS = [
@@ -105,6 +107,11 @@ EXCLUSIONS = [
         "9233c7a7-backup",
         r"""\w+ incidents\[\w+/flaky .*case="queued_failure"}\]: \['firing [^']*'(, 'resolved [^']*')?\], expected""",
         "The release lost a routed page that was queued during the backup.",
+    ),
+    (
+        "bd428ea9-isolated",
+        r"""\w+ incidents\[webhook/flaky .*case="queued_recovery"}\]: \[('resolved [^']*')(, \1)?\], expected \[\1(, \1)?\]$""",
+        "The release, too, sends this recovery either once or twice during the rejoin, with different idempotency keys.",
     ),
 ]
 
@@ -180,9 +187,10 @@ class Installation:
         if probe == "notifications":
             return [{"id": key, "received": value} for key, value in sorted(self.services.notifications().items())]
         if probe == "incidents":
-            # `require_closed_incidents` checks the keys as they were sent.
             incidents = self.incidents()
-            incidents = by_group_key(incidents, [name.split(" ", 1)[1] for name in incidents])
+            if self.manifest["format"] <= 3:
+                # `require_closed_incidents` checks the keys as they were sent.
+                incidents = by_group_key(incidents, [name.split(" ", 1)[1] for name in incidents])
             return [{"id": key, "received": value} for key, value in sorted(incidents.items())]
         if probe == "influxdb":
             return self.services.written_lines()
@@ -194,7 +202,9 @@ class Installation:
         if response.status != 200:
             return {"http-status": response.status}
         body = response.json()
-        return normalized(merge_tasks(body) if probe.startswith("/alerts?") else body, volatile)
+        if probe.startswith("/alerts?") and self.manifest["format"] <= 3:
+            body = merge_tasks(body)
+        return normalized(body, volatile)
 
     def verify(self, timeout: float = TIMEOUT_SECONDS) -> None:
         """Runs the stages against the started servers. Raises Failure with the differences that persist."""
@@ -221,18 +231,22 @@ class Installation:
     def require_closed_incidents(self) -> None:
         """Every incident must end under the key that opened it, also if the release opened it."""
         unresolved = still_open(self.manifest.get("notified", {}) | self.incidents())
-        if (self.root / BACKUP).exists():
+        if (self.root / BACKUP).exists() and self.manifest["format"] <= 3:
             # Backups up to format 3 lack the queued notifications.
             unresolved = [key for key in unresolved if "queued_recovery" not in key]
         if unresolved:
             raise Failure(f"these incidents got no recovery: {unresolved}")
 
     def compare(self, stage: dict[str, Any], probe: str) -> list[str]:
-        names = (self.manifest["release"], self.manifest.get("archive"))
-        excluded = [pattern for name, pattern, _ in EXCLUSIONS if name in names]
-        differ = incident_differences if probe == "incidents" else differences
-        found = differ(stage["expected"][probe], self.observe(probe), probe)
-        return [line for line in found if not any(re.match(pattern, f"{stage['name']} {line}") for pattern in excluded)]
+        return unexpected_differences(self.manifest, stage, probe, self.observe(probe))
+
+
+def unexpected_differences(manifest: dict[str, Any], stage: dict[str, Any], probe: str, actual: Any) -> list[str]:
+    names = (manifest["release"], manifest.get("archive"))
+    excluded = [pattern for name, pattern, _ in EXCLUSIONS if name in names]
+    differ = incident_differences if probe == "incidents" else differences
+    found = differ(stage["expected"][probe], actual, probe)
+    return [line for line in found if not any(re.match(pattern, f"{stage['name']} {line}") for pattern in excluded)]
 
 
 def label(item: Any) -> str:
@@ -260,6 +274,8 @@ def is_built_in(item: Any) -> bool:
 
 def normalized(value: Any, volatile: set[str]) -> Any:
     if isinstance(value, dict):
+        if str(value.get("message")).endswith(EXPIRED):
+            volatile = volatile | {"time", "duration"}
         return {key: normalized(item, volatile) for key, item in sorted(value.items()) if key not in volatile}
     if isinstance(value, list):
         return sorted((normalized(item, volatile) for item in value if not is_built_in(item)), key=label)

@@ -31,9 +31,12 @@ PLACEHOLDERS = {
     "PEERS": f'"{SUBNET}.2:9090"',
     "BOOTSTRAP_EXPECT": "1",
     "SHARED_SECRET": "the-upgrade-tests-use-this-secret-on-loopback-only",
+    "ADMIN_PASSWORD": "shipped-admin-password",
     "INFLUXDB_ENABLED": "false",
     "INFLUXDB_URL": f"http://{SUBNET}.100:8086",
 }
+# The environment variables that handler files refer to.
+SECRETS = {"PD_KEY": "key"}
 
 # How the code blocks of each kind begin. Many have no fence that names their language.
 SCRIPT = r"((//|dbrp |var ).*\n|\n)*(var \w+ = )?(stream|batch)\b"
@@ -65,6 +68,8 @@ def completed(configuration: str) -> str:
     text = re.sub(r"<__(\w+)__>", lambda name: PLACEHOLDERS[name[1]], configuration)
     text = text.replace('shared-secret = "…"', f'shared-secret = "{PLACEHOLDERS["SHARED_SECRET"]}"')
     text = text.replace('data_dir = ""', 'data_dir = "data"')
+    if "shared-secret" not in text:
+        text = text.replace("[cluster]\n", f'[cluster]\nshared-secret = "{PLACEHOLDERS["SHARED_SECRET"]}"\n')
     if "[auth]" in text and "[http]" not in text:
         text += "\n[http]\nauth-enabled = true\n"
     if "[auth]" in text and "[auth.groups]" not in text:
@@ -100,7 +105,7 @@ class ShippedFiles(unittest.TestCase):
 
     def output(self, program: str, *arguments: str | Path) -> str:
         """Runs a program that must succeed."""
-        command, environment = [BINARIES / program, *arguments], {"HOME": str(self.scratch)}
+        command, environment = [BINARIES / program, *arguments], {"HOME": str(self.scratch)} | SECRETS
         result = subprocess.run(
             command, cwd=self.scratch, env=environment, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False
         )
@@ -141,11 +146,13 @@ class ShippedFiles(unittest.TestCase):
                     self.output("kapacitor", "-url", server.url, "define-topic-handler", file)
 
     def test_configuration_is_read_as_written(self) -> None:
-        files = self.files("deploy/*/kapacitor.conf*") + self.files("crates/config/tests/defaults.toml")
+        files = self.files("deploy/**/kapacitor.conf*") + self.files("crates/config/tests/defaults.toml")
         for example in files + self.blocks(CONFIGURATION):
             with self.subTest(example.place):
                 text = completed(example.text)
                 effective = self.output("kapacitord", "config", "-config", self.saved("kapacitor.conf", text))
+                # Durations are printed in Go's form.
+                text = re.sub(r'= "(\d+h)"', r'= "\g<1>0m0s"', text)
                 # A list without sections is not printed.
                 written = {key: value for key, value in tomllib.loads(text).items() if value != []}
                 self.assertEqual([*differences(written, tomllib.loads(effective), "")], [])

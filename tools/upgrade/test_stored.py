@@ -40,7 +40,7 @@ class StoredDirectories(unittest.TestCase):
             def notice(config):
                 return server.call("PUT", "/alerts/routes", {"config": config}).json().get("notice")
 
-            self.assertIn("default_urgency", wait_until("the cluster version is 4", lambda: notice(tree)))
+            self.assertIn("default_urgency", wait_until("the cluster version has risen", lambda: notice(tree)))
             server.call("DELETE", "/alerts/routes")
             server.stop()
             server.start(BINARIES)

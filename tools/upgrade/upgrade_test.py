@@ -232,7 +232,7 @@ class Upgrade:
         # The member must also lead, and propose a change, so that the other build has to read what it writes.
         server.call("POST", "/cluster/leader", {"group": "all", "to": server.address})
         name = f"defined_{len(self.tasks)}"
-        # Its groups share an alert ID, for which version 4 stores a placement that the old build cannot read.
+        # Its groups share an alert ID, so its definition also has a placement.
         self.tasks[name] = f"{SOURCE}|stateCount(lambda: TRUE)|httpOut('out')|alert().id('all').crit(lambda: FALSE).topic('none')"
         self.define(server, name)
         wait_until(f"all members run {name}", lambda: all(self.has_all_hosts(each, name) for each in self.servers))

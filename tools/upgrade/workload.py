@@ -208,6 +208,35 @@ def format_3_tasks() -> dict[str, str]:
     }
 
 
+def format_4_tasks(url: str) -> dict[str, str]:
+    """Scripts for the nodes, placements and endings of alerts that format 3 does not have."""
+    ports = source("net", "'host', 'port'") + ".where(lambda: \"host\" == 'h1')"
+    always = f"|alert(){ALERT_ID}.crit(lambda: TRUE).stateChangesOnly()"
+    return {
+        "increase": show(f"{FEW_NET}|increase('n')"),
+        "sum_series": show(f"{FEW_NET}|sumSeries('v')"),
+        "copy_tags": f"var data = {FEW_CPU}\n" + show("data|window().period(25s).every(5s)|mean('v')|copyTags(data)"),
+        "mark_duplicates": show(f"{ports}|default().field('size', 100.0)|markDuplicates('dc', 'port', 'size')"),
+        "sustained": show(f"{FEW_CPU}|linearRegression('s').period(24s).every(2s).sustained()"),
+        # Groups that share an alert ID are placed in one shard.
+        "shared_id": show(f"{FEW_CPU}|stateCount(lambda: TRUE)")
+        + f"{FEW_CPU}|alert().id('all').details('').crit(lambda: \"load\" > 70).stateChangesOnly().post('{url}/alerts/shared')",
+        # Its groups expire after the restart.
+        "expiring": f"{source('boot')}.where(lambda: \"host\" == 'h1').groupTTL(150m){always}.resolveOnExpiry()"
+        ".topic('expiring')",
+        # The scenario deletes the first task, and makes the second forget a group.
+        "orphaned": f"{FEW_CPU}{always}.topic('orphaned')",
+        "forgetting": show(f"{FEW_CPU}|stateCount(lambda: TRUE){always}.topic('forgetting')"),
+    }
+
+
+# The files of the load directory, from format 4 on.
+LOADED_FILES = {
+    "tables/loaded.csv": "row,warn,crit\ncpu,80,95\ncpu/h1,92.5,\n",
+    "silences/loaded.yaml": "matchers: [dc=north]\nstart: 2090-01-01T00:00:00Z\nduration: 6h\nevery: 1w\n",
+}
+
+
 def handlers(url: str, storage_format: int) -> list[tuple[str, dict[str, Any]]]:
     """Topics with the definitions of their handlers."""
     never = "name() == 'none'"
