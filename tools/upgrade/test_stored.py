@@ -25,7 +25,9 @@ class StoredDirectories(unittest.TestCase):
     def test_every_release_opens_whole(self):
         names = [f"{release.commit}-{kind}" for release in releases() for kind in kinds_of(release)]
         self.assertCountEqual(map(archive, names), stored.ARCHIVES.iterdir())
-        with ThreadPoolExecutor(3) as pool:
+        # The checks mostly wait. Clusters take longest, so they start first.
+        names.sort(key=lambda name: name.endswith(("single", "backup")))
+        with ThreadPoolExecutor(4) as pool:
             checks = {name: pool.submit(stored.check, BINARIES, archive(name)) for name in names}
         for name, check in checks.items():
             with self.subTest(name):
@@ -76,6 +78,9 @@ class StoredDirectories(unittest.TestCase):
 class OutdatedCluster(unittest.TestCase):
     """Not all members of a format 2 cluster return after the full stop."""
 
+    ARCHIVE = archive("08c927d9-cluster")
+    FORMAT = 2
+
     def start_waiting(self, servers, missing):
         for server in servers:
             server.start(BINARIES)
@@ -86,7 +91,7 @@ class OutdatedCluster(unittest.TestCase):
             return f"it waits for {', '.join(other.address for other in missing)}" in response.body.decode()
 
         wait_until("the members say whom they wait for", lambda: all(map(waits, servers)))
-        self.assertEqual({server.storage_format() for server in servers}, {2})
+        self.assertEqual({server.storage_format() for server in servers}, {self.FORMAT})
 
     def assert_continues(self, installation, servers):
         installation.servers = servers
@@ -97,19 +102,24 @@ class OutdatedCluster(unittest.TestCase):
             wait_until("the sums continue", lambda stage=stage: not installation.compare(stage, sums))
 
     def test_removing_the_missing_member_completes_the_upgrade(self):
-        with stored.unpacked(archive("08c927d9-cluster")) as installation:
+        with stored.unpacked(self.ARCHIVE) as installation:
             *present, missing = installation.servers
             self.start_waiting(present, [missing])
             present[0].call("DELETE", f"/cluster/members/{missing.address}")
             self.assert_continues(installation, present)
 
     def test_the_only_survivor_can_be_recovered(self):
-        with stored.unpacked(archive("08c927d9-cluster")) as installation:
+        with stored.unpacked(self.ARCHIVE) as installation:
             survivor, *missing = installation.servers
             self.start_waiting([survivor], missing)
             survivor.call("POST", "/cluster/recover")
-            wait_until("the survivor has restarted", lambda: survivor.storage_format() > 2)
+            wait_until("the survivor has restarted", lambda: survivor.storage_format() > self.FORMAT)
             self.assert_continues(installation, [survivor])
+
+
+class OutdatedFormat3Cluster(OutdatedCluster):
+    ARCHIVE = archive("9233c7a7-cluster")
+    FORMAT = 3
 
 
 class InterruptedMigration(unittest.TestCase):
