@@ -13,10 +13,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::flags::{Flag, Kind, Parsed};
 use crate::printable::{self, Lines};
 use crate::shapes::Changed;
 use crate::surroundings::Surroundings;
+use gofmt::flags::{Flag, Kind, Parsed};
 
 pub use address::split as split_urls;
 pub use routes::{

@@ -45,10 +45,9 @@ use std::io::{self, Write};
 
 use crate::client::{self, Client};
 use crate::complete::Line;
-use crate::flags::{self, Flag, Kind};
-use crate::go;
 use crate::session::{Failure, Session};
 use crate::surroundings::Surroundings;
+use gofmt::flags::{self, Flag, Kind};
 
 pub(crate) const DEFAULT_URL: &str = "http://localhost:9092";
 
@@ -160,7 +159,7 @@ fn run(
         }
     };
     let unsafe_ssl = surroundings.unsafe_ssl.as_deref();
-    let Some(skip_verify) = unsafe_ssl.map_or(Some(false), go::parse_bool) else {
+    let Some(skip_verify) = unsafe_ssl.map_or(Some(false), flags::parse_bool) else {
         writeln!(
             err,
             "KAPACITOR_UNSAFE_SSL={} is not a boolean; write true or false",

@@ -1,7 +1,7 @@
 //! Completion of command lines. When the user presses Tab, the scripts in `deploy/packages/completion` run
 //! `kapacitor complete LINE`, which prints the words that fit, one per line. No line: the shell offers files.
 
-use crate::flags::{Flag, Kind, Parsed, parse};
+use gofmt::flags::{Flag, Kind, Parsed, parse};
 use std::io::{self, Write};
 
 /// A command line up to the cursor.

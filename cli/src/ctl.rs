@@ -23,9 +23,8 @@ use self::session::{Failure, Session, server_url};
 use crate::client::{self, Client};
 use crate::commands::DEFAULT_URL;
 use crate::complete::Line;
-use crate::flags::{self, Flag, Kind, Parsed, Refusal};
-use crate::go;
 use crate::surroundings::Surroundings;
+use gofmt::flags::{self, Flag, Kind, Parsed, Refusal};
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -174,7 +173,7 @@ fn run(
 
 fn tls(main: &Parsed, surroundings: &Surroundings) -> Result<http_client::Tls, Failure> {
     let unsafe_ssl = surroundings.unsafe_ssl.as_deref().unwrap_or("false");
-    let Some(skip_verify) = go::parse_bool(unsafe_ssl) else {
+    let Some(skip_verify) = flags::parse_bool(unsafe_ssl) else {
         let text = format!("KAPACITOR_UNSAFE_SSL={unsafe_ssl} is not a boolean; write true or false");
         return Err(Failure::Failed(text));
     };

@@ -1,16 +1,7 @@
-//! Values as Go prints them: booleans, floats, times.
+//! Values as Go prints them: floats and times.
 
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, Zoned};
-
-/// Go's `ParseBool`.
-pub fn parse_bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
-        "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
-        _ => None,
-    }
-}
 
 /// A float as `%v` prints it: shortest digits, an exponent for very small and very large ones.
 pub fn float(value: f64) -> String {

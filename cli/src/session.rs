@@ -65,11 +65,11 @@ impl From<io::Error> for Failure {
     }
 }
 
-impl From<crate::flags::Refusal> for Failure {
-    fn from(refusal: crate::flags::Refusal) -> Self {
+impl From<gofmt::flags::Refusal> for Failure {
+    fn from(refusal: gofmt::flags::Refusal) -> Self {
         match refusal {
-            crate::flags::Refusal::Help => Failure::Help,
-            crate::flags::Refusal::Wrong(text) => Failure::Arguments(text),
+            gofmt::flags::Refusal::Help => Failure::Help,
+            gofmt::flags::Refusal::Wrong(text) => Failure::Arguments(text),
         }
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::excerpt::Mistake;
-use crate::flags::{self, Flag, Kind};
+use gofmt::flags::{self, Flag, Kind};
 
 /// Added to the name of a backup.
 const BACKUP: &str = ".orig";

@@ -5,6 +5,7 @@ mod interrupt;
 mod kapacitor;
 mod kapacitorctl;
 mod lsp;
+mod names;
 mod questions;
 mod saved_files;
 mod support;

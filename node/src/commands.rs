@@ -1,8 +1,8 @@
 //! The commands of `kapacitord`, and their flags as Go writes them.
 
 use crate::{eprintln, println, run};
-use cli::flags::{self, Flag, Kind, Parsed, Refusal};
 use config::{Config, Environment, Error, Flags, Loaded, Origin, Problem, Search, to_toml};
+use gofmt::flags::{self, Flag, Kind, Parsed, Refusal};
 use std::path::{Path, PathBuf};
 
 struct Command {

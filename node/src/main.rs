@@ -4,6 +4,7 @@
 mod commands;
 mod cpu_profile;
 mod logging;
+#[cfg(feature = "jemalloc")]
 mod memory;
 mod open_files;
 mod options;
@@ -16,16 +17,6 @@ mod scalers;
 mod signals;
 
 use std::io::Write;
-
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
-/// Freed memory goes back to the system within a second, so that the process does not keep what a burst
-/// needed. Getting it again costs little.
-// SAFETY: the allocator reads a C string under this name before `main`; nothing else has the name.
-// The first word of a slice is the pointer that it wants.
-#[unsafe(export_name = "_rjem_malloc_conf")]
-pub static MALLOC_CONF: &[u8] = b"dirty_decay_ms:1000,muzzy_decay_ms:0\0";
 
 fn main() -> ! {
     // Fails only when a provider is installed already.

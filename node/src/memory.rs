@@ -1,8 +1,18 @@
-//! Reads the allocator's counters of the memory that a thread takes.
+//! The allocator, and its counters of the memory that a thread takes.
 
 use std::cell::Cell;
 use std::ffi::CStr;
 use std::ptr::null_mut;
+
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+/// Freed memory goes back to the system within a second, so that the process does not keep what a burst
+/// needed. Getting it again costs little.
+// SAFETY: the allocator reads a C string under this name before `main`; nothing else has the name.
+// The first word of a slice is the pointer that it wants.
+#[unsafe(export_name = "_rjem_malloc_conf")]
+pub static MALLOC_CONF: &[u8] = b"dirty_decay_ms:1000,muzzy_decay_ms:0\0";
 
 /// Bytes that a thread has allocated, and that it has freed. The allocator keeps both up to date for as
 /// long as the thread lives.

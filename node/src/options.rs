@@ -43,8 +43,11 @@ pub fn engine(
     if farad.series_memory_max.0 > 0 {
         options.memory.set(Share::Series, farad.series_memory_max.0);
     }
-    options.memory_meter = Some(crate::memory::taken);
-    options.memory_budget = engine::options::memory_budget(crate::memory::release);
+    #[cfg(feature = "jemalloc")]
+    {
+        options.memory_meter = Some(crate::memory::taken);
+        options.memory_budget = engine::options::memory_budget(crate::memory::release);
+    }
     options.incoming_memory = MemoryBudget::of(&options.memory, Share::Input, scraped_bytes_max(config));
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);

@@ -1,7 +1,6 @@
 //! Moves from Kapacitor to the real server, and from there to another one with a backup.
 
-use crate::support::{Server, Site, lines, until};
-use cli::Surroundings;
+use crate::support::{Server, Site, client, lines, until};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
@@ -10,15 +9,12 @@ use test_support::kapacitor_db as writer;
 
 /// Runs `kapacitorctl`, and returns its exit code and its output.
 pub fn kapacitorctl(site: &Site, arguments: &[&str]) -> (i32, String) {
-    // Another test may have installed it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let url = format!("http://127.0.0.1:{}", site.port());
-    let arguments: Vec<String> =
-        ["-url", &url].iter().chain(arguments).map(|argument| (*argument).to_owned()).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
-    let code = cli::kapacitorctl(&arguments, &Surroundings::of_process(), &mut out, &mut err);
-    out.extend(err);
-    (code, String::from_utf8(out).expect("a text"))
+    let mut command = Command::new(client().with_file_name("kapacitorctl"));
+    let output = command.args(["-url", &url]).args(arguments).output().expect("kapacitorctl starts");
+
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("UTF-8");
+    (output.status.code().expect("kapacitorctl was not killed"), text)
 }
 
 #[test]

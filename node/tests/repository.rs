@@ -5,9 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The packages in the order of the data flow. Each may use only those before it. `node` comes after `cli`,
-/// whose flags it shares.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store recording replay sideload proto udf offline cluster shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console pipeline-cases kapacitor-db cli node";
+/// The packages in the order of the data flow. Each may use only those before it.
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [
@@ -21,6 +20,9 @@ const OWNED: [(&str, &str); 9] = [
     ("openraft", "cluster"),
     ("foca", "cluster"),
 ];
+
+/// Dependencies that the order above would allow, but that would make an edit rebuild far more.
+const FORBIDDEN: [(&str, &str); 2] = [("cluster", "farad-catalog"), ("shard", "farad-cluster")];
 
 /// Crates whose answers depend on nothing but what they are given.
 const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen ide console";
@@ -93,17 +95,21 @@ fn every_package_uses_only_what_stands_upstream() {
             // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
             let is_backend =
                 *package == "engine" && ["farad-insight", "farad-jobs", "farad-listeners"].contains(&&*name);
-            // The specification of notifications also covers the upgrade from a frozen version.
-            let is_upgrade = *package == "catalog" && name == "farad-frozen";
+            // The tests of `alerting` apply commands to a catalog, also across the upgrade from a frozen version.
+            let is_upgrade = ["alerting", "catalog"].contains(package)
+                && ["farad-catalog", "farad-frozen"].contains(&&*name);
             // The tests of `api` cover the console too.
             let is_console = *package == "api" && name == "farad-api-console";
             let for_tests = table == "dev-dependencies"
-                && (["farad-pipeline-cases", "farad-test-cluster"].contains(&&*name)
+                && (["farad-pipeline-cases", "farad-test-cluster", "farad-test-network"].contains(&&*name)
                     || is_backend
                     || is_upgrade
                     || is_console);
             if own.is_some_and(|place| place.is_none_or(|place| place >= at)) && !for_tests {
                 wrong.push(format!("{package} must not use {name}: it is not upstream of it"));
+            }
+            if FORBIDDEN.contains(&(package, &name)) {
+                wrong.push(format!("{package} must not use {name}: edits would rebuild too much"));
             }
             if OWNED.iter().any(|(owned, owner)| *owned == name && owner != package) {
                 wrong.push(format!("{package} must not use {name}: another package keeps it to itself"));
@@ -113,6 +119,29 @@ fn every_package_uses_only_what_stands_upstream() {
     // Besides the crates: proto, cli and node.
     let present = ["crates", "testing"].map(|dir| files(&root().join(dir), "Cargo.toml")).concat().len() + 3;
     assert_eq!(packages.len(), present, "a package is missing in DATA_FLOW");
+    none(&wrong);
+}
+
+#[test]
+fn the_build_settings_disable_no_test_and_no_assertion() {
+    let workspace = read(&root().join("Cargo.toml"));
+    let mut wrong = Vec::new();
+
+    for package in DATA_FLOW.split(' ') {
+        let manifest: toml::Table = read(&folder(package).join("Cargo.toml")).parse().expect("a manifest");
+        let source: String =
+            files(&folder(package).join("src"), ".rs").iter().map(|path| read(path)).collect();
+
+        let runs_unit_tests = manifest.get("lib").and_then(|lib| lib.get("test")?.as_bool()).unwrap_or(true);
+        if !runs_unit_tests && (source.contains("#[test]") || source.contains("#[tokio::test")) {
+            wrong.push(format!("{package} has unit tests: remove `test = false` from its manifest"));
+        }
+
+        let setting = format!("farad-{package}.debug-assertions = true");
+        if source.contains("debug_assert") && !workspace.contains(&setting) {
+            wrong.push(format!("{package} has debug assertions: add `{setting}` to [profile.dev.package]"));
+        }
+    }
     none(&wrong);
 }
 

@@ -1,15 +1,16 @@
 #!/bin/sh
 # Installs what the build needs beside a Rust toolchain: a C++ compiler for RocksDB, and libclang, which
-# reads its header. The tests also need nft, with which they cut members off from each other, InfluxDB,
+# reads its header. The integration tests also need nft, with which they cut members off from each other, InfluxDB,
 # Python for agents of user-defined functions, receivers of alerts (mail, Kafka, MQTT, SNMP), amtool,
 # collectd and Prometheus, which send points, Node.js for an OpenID provider, debootstrap for machines
 # to install packages on, and rpm and Helm to build a release. Where these cannot be installed, the tests that
 # need them are skipped.
 #
-# usage: prerequisites.sh                  for a build
+# usage: prerequisites.sh                  for a release build
+#        prerequisites.sh dev              also for `make run` and `make test`: Python and the prebuilt RocksDB
 #        prerequisites.sh lint             also for the linters (tool.py pins their versions)
 #        prerequisites.sh release          also for `make release`: rpmbuild, Helm and a portable compiler
-#        prerequisites.sh test             also for `make test`
+#        prerequisites.sh test             also for `make test-integration`
 #        prerequisites.sh test-all         also for `make test-all`: Docker, Kubernetes, Helm, Terraform and moto
 #        prerequisites.sh missing [ROOT]   only prints the packages that a build misses; libraries are
 #                                          looked for below ROOT
@@ -77,6 +78,11 @@ mode="${1:-build}"
 wanted=""
 case "$mode" in
     build) ;;
+    dev)
+        # Without these, the build compiles RocksDB.
+        command -v python3 >/dev/null 2>&1 || wanted=" python3"
+        command -v micromamba >/dev/null 2>&1 || python3 -m pip --version >/dev/null 2>&1 || wanted="$wanted python3-pip"
+        ;;
     lint | release | test | test-all)
         # The test runner and the linters' installer are written in Python.
         command -v python3 >/dev/null 2>&1 || missing="$missing python3"
@@ -84,7 +90,7 @@ case "$mode" in
         command -v git >/dev/null 2>&1 || wanted="$wanted git"
         ;;
     *)
-        echo "usage: $0 [lint | release | test | test-all | missing [ROOT]]" >&2
+        echo "usage: $0 [dev | lint | release | test | test-all | missing [ROOT]]" >&2
         exit 2
         ;;
 esac
@@ -148,6 +154,9 @@ install_oidc_provider() {
 # Ends the script when all packages of the system are there.
 finish() {
     tool="$(dirname "$0")/tool.py"
+    if [ "$mode" != build ] && [ "$mode" != release ]; then
+        python3 -B "$(dirname "$0")/rocksdb.py" || echo "Without Python 3.10 or later, the first build compiles RocksDB." >&2
+    fi
     case "$mode" in
         lint) python3 -B "$tool" --install ruff mypy biome actionlint >/dev/null ;;
         release) python3 -B "$tool" --install gcc kubernetes-helm >/dev/null ;;
@@ -174,7 +183,7 @@ can_install() {
     [ "$(id -u)" = 0 ] || { command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; }
 }
 if [ -n "$wanted" ] && [ -z "$missing" ] && ! can_install; then
-    echo "Tests that need$wanted are skipped. To have them: apt-get install$wanted" >&2
+    echo "Continuing without optional packages. To have them: apt-get install$wanted" >&2
     finish
 fi
 
@@ -199,7 +208,7 @@ fi
 [ -z "$missing" ] || $sudo apt-get install -y -qq --no-install-recommends $missing
 for package in $wanted; do
     $sudo apt-get install -y -qq --no-install-recommends "$package" ||
-        echo "Tests that need $package are skipped." >&2
+        echo "Continuing without the optional package $package." >&2
     # Debian starts these as services. The tests start their own.
     case "$package" in
         influxdb | mosquitto | prometheus | prometheus-alertmanager | prometheus-node-exporter) $sudo systemctl disable --now "$package" 2>/dev/null || true ;;

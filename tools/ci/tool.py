@@ -8,6 +8,7 @@ usage: tool.py NAME [ARGUMENT...]    run it
 
 import asyncio
 import fcntl
+import hashlib
 import importlib
 import os
 import platform
@@ -29,12 +30,20 @@ FROM_CONDA_FORGE = {
     "kubernetes-client": "1.34.3",
     "kubernetes-helm": "4.2.0",
     "kubernetes-server": "1.34.3",
+    "rocksdb": "11.8.1",
     "terraform": "1.15.5",
     "terraform-provider-aws": "6.46.0",
 }
 CONDA_PLATFORM = "linux-64" if platform.machine() == "x86_64" else f"linux-{platform.machine()}"
-# Tools that are not one package of the same name. The compiler of releases links to the oldest glibc that they support.
-CONDA_PACKAGES = {"gcc": [f"gxx_impl_{CONDA_PLATFORM}=={FROM_CONDA_FORGE['gcc']}", f"sysroot_{CONDA_PLATFORM}==2.28"]}
+# Tools that are not one package of the same name.
+CONDA_PACKAGES = {
+    # The compiler of releases links to the oldest glibc that they support.
+    "gcc": [f"gxx_impl_{CONDA_PLATFORM}=={FROM_CONDA_FORGE['gcc']}", f"sysroot_{CONDA_PLATFORM}==2.28"],
+    # The other variant replaces the allocator.
+    "rocksdb": [f"rocksdb =={FROM_CONDA_FORGE['rocksdb']} *_default", "patchelf==0.19.2"],
+}
+# Files that builds link, and whose checksums are therefore verified before each use.
+VERIFIED_FILES = {"rocksdb": "lib/*.so*"}
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "farad/tools"
 
@@ -48,8 +57,18 @@ def prefix_of(name: str) -> Path:
     sys.exit(f"{name} is not a pinned tool; these are: {', '.join(FROM_PYPI | FROM_CONDA_FORGE)}")
 
 
+def checksums(name: str) -> str:
+    """The checksums of the tool's VERIFIED_FILES, in the format of sha256sum."""
+    prefix = prefix_of(name)
+    paths = sorted(prefix.glob(VERIFIED_FILES[name])) if name in VERIFIED_FILES else []
+    return "".join(
+        f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(prefix)}\n" for path in paths if path.is_file()
+    )
+
+
 def is_installed(name: str) -> bool:
-    return (prefix_of(name) / ".complete").exists()
+    marker = prefix_of(name) / ".complete"
+    return marker.exists() and marker.read_text() == checksums(name)
 
 
 def install(name: str) -> Path:
@@ -67,7 +86,9 @@ def install(name: str) -> Path:
                 install_from_conda_forge(CONDA_PACKAGES.get(name, [f"{name}=={version}"]), prefix)
             if name == "gcc":
                 make_output_portable(prefix)
-            (prefix / ".complete").touch()
+            if name == "rocksdb":
+                make_linkable(prefix)
+            (prefix / ".complete").write_text(checksums(name))
     return prefix
 
 
@@ -77,17 +98,33 @@ def install_from_pypi(requirement: str, prefix: Path) -> None:
 
 
 def install_from_conda_forge(requirements: list[str], prefix: Path) -> None:
-    """Uses micromamba, with the user's mirrors, if it is there; otherwise conda's client library from PyPI."""
+    """Uses micromamba, with the user's mirrors, if it is there; otherwise conda's client library from PyPI.
+
+    Both verify the checksums of downloads, but trust what they have unpacked earlier. Each installation therefore
+    starts with an empty package cache.
+    """
+    downloads = prefix.with_name(f"{prefix.name}.downloads")
+    shutil.rmtree(downloads, ignore_errors=True)
     if shutil.which("micromamba"):
-        command = ["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
-        subprocess.run([*command, "--prefix", str(prefix), *requirements], stdout=sys.stderr, check=True)
-        return
+        install_with_micromamba(requirements, prefix, downloads)
+    else:
+        install_with_rattler(requirements, prefix, downloads)
+    shutil.rmtree(downloads, ignore_errors=True)
+
+
+def install_with_micromamba(requirements: list[str], prefix: Path, downloads: Path) -> None:
+    command = ["micromamba", "create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
+    environment = os.environ | {"CONDA_PKGS_DIRS": str(downloads)}
+    subprocess.run([*command, "--prefix", str(prefix), *requirements], env=environment, stdout=sys.stderr, check=True)
+
+
+def install_with_rattler(requirements: list[str], prefix: Path, downloads: Path) -> None:
     sys.path.append(str(install("py-rattler")))
     rattler = importlib.import_module("rattler")
 
     async def solve_and_install() -> None:
         records = await rattler.solve(["conda-forge"], requirements, virtual_packages=rattler.VirtualPackage.detect())
-        await rattler.install(records, prefix, show_progress=False)
+        await rattler.install(records, prefix, cache_dir=downloads, show_progress=False)
 
     asyncio.run(solve_and_install())
 
@@ -97,9 +134,20 @@ def make_output_portable(prefix: Path) -> None:
     for shared_library in prefix.rglob("libstdc++.so"):
         shared_library.unlink()
     for specs in prefix.glob("lib/gcc/*/*/specs"):
-        text = re.sub(r"%\{!static:-rpath [^}]*\}", "", specs.read_text())
-        specs.unlink()  # It may be a hard link into conda's package cache.
-        specs.write_text(text)
+        specs.write_text(re.sub(r"%\{!static:-rpath [^}]*\}", "", specs.read_text()))
+
+
+def make_linkable(prefix: Path) -> None:
+    """Lets programs find RocksDB without a search path, and checks that this machine can link and run one."""
+    # The linker copies a library's SONAME into each program, and the loader accepts a path there.
+    library = (prefix / "lib/librocksdb.so").resolve()
+    subprocess.run([prefix / "bin/patchelf", "--set-soname", library, library], check=True)
+
+    source = "void *rocksdb_options_create(void); int main(void) { return !rocksdb_options_create(); }"
+    probe = prefix / "bin/probe"
+    command = ["cc", "-x", "c", "-", f"-L{library.parent}", "-lrocksdb", "-lstdc++", "-o", str(probe)]
+    subprocess.run(command, input=source, text=True, check=True)
+    subprocess.run([probe], check=True)
 
 
 def run(name: str, arguments: list[str], directory: Path | None = None) -> int:

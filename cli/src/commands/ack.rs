@@ -1,9 +1,9 @@
 //! `kapacitor ack`: somebody takes care of an alert.
 
 use super::Command;
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use api_types::Acknowledgement;
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 pub(super) const ACK: Command = Command {
     name: "ack",

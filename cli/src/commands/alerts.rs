@@ -8,9 +8,9 @@ use api_types::{Alert, Suppressed};
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::go;
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 pub(super) const ALERTS: Command = Command {
     name: "alerts",

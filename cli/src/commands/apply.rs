@@ -14,9 +14,9 @@ use super::switch::{tell_new, tell_warnings};
 use super::{Command, JSON};
 use crate::client::ClientError;
 use crate::definition::{Definition, files, server, silence};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 const FILES: Flag = Flag {
     name: "f",

@@ -3,9 +3,9 @@
 use super::{COMMANDS, Command, DEFAULT_URL, MAIN_FLAGS, find, flux};
 use crate::client::{BASE, Client, ClientError, FLUX_TASKS, tls, topic_handlers_path};
 use crate::complete::{Line, awaited};
-use crate::flags::{self, Flag};
 use crate::surroundings::Surroundings;
 use api_types::Tables;
+use gofmt::flags::{self, Flag};
 use offline::library::{self, SETS};
 use std::collections::BTreeSet;
 use std::io::{self, Write};

@@ -9,9 +9,9 @@ use super::switch::{DISABLED, ENABLED, RESET, reload, tell_warnings};
 use crate::client::{ClientError, task_path};
 use crate::dbrp;
 use crate::excerpt::Mistake;
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 const FLAGS: &[Flag] = &[
     Flag { name: "tick", kind: Kind::Text, doc: "Path to the TICKscript" },

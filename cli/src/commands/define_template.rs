@@ -7,8 +7,8 @@ use super::Command;
 use super::define::{explain, kind, read_script, split};
 use super::switch::tell_new;
 use crate::client::{ClientError, template_path};
-use crate::flags::{Flag, Kind};
 use crate::session::{Failure, Session};
+use gofmt::flags::{Flag, Kind};
 
 const FLAGS: &[Flag] = &[
     Flag { name: "tick", kind: Kind::Text, doc: "Path to the TICKscript" },

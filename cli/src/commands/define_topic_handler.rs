@@ -3,9 +3,9 @@
 use super::Command;
 use super::define::{format, read};
 use super::switch::tell_warnings;
-use crate::flags;
 use crate::session::{Failure, Session};
 use crate::vars;
+use gofmt::flags;
 use serde_json::Value;
 
 pub(super) const DEFINE_TOPIC_HANDLER: Command = Command {

@@ -9,9 +9,9 @@ use serde_json::{Map, Value};
 use super::Command;
 use crate::client::ClientError;
 use crate::definition::{server, write_yaml};
-use crate::flags;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
+use gofmt::flags;
 
 pub(super) const EXPORT: Command = Command {
     name: "export",

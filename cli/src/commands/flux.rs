@@ -5,9 +5,9 @@ mod table;
 
 use super::{Command, JSON};
 use crate::client::{BASE, FLUX_TASKS, escape};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use api_types::{FluxTaskChange, NewFluxTask};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 use reqwest::Method;
 use serde_json::{Value, json};
 use table::{print_table, text};

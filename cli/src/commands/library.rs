@@ -4,9 +4,9 @@ mod sets;
 
 use super::apply::{self, DRY_RUN, Mode, YES};
 use super::{Command, JSON};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
 use config::load_dir::File;
+use gofmt::flags::{self, Flag, Kind, Parsed};
 use offline::library::{self, SETS, TABLE};
 use serde_json::json;
 use std::collections::BTreeSet;

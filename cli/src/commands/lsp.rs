@@ -3,9 +3,9 @@
 use std::io::ErrorKind;
 
 use super::Command;
-use crate::flags::{self, Flag, Kind};
 use crate::language_server::serve;
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind};
 
 const FLAGS: &[Flag] = &[Flag {
     name: "stdio",

@@ -3,10 +3,10 @@
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
-use crate::flags::{self, Flag, Kind};
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::{Noise, NoiseReport};
+use gofmt::flags::{self, Flag, Kind};
 use std::io::{self, Write};
 
 pub(super) const NOISY: Command = Command {

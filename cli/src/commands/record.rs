@@ -3,8 +3,8 @@
 use api_types::{BatchRecording, QueryRecording, StreamRecording};
 
 use super::{Command, jobs};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 const TASK: Flag = Flag { name: "task", kind: Kind::Text, doc: "The task whose data is recorded" };
 const NO_WAIT: Flag =

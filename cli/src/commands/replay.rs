@@ -6,9 +6,9 @@ use serde::Serialize;
 use super::record::{needed, only_flags};
 use super::{Command, jobs};
 use crate::client::decode;
-use crate::flags::{Flag, Kind, Parsed};
 use crate::go;
 use crate::session::{Failure, Session};
+use gofmt::flags::{Flag, Kind, Parsed};
 
 /// Effects that are printed.
 const SHOWN_MAX: usize = 50;

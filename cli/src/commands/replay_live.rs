@@ -5,8 +5,8 @@ use api_types::{BatchReplay, QueryReplay};
 use super::Command;
 use super::record::{CLUSTER, PAST, QUERY, START, STOP, needed, only_flags, range};
 use super::replay::{EXECUTE, ID, NO_WAIT, REAL_CLOCK, REC_TIME, TASK, clock, replay};
-use crate::flags::Flag;
 use crate::session::{Failure, Session};
+use gofmt::flags::Flag;
 
 const FLAGS: &[Flag] = &[TASK, START, STOP, PAST, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
 const OF_BATCH: &[Flag] = &[TASK, START, STOP, PAST, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];

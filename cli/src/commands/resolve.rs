@@ -2,9 +2,9 @@
 
 use super::Command;
 use super::ack::{author, selections};
-use crate::flags::{self, Flag, Kind};
 use crate::session::{Failure, Session};
 use api_types::Resolution;
+use gofmt::flags::{self, Flag, Kind};
 
 pub(super) const RESOLVE: Command = Command {
     name: "resolve",

@@ -4,10 +4,10 @@ use super::switch::tell_warnings;
 use super::{Command, JSON};
 use crate::client::routes_path;
 use crate::definition::{Definition, server};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use config::load_dir;
+use gofmt::flags::{self, Flag, Kind, Parsed};
 use model::TagSet;
 use std::path::Path;
 

@@ -23,11 +23,11 @@ use super::switch::tell_warnings;
 use super::{Command, JSON};
 use crate::dbrp;
 use crate::excerpt::Mistake;
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::interrupt::interrupted;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 /// Time between two looks at how far it is.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);

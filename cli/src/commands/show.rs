@@ -4,9 +4,9 @@ use api_types::NodeError;
 
 use super::{Command, JSON};
 use crate::client::task_path;
-use crate::flags::{self, Flag, Kind};
 use crate::session::{Failure, Session};
 use crate::{dbrp, go, vars};
+use gofmt::flags::{self, Flag, Kind};
 
 const FLAGS: &[Flag] =
     &[Flag { name: "replay", kind: Kind::Text, doc: "Show the task as this replay runs it" }, JSON];

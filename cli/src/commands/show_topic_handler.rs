@@ -2,8 +2,8 @@
 
 use super::{Command, JSON};
 use crate::client::topic_handler_path;
-use crate::flags;
 use crate::session::{Failure, Session};
+use gofmt::flags;
 
 pub(super) const SHOW_TOPIC_HANDLER: Command = Command {
     name: "show-topic-handler",

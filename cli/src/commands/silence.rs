@@ -4,10 +4,10 @@ use super::ack::author;
 use super::list::widest;
 use super::{Command, JSON};
 use crate::client::BASE;
-use crate::flags::{self, Flag, Kind};
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::NewSilence;
+use gofmt::flags::{self, Flag, Kind};
 use serde_json::json;
 
 pub(super) const SILENCE: Command = Command {

@@ -4,9 +4,9 @@ use api_types::Task;
 use serde_json::json;
 
 use super::Command;
-use crate::flags::{self, Flag, Kind};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind};
 
 pub(super) const ENABLE: Command = Command {
     name: "enable",

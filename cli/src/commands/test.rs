@@ -12,10 +12,10 @@ use regex::Regex;
 use super::Command;
 use super::jobs::duration;
 use super::run::excerpt;
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::tickfmt::replace;
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 /// Wait between two looks at the files.
 const POLL: Duration = Duration::from_millis(200);

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use super::{Command, JSON};
 use crate::definition::files::by_directory;
 use crate::excerpt::Mistake;
-use crate::flags::{self, Flag, Kind};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::Format;
+use gofmt::flags::{self, Flag, Kind};
 
 const FLAGS: &[Flag] = &[
     Flag {

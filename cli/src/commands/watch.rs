@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use super::{Command, switch};
-use crate::flags;
 use crate::session::{Failure, Session};
+use gofmt::flags;
 
 pub(super) const WATCH: Command = Command {
     name: "watch",

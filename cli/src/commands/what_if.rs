@@ -11,9 +11,9 @@ use timeline::{Compared, Difference, Episode, compare, svg};
 use super::record::{PAST, START, STOP};
 use super::run::{CONFIG, DBRP, PRECISION, SIDELOAD, VARS, failure, precision, script, setup};
 use super::{Command, JSON, jobs};
-use crate::flags::{self, Flag, Kind, Parsed};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
+use gofmt::flags::{self, Flag, Kind, Parsed};
 
 const INFLUXDB: Flag = Flag {
     name: "influxdb",

@@ -2,10 +2,10 @@
 
 use super::{Command, JSON};
 use crate::client::BASE;
-use crate::flags::{self, Flag, Kind};
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::{Step, Why, past_time};
+use gofmt::flags::{self, Flag, Kind};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 

@@ -4,8 +4,8 @@ use super::session::{BASE, Failure, Session};
 use super::shapes::Cluster;
 use super::text::count;
 use super::{Command, Given};
-use crate::flags::{Flag, Kind};
 use api_types::Transfer;
+use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
 
 pub(super) const TRANSFER: Command = Command {

@@ -2,8 +2,8 @@
 
 use super::session::{BASE, Failure, Session};
 use super::{Command, Given};
-use crate::flags::{Flag, Kind};
 use api_types::LostShard;
+use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
 use status::{RecoverySource, ShardRecovery};
 

@@ -4,8 +4,8 @@ use super::session::{Failure, Session};
 use super::text::{columns, row};
 use super::{Command, Given};
 use crate::client::ClientError;
-use crate::flags::{Flag, Kind};
 use api_types::{NewUser, UserChange};
+use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
 
 const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for full access." };

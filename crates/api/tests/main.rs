@@ -18,6 +18,7 @@ mod limits;
 mod load;
 mod load_dir;
 mod logs;
+#[cfg(feature = "profiler")]
 mod pprof;
 mod recordings;
 mod responses;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 
-pub use catalog::MemberId;
+pub use raft_log::MemberId;
 
 /// `kind` selects the handler at the receiver, `group` the Raft group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

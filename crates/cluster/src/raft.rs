@@ -5,11 +5,10 @@
 //! * [`Groups`] passes requests of other members to their group.
 //!
 //! Entries are in the segment log that all groups share. Votes, purge marks and commit marks are in the state's
-//! family `Raft`. The encoding on disk and on the wire is our own (`raft/codec.rs`), because openraft does not
+//! family `Raft`. The encoding on disk and on the wire is our own ([`raft_log`]), because openraft does not
 //! promise to keep its encoding.
 
 mod apply;
-mod codec;
 mod divergence;
 mod entries;
 mod error;
@@ -19,7 +18,6 @@ mod follow;
 mod golden;
 mod group;
 mod groups;
-mod ids;
 mod joining;
 mod link;
 mod local;
@@ -28,7 +26,6 @@ mod marks;
 mod members;
 mod network;
 mod pulse;
-mod read;
 mod recent;
 mod record;
 mod settle;
@@ -46,11 +43,12 @@ mod storage_tests;
 mod wire_tests;
 
 pub use error::{Error, ProposeError};
-pub use group::{Group, Options, PROPOSAL_BYTES_MAX, Timing};
+pub use group::{Group, Options, Timing};
 pub use groups::Groups;
-pub use ids::{Committed, Content, EntryId, Membership, Position, Proposal};
 pub use local::{LOCAL_TERM, LocalEntry, append_local, append_voter, begin_local, local_position};
 pub use machine::{Machine, SnapshotSource};
-pub use read::read_committed;
+pub use raft_log::{
+    Committed, Content, EntryId, Membership, PROPOSAL_BYTES_MAX, Position, Proposal, read_committed,
+};
 pub use settle::{adopt, force_voter, forget};
 pub use status::{Changes, Role, Status};

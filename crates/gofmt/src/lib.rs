@@ -1,7 +1,8 @@
-//! Go's text formats for durations, string literals and URLs. Kapacitor uses them in responses, messages and
-//! notifications, so the output must match Go's byte for byte.
+//! Go's text formats for durations, string literals, URLs and command-line flags. Kapacitor uses them in responses,
+//! messages and notifications, so the output must match Go's byte for byte.
 
 mod duration;
+pub mod flags;
 mod quote;
 pub mod url;
 

@@ -1,11 +1,11 @@
 //! The entries of a shard's log.
 
-use cluster::raft::{PROPOSAL_BYTES_MAX, Proposal};
 use model::{Time, codec};
 use pipeline::node::Answer;
 use pipeline::nodes::sideload::Content;
 use pipeline::shard::GroupSelector;
 use pipeline::task::Restored;
+use raft_log::{PROPOSAL_BYTES_MAX, Proposal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,8 +5,8 @@ use crate::entry::{Chain, Header, kind};
 use crate::queue::{Entry, Job, Waiting};
 use crate::recovery::Led;
 use crate::worker::Worker;
-use cluster::raft::{Committed, Content, Proposal};
 use parking_lot::Mutex;
+use raft_log::{Committed, Content, Proposal};
 use std::sync::Arc;
 use tokio::sync::oneshot;
 

@@ -2,10 +2,10 @@
 
 use crate::recovery::Led;
 use crate::running::POINTS_AT_ONCE;
-use cluster::raft::Committed;
 use parking_lot::{Condvar, Mutex};
 use pipeline::Shard;
 use pipeline::endpoint::Shown;
+use raft_log::Committed;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -10,12 +10,12 @@ use crate::schedule::Schedule;
 use crate::taken::{FREE_SERIES, Taken, loopback_number};
 use crate::tasks::Tasks;
 use crate::world::{Checkpoint, World, publish};
-use cluster::raft::{Committed, Content, Position, Proposal};
 use model::codec::Decoder;
 use model::{Identity, Time};
 use pipeline::Shard;
 use pipeline::node::{Effects, Request, Write};
 use pipeline::task::Failure;
+use raft_log::{Committed, Content, Position, Proposal};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -402,7 +402,7 @@ impl RunningShard {
 mod tests {
     use super::*;
 
-    use cluster::raft::EntryId;
+    use raft_log::EntryId;
 
     #[test]
     fn a_shard_makes_one_checkpoint_at_a_time_that_names_the_one_before() {

@@ -4,7 +4,7 @@ use pipeline::checkpoint::{self, Source};
 use std::ops::ControlFlow;
 use store::{Family, State};
 
-/// Key of the [`cluster::raft::Position`] of the last entry that it contains.
+/// Key of the [`raft_log::Position`] of the last entry that it contains.
 pub const POSITION: &[u8] = b"p";
 
 /// Key of the clock of that entry. No later entry may have an earlier one.
@@ -37,8 +37,8 @@ impl<'a> SavedShard<'a> {
     }
 
     /// The last entry that it contains. `None` without a checkpoint.
-    pub fn position(&self) -> Result<Option<cluster::raft::Position>, cluster::raft::Error> {
-        self.value(POSITION)?.map(|bytes| cluster::raft::Position::decode(&bytes)).transpose()
+    pub fn position(&self) -> Result<Option<raft_log::Position>, raft_log::Error> {
+        self.value(POSITION)?.map(|bytes| raft_log::Position::decode(&bytes)).transpose()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The division of RocksDB's sources in build.rs.
+//! The division of RocksDB's sources in the build script.
 
 #[path = "../build/units.rs"]
 mod build_units;

@@ -1,4 +1,5 @@
 //! What tests of clusters in one process share: a simulated network, and the options of members on real sockets.
 
-pub mod net;
 pub mod options;
+
+pub use test_network as net;

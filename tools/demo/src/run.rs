@@ -24,7 +24,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
     let mut alerts = alerts::Alerts::follow(&log);
     define_here(&log.display().to_string())?;
     say("kapacitord runs on http://127.0.0.1:9092, the task `demo` watches this machine.");
-    say("Try `kapacitor show demo`, or http://127.0.0.1:9092/kapacitor/v1/tasks/demo/usage. Ctrl-C ends it.");
+    say("Open that address for the console. Ctrl-C stops the demo.");
     let host = sample::host()?;
     let mut cpu = sample::Cpu::default();
     let mut burst = burst::Burst::new();

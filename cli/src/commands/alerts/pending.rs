@@ -2,10 +2,10 @@
 
 use super::super::list::widest;
 use crate::client::BASE;
-use crate::flags::Parsed;
 use crate::go;
 use crate::session::{Failure, Session};
 use api_types::PendingAlerts;
+use gofmt::flags::Parsed;
 
 pub(super) fn run(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     if given.on("history") || !given.rest.is_empty() || !given.text("level").is_empty() {

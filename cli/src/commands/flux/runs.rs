@@ -3,8 +3,8 @@
 use super::table::{print_table, text};
 use super::{first, limit, path, task_id};
 use crate::client::{BASE, FLUX_TASKS, escape};
-use crate::flags::Parsed;
 use crate::session::{Failure, Session};
+use gofmt::flags::Parsed;
 use serde_json::{Value, json};
 
 fn run_path(task: &str, run: &str) -> String {

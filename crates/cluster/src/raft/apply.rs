@@ -8,9 +8,7 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, RaftSnapshotBuilder, RaftStateMachine};
 use tokio::sync::watch;
 
-use super::codec::Torn;
 use super::entries::Fault;
-use super::ids::{Committed, Content, EntryId, Membership, Position};
 use super::machine::{Machine, SnapshotSource};
 use super::recent::{Budget, size};
 use super::spool::Spool;
@@ -18,6 +16,8 @@ use super::types::{
     Answer, Entry, LogId, Payload, SnapshotMeta, StoredMembership, Types, from_log_id, membership_from,
     position_of, stored_membership, to_log_id,
 };
+use raft_log::codec::Torn;
+use raft_log::{Committed, Content, EntryId, Membership, Position};
 
 pub(crate) type Raft = openraft::Raft<Types, Applier>;
 
@@ -130,7 +130,7 @@ impl Batch {
 }
 
 /// Converts an entry of openraft to ours.
-pub(crate) fn committed(entry: Entry) -> Committed {
+fn committed(entry: Entry) -> Committed {
     let log_id = entry.log_id;
     let content = match entry.payload {
         Payload::Blank => Content::Blank,

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::ids::EntryId;
+use raft_log::EntryId;
 
 /// The last entry that was committed here before the start.
 #[derive(Clone, Copy)]

@@ -14,11 +14,11 @@ use store::Log;
 use tokio::sync::{mpsc, watch};
 
 use super::error::Error;
-use super::ids::EntryId;
 use super::marks::Marks;
 use super::recent::{Budget, Recent};
 use super::record::{self, Parts};
 use super::types::{Entry, LogId, Payload, Types, Vote, from_log_id, to_log_id};
+use raft_log::EntryId;
 
 /// Entries of one read for replication or for the machine, in bytes.
 const READ_BYTES_MAX: usize = 2 << 20;
@@ -285,7 +285,7 @@ async fn flush(log: Arc<Log>, group: u64, fault: Fault, mut waiting: mpsc::Unbou
 pub(crate) fn id_at(log: &Log, group: u64, index: u64) -> Result<EntryId, Error> {
     let torn = |why: String| Error::Torn { what: "an entry of the log", why };
     match log.read(group, index..index.saturating_add(1)).next() {
-        Some(record) => record::read_id(record?).map_err(|error| torn(error.to_string())),
+        Some(record) => raft_log::record::read_id(record?).map_err(|error| torn(error.to_string())),
         None => Err(torn(format!("entry {index} of group {group} is not there"))),
     }
 }

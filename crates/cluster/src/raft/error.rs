@@ -29,6 +29,15 @@ pub enum Error {
     Stopped { group: u64, why: String },
 }
 
+impl From<raft_log::Error> for Error {
+    fn from(error: raft_log::Error) -> Error {
+        match error {
+            raft_log::Error::Store(error) => Error::Store(error),
+            raft_log::Error::Torn { what, why } => Error::Torn { what, why },
+        }
+    }
+}
+
 /// Why a proposal was not answered. After `NotLeader`, `Retry` and `TooLarge` it was certainly not
 /// taken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

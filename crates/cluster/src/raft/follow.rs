@@ -12,10 +12,10 @@ use tokio::sync::mpsc;
 
 use super::apply::{SnapshotData, meta_of};
 use super::group::Group;
-use super::ids::EntryId;
 use super::types::{AppendRequest, Types, Vote, from_log_id, to_log_id};
 use super::wire::{self, Append, Appended, Offer, Piece, TransferRequest, VoteRequest};
 use crate::carrier::{Frames, MemberId};
+use raft_log::EntryId;
 
 /// An error is a text that the other member logs.
 type Answer<T> = Result<T, String>;
@@ -185,7 +185,7 @@ fn speaks_for(from: MemberId, vote: &Vote) -> Answer<()> {
     if speaker == from { Ok(()) } else { Err(format!("member {from} speaks for member {speaker}")) }
 }
 
-fn unreadable(torn: super::codec::Torn) -> String {
+fn unreadable(torn: raft_log::codec::Torn) -> String {
     format!("cannot read the request: {torn}")
 }
 

@@ -1,7 +1,5 @@
 //! Golden bytes of Raft's log records, marks and messages.
 
-use super::codec::{Decode, Encode};
-use super::ids::{EntryId, Membership, Position, Proposal};
 use super::marks::{self, Marks};
 use super::record;
 use super::types::{AppendRequest, Entry, Payload, Vote, entry, membership_to, to_log_id};
@@ -9,6 +7,7 @@ use super::wire::{self, Append, Appended, Offer, Piece};
 use super::wire::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use bytes::Bytes;
 use openraft::raft::{StreamAppendError, TransferLeaderError};
+use raft_log::{EntryId, Membership, Position, Proposal};
 use std::sync::Arc;
 use store::{Family, State};
 use test_support::golden::{self, Samples};
@@ -46,7 +45,7 @@ fn entries() -> [(&'static str, Entry); 3] {
 }
 
 fn records(samples: &mut Samples) {
-    samples.constants("record constants", "cluster/src/raft/record.rs");
+    samples.constants("record constants", "raft-log/src/record.rs");
     // The first byte is the record's kind in the segment log.
     let encode = |entry: &Entry| {
         let parts = record::parts(entry);
@@ -78,7 +77,7 @@ fn stored_marks(samples: &mut Samples) {
     assert_eq!((read, saved.has_left().unwrap()), ((Some(vote), Some(id(5)), Some(id(6))), true));
 }
 
-fn message<T: Encode + Decode>(samples: &mut Samples, name: &str, message: T) {
+fn message<T: wire::ToWire + wire::FromWire>(samples: &mut Samples, name: &str, message: T) {
     let decode = |bytes: &[u8]| wire::decode::<T>(Bytes::copy_from_slice(bytes));
     samples.example(name, &message, |message| wire::encode(message), decode);
 }

@@ -25,7 +25,6 @@ use super::apply::Raft;
 use super::divergence::CommittedBefore;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
-use super::ids::{EntryId, Proposal};
 use super::joining::Joining;
 use super::machine::Machine;
 use super::marks::Marks;
@@ -34,12 +33,11 @@ use super::settle::settle;
 use super::spool::Spool;
 use super::types::{Types, from_log_id};
 use crate::carrier::{Carrier, MemberId};
+use raft_log::{EntryId, PROPOSAL_BYTES_MAX, Proposal};
 
 /// Proposals that wait for openraft to take them.
 const QUEUE_MAX: u64 = 4096;
 
-/// Largest proposal, in bytes. An entry travels in one message, and a message has at most 64 MiB.
-pub const PROPOSAL_BYTES_MAX: usize = 32 << 20;
 const MESSAGE_ENTRIES_MAX: u64 = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]

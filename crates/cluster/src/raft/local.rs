@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use store::{Log, Record};
 
-use super::codec::Encode;
-use super::ids::{EntryId, Membership, Position};
-use super::record;
 use crate::carrier::MemberId;
+use raft_log::codec::Encode;
+use raft_log::record;
+use raft_log::{EntryId, Membership, Position};
 
 /// The term of all entries that are written without Raft.
 pub const LOCAL_TERM: u64 = 1;

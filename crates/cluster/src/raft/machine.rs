@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use super::ids::{Committed, Position};
+use raft_log::{Committed, Position};
 
 /// The state machine of one group.
 ///

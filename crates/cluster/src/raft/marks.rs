@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use store::{Batch, Family, State};
 
-use super::codec::{Decode, Encode, Reader, Torn};
 use super::error::Error;
-use super::ids::EntryId;
-use super::types::Vote;
+use super::types::{Vote, from_log_id, to_log_id};
+use super::wire::{FromWire, ToWire};
+use raft_log::EntryId;
+use raft_log::codec::{Reader, Torn};
 
 const FORMAT: u8 = 1;
 
@@ -38,11 +39,11 @@ impl Marks {
     }
 
     pub(crate) fn purged(&self) -> Result<Option<EntryId>, Error> {
-        get(&self.state, self.group, Mark::Purged, "a purge mark")
+        Ok(get(&self.state, self.group, Mark::Purged, "a purge mark")?.map(from_log_id))
     }
 
     pub(crate) fn committed(&self) -> Result<Option<EntryId>, Error> {
-        get(&self.state, self.group, Mark::Committed, "a commit mark")
+        Ok(get(&self.state, self.group, Mark::Committed, "a commit mark")?.map(from_log_id))
     }
 
     /// Blocks until the vote is durable.
@@ -53,7 +54,7 @@ impl Marks {
     /// Saves the last entry that is about to be purged. Blocks until that is durable, because the log does
     /// not keep the term of purged entries.
     pub(crate) fn save_purged(&self, id: EntryId) -> Result<(), Error> {
-        Ok(put(&self.state, self.group, Mark::Purged, &id, true)?)
+        Ok(put(&self.state, self.group, Mark::Purged, &to_log_id(id), true)?)
     }
 
     /// This member gave the log up, and has not caught up with the group since.
@@ -68,18 +69,18 @@ impl Marks {
 
     /// Saves a lower bound of what is committed. It survives the process, but not a power failure.
     pub(crate) fn save_committed(&self, id: EntryId) -> Result<(), Error> {
-        Ok(put(&self.state, self.group, Mark::Committed, &id, false)?)
+        Ok(put(&self.state, self.group, Mark::Committed, &to_log_id(id), false)?)
     }
 }
 
-fn get<T: Decode>(state: &State, group: u64, mark: Mark, what: &'static str) -> Result<Option<T>, Error> {
+fn get<T: FromWire>(state: &State, group: u64, mark: Mark, what: &'static str) -> Result<Option<T>, Error> {
     let Some(value) = state.get(Family::Raft, &key(group, mark))? else {
         return Ok(None);
     };
     let read = || -> Result<T, Torn> {
         let mut reader = Reader::new(value.into());
         reader.version(FORMAT)?;
-        let value = T::decode_from(&mut reader)?;
+        let value = T::read(&mut reader)?;
         reader.end()?;
         Ok(value)
     };
@@ -111,9 +112,9 @@ pub(crate) fn forget(state: &State, group: u64) -> Result<(), Error> {
     Ok(())
 }
 
-fn put(state: &State, group: u64, mark: Mark, value: &impl Encode, durable: bool) -> store::Result<()> {
+fn put(state: &State, group: u64, mark: Mark, value: &impl ToWire, durable: bool) -> store::Result<()> {
     let mut bytes = vec![FORMAT];
-    value.put(&mut bytes);
+    value.write(&mut bytes);
     let mut batch = Batch::new();
     batch.put(Family::Raft, key(group, mark), bytes);
     state.write(&batch, durable)

@@ -19,14 +19,14 @@ use openraft::network::{
 use openraft::raft::SnapshotResponse;
 
 use super::apply::SnapshotData;
-use super::codec::{Decode, Encode, Torn};
-use super::ids::Position;
 use super::link::Dialer;
 use super::spool::Spool;
 use super::stream::{self as session, Route};
 use super::types::{AppendRequest, AppendResult, RpcError, Types, Vote};
 use super::wire::{self, Offer, TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use crate::carrier::{Carrier, CarryError, MemberId, Topic, kind};
+use raft_log::Position;
+use raft_log::codec::Torn;
 
 /// Size of a snapshot's frames.
 const FRAME_BYTES: usize = 1 << 20;
@@ -81,11 +81,11 @@ impl Peer {
         Topic { kind, group: self.network.group }
     }
 
-    async fn call<T: Decode>(
+    async fn call<T: wire::FromWire>(
         &self,
         kind: u32,
         action: RPCTypes,
-        request: &impl Encode,
+        request: &impl wire::ToWire,
         limit: Duration,
     ) -> Result<T, RpcError> {
         let topic = self.topic(kind);

@@ -7,11 +7,11 @@ use store::{Log, State};
 
 use super::entries::id_at;
 use super::error::Error;
-use super::ids::{EntryId, Position};
 use super::local::{alone, append_voter_at};
 use super::marks::{self, Marks};
 use super::types::Vote;
 use crate::carrier::MemberId;
+use raft_log::{EntryId, Position};
 
 /// Turns a log that was written without Raft into the log of a group with one voter, whose saved state
 /// contains everything up to `index`. Returns the position that [`super::Machine::position`] must return from

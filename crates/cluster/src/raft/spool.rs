@@ -8,8 +8,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::ids::Position;
 use super::machine::SnapshotSource;
+use raft_log::Position;
 
 #[derive(Clone)]
 pub(crate) struct Spool {

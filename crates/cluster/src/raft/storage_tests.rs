@@ -13,12 +13,12 @@ use tempfile::TempDir;
 
 use super::apply::Applier;
 use super::entries::{Entries, Fault};
-use super::ids::{Committed, Content, EntryId, Membership, Position};
 use super::machine::{Machine, SnapshotSource};
 use super::marks::Marks;
 use super::settle::settle;
 use super::spool::Spool;
 use super::types::Types;
+use raft_log::{Committed, Content, EntryId, Membership, Position};
 
 const GROUP: u64 = 7;
 
@@ -248,10 +248,10 @@ fn log_marks_and_saved_state_are_brought_to_agree() {
         let (log, state) = open(&dir);
         let marks = Marks::new(state, GROUP);
         for (index, term) in (0..).zip(found.entries) {
-            let mut header = [0u8; super::record::HEADER];
+            let mut header = [0u8; raft_log::record::HEADER];
             header[0] = 1;
             header[4..].copy_from_slice(&term.to_le_bytes());
-            let kind = if *term == 0 { 1 } else { crate::raft::record::RECORD_KIND };
+            let kind = if *term == 0 { 1 } else { raft_log::record::RECORD_KIND };
             log.append(&[store::Record { group: GROUP, index, kind, parts: &[&header] }]).unwrap();
         }
         if let Some(index) = found.purged {
@@ -272,7 +272,7 @@ fn log_marks_and_saved_state_are_brought_to_agree() {
             let next = found.after.unwrap().1.or(found.saved.map(|saved| saved.1));
             let index = next.map_or(0, |index| index + 1);
             let record =
-                store::Record { group: GROUP, index, kind: crate::raft::record::RECORD_KIND, parts: &[] };
+                store::Record { group: GROUP, index, kind: raft_log::record::RECORD_KIND, parts: &[] };
             log.append(&[record]).unwrap();
         }
     }

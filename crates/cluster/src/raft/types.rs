@@ -6,9 +6,9 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::codec::Torn;
-use super::ids::{EntryId, Membership, Position, Proposal};
 use crate::carrier::MemberId;
+use raft_log::codec::Torn;
+use raft_log::{EntryId, Membership, Position, Proposal};
 
 openraft::declare_raft_types!(
     /// Standard Raft: one leader in a term. openraft knows nothing of a member but its number.

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use openraft::raft::{StreamAppendError, TransferLeaderError, TransferLeaderRequest};
+use raft_log::record::Body;
 
-use super::codec::{Decode, Encode, Reader, Torn, put_len};
-use super::ids::{EntryId, Membership, Position};
 use super::record;
 use super::types::{AppendRequest, AppendResult, Entry, LogId, Types, Vote, entry, from_log_id, to_log_id};
+use raft_log::codec::{Decode, Encode, Reader, Torn, put_len};
+use raft_log::{EntryId, Membership, Position};
 
 /// The version of all messages here.
 const VERSION: u8 = 1;
@@ -37,17 +38,27 @@ pub(crate) struct Offer {
     pub position: Position,
 }
 
-pub(crate) fn encode(message: &impl Encode) -> Bytes {
+/// A message, or a part of one. Most are openraft's types, for which this crate may not implement [`Encode`].
+pub(crate) trait ToWire {
+    fn write(&self, out: &mut Vec<u8>);
+}
+
+/// The inverse of [`ToWire`].
+pub(crate) trait FromWire: Sized {
+    fn read(reader: &mut Reader) -> Result<Self, Torn>;
+}
+
+pub(crate) fn encode(message: &impl ToWire) -> Bytes {
     let mut out = Vec::with_capacity(128);
     out.push(VERSION);
-    message.put(&mut out);
+    message.write(&mut out);
     out.into()
 }
 
-pub(crate) fn decode<T: Decode>(bytes: Bytes) -> Result<T, Torn> {
+pub(crate) fn decode<T: FromWire>(bytes: Bytes) -> Result<T, Torn> {
     let mut reader = Reader::new(bytes);
     reader.version(VERSION)?;
-    let message = T::decode_from(&mut reader)?;
+    let message = T::read(&mut reader)?;
     reader.end()?;
     Ok(message)
 }
@@ -59,24 +70,24 @@ pub(crate) fn encode_append(number: u64, request: &AppendRequest) -> Bytes {
     let mut out = Vec::with_capacity(96 + size);
     out.push(VERSION);
     number.put(&mut out);
-    request.vote.put(&mut out);
-    request.prev_log_id.put(&mut out);
-    request.leader_commit.put(&mut out);
+    request.vote.write(&mut out);
+    request.prev_log_id.write(&mut out);
+    request.leader_commit.write(&mut out);
     put_len(request.entries.len(), &mut out);
     for (entry, (content, kind, bytes)) in request.entries.iter().zip(bodies) {
-        entry.log_id.put(&mut out);
+        entry.log_id.write(&mut out);
         out.extend_from_slice(&[content, kind]);
         bytes.put(&mut out);
     }
     out.into()
 }
 
-impl Decode for Append {
-    fn decode_from(reader: &mut Reader) -> Result<Append, Torn> {
+impl FromWire for Append {
+    fn read(reader: &mut Reader) -> Result<Append, Torn> {
         let number = u64::decode_from(reader)?;
-        let vote = Vote::decode_from(reader)?;
-        let prev_log_id: Option<LogId> = Option::decode_from(reader)?;
-        let leader_commit = Option::decode_from(reader)?;
+        let vote = Vote::read(reader)?;
+        let prev_log_id: Option<LogId> = Option::read(reader)?;
+        let leader_commit = Option::read(reader)?;
         let count = reader.count(ENTRY_BYTES_MIN)?;
         let mut before = prev_log_id;
         let mut entries = Vec::with_capacity(count);
@@ -100,52 +111,52 @@ fn take_entry(reader: &mut Reader) -> Result<Entry, Torn> {
     let id = EntryId::decode_from(reader)?;
     let (content, kind) = (u8::decode_from(reader)?, u8::decode_from(reader)?);
     let bytes = Bytes::decode_from(reader)?;
-    Ok(entry(id, record::payload(content, kind, bytes)?))
+    Ok(entry(id, record::payload(Body::decode(content, kind, bytes)?)?))
 }
 
-impl Encode for Appended {
-    fn put(&self, out: &mut Vec<u8>) {
+impl ToWire for Appended {
+    fn write(&self, out: &mut Vec<u8>) {
         self.number.put(out);
         match &self.result {
             Ok(matched) => {
                 out.push(0);
-                matched.put(out);
+                matched.write(out);
             }
             Err(StreamAppendError::Conflict(id)) => {
                 out.push(1);
-                id.put(out);
+                id.write(out);
             }
             Err(StreamAppendError::HigherVote(vote)) => {
                 out.push(2);
-                vote.put(out);
+                vote.write(out);
             }
         }
     }
 }
 
-impl Decode for Appended {
-    fn decode_from(reader: &mut Reader) -> Result<Appended, Torn> {
+impl FromWire for Appended {
+    fn read(reader: &mut Reader) -> Result<Appended, Torn> {
         let number = u64::decode_from(reader)?;
         let result = match u8::decode_from(reader)? {
-            0 => Ok(Option::decode_from(reader)?),
-            1 => Err(StreamAppendError::Conflict(LogId::decode_from(reader)?)),
-            2 => Err(StreamAppendError::HigherVote(Vote::decode_from(reader)?)),
+            0 => Ok(Option::read(reader)?),
+            1 => Err(StreamAppendError::Conflict(LogId::read(reader)?)),
+            2 => Err(StreamAppendError::HigherVote(Vote::read(reader)?)),
             _ => return Err(Torn::Wrong("a response of an unknown kind")),
         };
         Ok(Appended { number, result })
     }
 }
 
-impl Encode for Vote {
-    fn put(&self, out: &mut Vec<u8>) {
+impl ToWire for Vote {
+    fn write(&self, out: &mut Vec<u8>) {
         self.leader_id.term.put(out);
         self.leader_id.voted_for.put(out);
         self.committed.put(out);
     }
 }
 
-impl Decode for Vote {
-    fn decode_from(reader: &mut Reader) -> Result<Vote, Torn> {
+impl FromWire for Vote {
+    fn read(reader: &mut Reader) -> Result<Vote, Torn> {
         let (term, member) = (u64::decode_from(reader)?, u64::decode_from(reader)?);
         Ok(if bool::decode_from(reader)? {
             Vote::new_committed(term, member)
@@ -155,112 +166,120 @@ impl Decode for Vote {
     }
 }
 
-impl Encode for LogId {
-    fn put(&self, out: &mut Vec<u8>) {
+impl ToWire for LogId {
+    fn write(&self, out: &mut Vec<u8>) {
         from_log_id(*self).put(out);
     }
 }
 
-impl Decode for LogId {
-    fn decode_from(reader: &mut Reader) -> Result<LogId, Torn> {
+impl FromWire for LogId {
+    fn read(reader: &mut Reader) -> Result<LogId, Torn> {
         EntryId::decode_from(reader).map(to_log_id)
     }
 }
 
-impl Encode for VoteRequest {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.vote.put(out);
-        self.last_log_id.put(out);
+impl ToWire for Option<LogId> {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.map(from_log_id).put(out);
+    }
+}
+
+impl FromWire for Option<LogId> {
+    fn read(reader: &mut Reader) -> Result<Option<LogId>, Torn> {
+        Ok(Option::<EntryId>::decode_from(reader)?.map(to_log_id))
+    }
+}
+
+impl ToWire for VoteRequest {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.vote.write(out);
+        self.last_log_id.write(out);
         self.leadership_transfer.put(out);
     }
 }
 
-impl Decode for VoteRequest {
-    fn decode_from(reader: &mut Reader) -> Result<VoteRequest, Torn> {
-        let mut request = VoteRequest::new(Vote::decode_from(reader)?, Option::decode_from(reader)?);
+impl FromWire for VoteRequest {
+    fn read(reader: &mut Reader) -> Result<VoteRequest, Torn> {
+        let mut request = VoteRequest::new(Vote::read(reader)?, Option::read(reader)?);
         request.leadership_transfer = bool::decode_from(reader)?;
         Ok(request)
     }
 }
 
-impl Encode for VoteResponse {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.vote.put(out);
-        self.last_log_id.put(out);
+impl ToWire for VoteResponse {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.vote.write(out);
+        self.last_log_id.write(out);
         self.vote_granted.put(out);
     }
 }
 
-impl Decode for VoteResponse {
-    fn decode_from(reader: &mut Reader) -> Result<VoteResponse, Torn> {
-        let (vote, last) = (Vote::decode_from(reader)?, Option::decode_from(reader)?);
+impl FromWire for VoteResponse {
+    fn read(reader: &mut Reader) -> Result<VoteResponse, Torn> {
+        let (vote, last) = (Vote::read(reader)?, Option::read(reader)?);
         Ok(VoteResponse::new(vote, last, bool::decode_from(reader)?))
     }
 }
 
-impl Encode for TransferRequest {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.from_leader().put(out);
+impl ToWire for TransferRequest {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.from_leader().write(out);
         self.to_node_id().put(out);
-        self.last_log_id().copied().put(out);
+        self.last_log_id().copied().write(out);
     }
 }
 
-impl Decode for TransferRequest {
-    fn decode_from(reader: &mut Reader) -> Result<TransferRequest, Torn> {
-        Ok(TransferRequest::new(
-            Vote::decode_from(reader)?,
-            u64::decode_from(reader)?,
-            Option::decode_from(reader)?,
-        ))
+impl FromWire for TransferRequest {
+    fn read(reader: &mut Reader) -> Result<TransferRequest, Torn> {
+        Ok(TransferRequest::new(Vote::read(reader)?, u64::decode_from(reader)?, Option::read(reader)?))
     }
 }
 
-impl Encode for TransferResponse {
-    fn put(&self, out: &mut Vec<u8>) {
+impl ToWire for TransferResponse {
+    fn write(&self, out: &mut Vec<u8>) {
         match self {
             Ok(()) => out.push(0),
             Err(TransferLeaderError::VoteChanged { expected, actual }) => {
                 out.push(1);
-                expected.put(out);
-                actual.put(out);
+                expected.write(out);
+                actual.write(out);
             }
             Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
                 out.push(2);
-                expected.put(out);
-                actual.put(out);
+                expected.write(out);
+                actual.write(out);
             }
         }
     }
 }
 
-impl Decode for TransferResponse {
-    fn decode_from(reader: &mut Reader) -> Result<TransferResponse, Torn> {
+impl FromWire for TransferResponse {
+    fn read(reader: &mut Reader) -> Result<TransferResponse, Torn> {
         Ok(match u8::decode_from(reader)? {
             0 => Ok(()),
             1 => Err(TransferLeaderError::VoteChanged {
-                expected: Vote::decode_from(reader)?,
-                actual: Vote::decode_from(reader)?,
+                expected: Vote::read(reader)?,
+                actual: Vote::read(reader)?,
             }),
             2 => Err(TransferLeaderError::LogNotFlushed {
-                expected: Option::decode_from(reader)?,
-                actual: Option::decode_from(reader)?,
+                expected: Option::read(reader)?,
+                actual: Option::read(reader)?,
             }),
             _ => return Err(Torn::Wrong("a response of an unknown kind")),
         })
     }
 }
 
-impl Encode for Offer {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.vote.put(out);
+impl ToWire for Offer {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.vote.write(out);
         self.position.put(out);
     }
 }
 
-impl Decode for Offer {
-    fn decode_from(reader: &mut Reader) -> Result<Offer, Torn> {
-        let (vote, position) = (Vote::decode_from(reader)?, Position::decode_from(reader)?);
+impl FromWire for Offer {
+    fn read(reader: &mut Reader) -> Result<Offer, Torn> {
+        let (vote, position) = (Vote::read(reader)?, Position::decode_from(reader)?);
         if position.id.term > vote.leader_id.term {
             return Err(Torn::Wrong("a snapshot is newer than the leader that sends it"));
         }

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use openraft::raft::{StreamAppendError, TransferLeaderError};
 use proptest::prelude::*;
 
-use super::ids::{EntryId, Membership, Position, Proposal};
 use super::types::{AppendRequest, Entry, LogId, Payload, Vote, entry, membership_to, to_log_id};
 use super::wire::{
     self, Append, Appended, Offer, Piece, TransferRequest, TransferResponse, VoteRequest, VoteResponse,
 };
+use raft_log::{EntryId, Membership, Position, Proposal};
 
 fn id() -> impl Strategy<Value = LogId> {
     (any::<u64>(), 0..u64::MAX - 100).prop_map(|(term, index)| to_log_id(EntryId { term, index }))

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::oracle::Oracle;
 use super::recorder::{Applied, Disk, Recorder};
-use test_cluster::net::Net;
+use test_network::Net;
 
 pub const GROUP: u64 = 1;
 

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::member::Member;
 use super::oracle::Oracle;
-use test_cluster::net::Net;
+use test_network::Net;
 use test_support::chance::Chance;
 
 /// Longest wait of a proposer, a reader or an operator for an answer.

@@ -10,7 +10,7 @@ use cluster::raft::{Error, Group, Timing};
 use super::member::Member;
 use super::oracle::Oracle;
 use super::story::proposal;
-use test_cluster::net::Net;
+use test_network::Net;
 
 /// Starts three members. The first one founds the group with `voters`, and leads.
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {

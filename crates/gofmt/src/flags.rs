@@ -1,8 +1,6 @@
 //! Flags as Go's `flag` package reads and lists them: one dash or two, `-name value` or
 //! `-name=value`, switches without a value, the first other argument ends them.
 
-use crate::go;
-
 #[derive(Clone, Copy, Debug)]
 pub struct Flag {
     /// Name without dashes.
@@ -112,13 +110,22 @@ fn read(flags: &[Flag], args: &[String], anywhere: bool) -> Result<Parsed, Refus
     Ok(parsed)
 }
 
+/// Go's `ParseBool`.
+pub fn parse_bool(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
+        "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
+        _ => None,
+    }
+}
+
 fn switch(name: &str, value: Option<&str>) -> Result<String, Refusal> {
     let value = value.unwrap_or("true");
-    match go::parse_bool(value) {
+    match parse_bool(value) {
         Some(on) => Ok(on.to_string()),
         None => Err(Refusal::Wrong(format!(
             "invalid boolean value {} for -{name}: parse error",
-            tick::quote(value)
+            crate::quote(value)
         ))),
     }
 }

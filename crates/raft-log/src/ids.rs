@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::codec::{Decode, Encode, Reader, Torn};
-use super::error::Error;
-use crate::carrier::MemberId;
+use crate::codec::{Decode, Encode, Reader, Torn};
+use crate::{Error, MemberId};
 
 /// Identifies an entry of a group's log. There is at most one leader in a term, so the two numbers are
 /// unique. The order is that of the log.

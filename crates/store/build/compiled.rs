@@ -1,12 +1,11 @@
-//! Compiles RocksDB once for all profiles and checkouts, and keeps the library in the user's cache
-//! (docs/internals/dependencies.md).
+//! Compiles RocksDB once for all profiles and checkouts, and keeps the library in the user's cache.
 //!
 //! The crate librocksdb-sys would compile it for each profile, and each of its 343 sources by itself. Here
 //! its sources are compiled in some thirty units, which saves more than half of the time: most of it goes
 //! into headers. An interrupted build goes on with the units that are missing.
 
+use crate::{Result, cache, units, variable};
 use std::collections::hash_map::DefaultHasher;
-use std::error::Error;
 use std::fs::{self, File, OpenOptions};
 use std::hash::{Hash, Hasher};
 use std::io::Write as _;
@@ -16,59 +15,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 use std::{env, thread};
 
-#[path = "build/units.rs"]
-mod units;
-
-type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
-
-/// The value of `ROCKSDB_LIB_DIR` in `.cargo/config.toml`. Any other value is a library of the user's own.
-const COMPILE_HERE: &str = "compiled-by-farad-store";
-
-fn main() {
-    instruct("rerun-if-changed=build.rs");
-    instruct("rerun-if-changed=build");
-    instruct("rerun-if-env-changed=ROCKSDB_LIB_DIR");
-    instruct("rerun-if-env-changed=ROCKSDB_COMPILE");
-    // With ROCKSDB_COMPILE=1 librocksdb-sys compiles it after all.
-    let by_crate =
-        env::var("ROCKSDB_COMPILE").is_ok_and(|value| value == "1" || value.to_lowercase() == "true");
-    if by_crate || env::var("ROCKSDB_LIB_DIR").as_deref() != Ok(COMPILE_HERE) {
-        return;
-    }
-    match library() {
-        Ok(library) => {
-            // Compiled again when somebody has emptied the cache.
-            instruct(&format!("rerun-if-changed={}", library.display()));
-            let folder = library.parent().expect("the library is in a folder");
-            instruct(&format!("rustc-link-search=native={}", folder.display()));
-            // RocksDB needs LZ4. GNU's linker finds it only behind RocksDB, where lz4-sys does not put it.
-            instruct(&format!("rustc-link-search=native={}", env::var("DEP_LZ4_ROOT").unwrap_or_default()));
-            instruct("rustc-link-lib=dylib=rocksdb");
-            instruct("rustc-link-lib=dylib=lz4");
-        }
-        Err(error) => {
-            #[allow(clippy::print_stderr, reason = "cargo shows it when a build script fails")]
-            {
-                eprintln!("RocksDB cannot be compiled: {error}");
-            }
-            std::process::exit(1);
-        }
-    }
-}
-
-fn instruct(instruction: &str) {
-    #[allow(clippy::print_stdout, reason = "a build script talks to cargo by its output")]
-    {
-        println!("cargo::{instruction}");
-    }
-}
-
-fn variable(name: &str) -> Result<String> {
-    env::var(name).map_err(|error| format!("{name}: {error}").into())
-}
-
 /// The path of the library, which is compiled if it is not there yet.
-fn library() -> Result<PathBuf> {
+pub fn library() -> Result<PathBuf> {
     let crate_folder = PathBuf::from(variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR")?);
     let compiler = compiler()?;
     let folder = cache()?.join(key(&crate_folder, &compiler)?);
@@ -99,14 +47,6 @@ fn library() -> Result<PathBuf> {
         fs::remove_dir_all(&units)?;
     }
     Ok(library)
-}
-
-fn cache() -> Result<PathBuf> {
-    let of_user = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let of_home = env::home_dir().map(|home| home.join(".cache"));
-    // Cargo runs this program and the linker in different folders, so that a relative path would name two.
-    let cache = of_user.into_iter().chain(of_home).find(|path| path.is_absolute());
-    Ok(cache.ok_or("there is no home folder to keep it in: set XDG_CACHE_HOME")?.join("farad"))
 }
 
 /// Names the library after all that it depends on: the version of the crate, the target, the compiler and

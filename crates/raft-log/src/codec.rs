@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use bytes::{Buf, Bytes};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Torn {
+pub enum Torn {
     #[error("it ends too early")]
     Short,
     #[error("{0} bytes follow its end")]
@@ -17,48 +17,48 @@ pub(crate) enum Torn {
     Wrong(&'static str),
 }
 
-pub(crate) trait Encode {
+pub trait Encode {
     fn put(&self, out: &mut Vec<u8>);
 }
 
-pub(crate) trait Decode: Sized {
+pub trait Decode: Sized {
     fn decode_from(reader: &mut Reader) -> Result<Self, Torn>;
 }
 
 /// Reads from a buffer. Contents are returned as slices of it, never copied.
-pub(crate) struct Reader {
+pub struct Reader {
     bytes: Bytes,
 }
 
 impl Reader {
-    pub(crate) fn new(bytes: Bytes) -> Reader {
+    pub fn new(bytes: Bytes) -> Reader {
         Reader { bytes }
     }
 
     /// Reads the version byte, and fails if it is not `wanted`.
-    pub(crate) fn version(&mut self, wanted: u8) -> Result<(), Torn> {
+    pub fn version(&mut self, wanted: u8) -> Result<(), Torn> {
         let found = u8::decode_from(self)?;
         if found == wanted { Ok(()) } else { Err(Torn::Version { found, wanted }) }
     }
 
-    pub(crate) fn slice(&mut self, len: usize) -> Result<Bytes, Torn> {
+    pub fn slice(&mut self, len: usize) -> Result<Bytes, Torn> {
         if self.bytes.len() < len {
             return Err(Torn::Short);
         }
         Ok(self.bytes.split_to(len))
     }
 
-    pub(crate) fn rest(self) -> Bytes {
+    pub fn rest(self) -> Bytes {
         self.bytes
     }
 
     /// Fails if bytes are left.
-    pub(crate) fn end(&self) -> Result<(), Torn> {
+    pub fn end(&self) -> Result<(), Torn> {
         if self.bytes.is_empty() { Ok(()) } else { Err(Torn::Long(self.bytes.len())) }
     }
 
     /// Reads a number of items. Fails if the remaining bytes cannot hold that many.
-    pub(crate) fn count(&mut self, bytes_each: usize) -> Result<usize, Torn> {
+    pub fn count(&mut self, bytes_each: usize) -> Result<usize, Torn> {
         let count = u32::decode_from(self)? as usize;
         match count.checked_mul(bytes_each) {
             Some(bytes) if bytes <= self.bytes.len() => Ok(count),
@@ -68,7 +68,7 @@ impl Reader {
 }
 
 /// Writes a number of items or bytes. Everything written here is far below 4 GiB.
-pub(crate) fn put_len(len: usize, out: &mut Vec<u8>) {
+pub fn put_len(len: usize, out: &mut Vec<u8>) {
     debug_assert!(u32::try_from(len).is_ok());
     out.extend_from_slice(&(len as u32).to_le_bytes());
 }
