@@ -25,7 +25,7 @@ class StoredDirectories(unittest.TestCase):
     def test_every_release_opens_whole(self):
         names = [f"{release.commit}-{kind}" for release in releases() for kind in kinds_of(release)]
         self.assertCountEqual(map(archive, names), stored.ARCHIVES.iterdir())
-        # The checks mostly wait. Clusters take longest, so they start first.
+        # Clusters take longest, so they start first.
         names.sort(key=lambda name: name.endswith(("single", "backup")))
         with ThreadPoolExecutor(4) as pool:
             checks = {name: pool.submit(stored.check, BINARIES, archive(name)) for name in names}
