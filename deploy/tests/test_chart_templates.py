@@ -98,13 +98,14 @@ class Templates(unittest.TestCase):
             review = json.dumps({"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec})
             return self.cluster.run("kubectl", "create", "--output=jsonpath={.status.allowed}", "-f-", input=review) == "true"
 
-        roles = self.template("--show-only=templates/rbac.yaml", name="scraper", rbac={"discovery": True})
+        rbac = {"discovery": True, "kubeletMetrics": True}
+        roles = self.template("--show-only=templates/rbac.yaml", name="scraper", rbac=rbac)
         self.cluster.run("kubectl", "apply", "-f-", input=roles)
         self.cluster.wait("permission", lambda: may_get("metrics"))
         self.assertFalse(may_get("proxy"))
 
-        self.assertNotIn("nodes/metrics", self.template())
-        self.assertNotIn("nodes/metrics", self.template(rbac={"discovery": True}, scopeToNamespace=True))
+        self.assertNotIn("nodes/metrics", self.template(rbac={"discovery": True}))
+        self.assertNotIn("nodes/metrics", self.template(rbac=rbac, scopeToNamespace=True))
 
     def test_output_is_reproducible_with_existing_secrets(self) -> None:
         values = {"existingSharedSecret": "own", "auth": {"existingSecret": "own"}}

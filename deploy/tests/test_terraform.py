@@ -47,7 +47,7 @@ class Terraform(unittest.TestCase):
         self.assertLess(len(usable), len(subnets), "moto must have a zone without t3.medium")
 
         self.aws.choose_images()
-        name = self.aws.apply(self.aws.modules / "examples/kapacitor-cluster")["asg_name"]
+        name = self.aws.apply(self.aws.modules / "examples/kapacitor-cluster", "-var=filter_zones=true")["asg_name"]
         self.assertCountEqual(self.aws.group(name)["VPCZoneIdentifier"].split(","), usable)
 
     def test_upgrade_of_the_released_example_replaces_nothing(self) -> None:

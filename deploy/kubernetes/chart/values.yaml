@@ -114,8 +114,9 @@ rbac:
   # Grants rights only in the release's namespace.
   namespaced: false
   # Also allows scrapers to list their targets: in all namespaces, even if `namespaced` is set, unless `scopeToNamespace` is.
-  # Without `scopeToNamespace`, it also allows reading the kubelets' metrics.
   discovery: false
+  # With `discovery`, and without `scopeToNamespace`: also allows reading the kubelets' metrics.
+  kubeletMetrics: false
 
 serviceAccount:
   create: true

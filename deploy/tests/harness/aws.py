@@ -98,10 +98,10 @@ class Aws:
         self.environment["TF_VAR_ami_id"] = images[0]
         return images
 
-    def apply(self, directory: Path) -> dict[str, Any]:
+    def apply(self, directory: Path, *arguments: str) -> dict[str, Any]:
         """Returns the outputs."""
         self.terraform(directory, "init")
-        self.terraform(directory, "apply", "-auto-approve", "-input=false")
+        self.terraform(directory, "apply", "-auto-approve", "-input=false", *arguments)
         outputs = json.loads((directory / "terraform.tfstate").read_text())["outputs"]
         return {name: output["value"] for name, output in outputs.items()}
 

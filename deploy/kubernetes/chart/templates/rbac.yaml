@@ -75,7 +75,7 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list]
-  {{- if $prefix }}
+  {{- if and $prefix .Values.rbac.kubeletMetrics }}
   # A kubelet checks this permission before it serves /metrics.
   - apiGroups: [""]
     resources: [nodes/metrics]

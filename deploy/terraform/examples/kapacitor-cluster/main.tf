@@ -25,6 +25,7 @@ module "kapacitor_cluster" {
   cluster_name = var.cluster_name
   cluster_size = 3
 
+  filter_zones      = var.filter_zones
   require_readiness = var.require_readiness
 
   user_data = templatefile("${path.module}/user-data.sh", {

@@ -19,6 +19,12 @@ variable "client_cidr_blocks" {
   default     = []
 }
 
+variable "filter_zones" {
+  description = "Launch only in zones that offer the instance type. See the module's variable."
+  type        = bool
+  default     = false
+}
+
 variable "require_readiness" {
   description = "Terminate new instances that never report readiness. See the module's variable."
   type        = bool

@@ -35,6 +35,8 @@ data "aws_subnets" "all" {
 
 # A launch fails in a zone that lacks the instance type. For example, one zone of us-east-1 has no t3 instances.
 data "aws_ec2_instance_type_offerings" "zones" {
+  count = var.filter_zones ? 1 : 0
+
   location_type = "availability-zone"
 
   filter {
@@ -44,6 +46,8 @@ data "aws_ec2_instance_type_offerings" "zones" {
 }
 
 data "aws_subnets" "with_instance_type" {
+  count = var.filter_zones ? 1 : 0
+
   filter {
     name   = "vpc-id"
     values = [local.vpc_id]
@@ -52,7 +56,7 @@ data "aws_subnets" "with_instance_type" {
   # A filter needs at least one value.
   filter {
     name   = "availability-zone"
-    values = coalescelist(data.aws_ec2_instance_type_offerings.zones.locations, ["none"])
+    values = coalescelist(data.aws_ec2_instance_type_offerings.zones[0].locations, ["none"])
   }
 }
 
@@ -70,8 +74,9 @@ locals {
 
   # Only the instances avoid those zones, because removing a subnet from the load balancer can replace it. If no zone lists
   # the type, AWS decides at the launch.
-  narrows_subnets     = var.subnet_ids == null && length(data.aws_subnets.with_instance_type.ids) > 0
-  instance_subnet_ids = local.narrows_subnets ? data.aws_subnets.with_instance_type.ids : local.subnet_ids
+  offering_subnet_ids = flatten(data.aws_subnets.with_instance_type[*].ids)
+  narrows_subnets     = var.subnet_ids == null && length(local.offering_subnet_ids) > 0
+  instance_subnet_ids = local.narrows_subnets ? local.offering_subnet_ids : local.subnet_ids
 }
 
 resource "aws_launch_template" "kapacitor" {

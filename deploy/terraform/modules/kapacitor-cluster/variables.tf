@@ -43,9 +43,15 @@ variable "vpc_id" {
 }
 
 variable "subnet_ids" {
-  description = "The subnets to run in, preferably in several availability zones. Default: those of the VPC whose zone offers instance_type."
+  description = "The subnets to run in, preferably in several availability zones. Default: all that exist in the VPC."
   type        = list(string)
   default     = null
+}
+
+variable "filter_zones" {
+  description = "Without subnet_ids, launch only in zones that offer instance_type. Needs the permission ec2:DescribeInstanceTypeOfferings."
+  type        = bool
+  default     = false
 }
 
 variable "tenancy" {

@@ -89,8 +89,8 @@ run "all_inputs_of_the_document" {
   }
 
   assert {
-    condition     = aws_autoscaling_group.kapacitor.vpc_zone_identifier == toset(["subnet-3"])
-    error_message = "Subnets that are given must not be filtered."
+    condition     = length(data.aws_ec2_instance_type_offerings.zones) == 0
+    error_message = "Existing configurations must not need another permission."
   }
 
   assert {
@@ -172,11 +172,12 @@ run "zone_without_the_instance_type" {
   command = plan
 
   variables {
+    filter_zones  = true
     load_balancer = { allowed_cidr_blocks = ["10.0.0.0/8"] }
   }
 
   override_data {
-    target = data.aws_subnets.with_instance_type
+    target = data.aws_subnets.with_instance_type[0]
     values = { ids = ["subnet-2"] }
   }
 
