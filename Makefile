@@ -1,6 +1,7 @@
 # make run           start the demo: a server, a task, this machine's CPU and memory, alerts
-# make test          the test suite; TESTS="engine/ wipe" selects tests by name
-# make test-all      also all cluster scenarios and the Docker, Kubernetes and AWS tests
+# make test          the tests that need no other programs; TESTS="alerting/ wipe" builds and runs tests by name
+# make test-integration   the tests that need InfluxDB, Prometheus, Chromium and others, which it installs
+# make test-all      both, and all cluster scenarios and the Docker, Kubernetes and AWS tests
 # make stress        repeat the tests that use sockets, threads or clocks beside a CPU load: ROUNDS=20 TESTS=api/
 # make upgrade-test  a rolling upgrade from the last release, under load
 # make soak          seeded faults on a real cluster: FARAD_SEED=7 FARAD_MINUTES=60 make soak,
@@ -28,24 +29,41 @@ TARGET = $(shell $(CARGO) metadata --format-version 1 --no-deps | sed 's/.*"targ
 # Cargo hides the output of build scripts, so RocksDB's build reports its progress to this file.
 export FARAD_PROGRESS := /proc/$(shell echo $$PPID)/fd/2
 
-.PHONY: prerequisites prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all run test test-all \
-	stress upgrade-test deb dist release release-cli \
+.PHONY: prerequisites prerequisites-dev prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all \
+	run demo demo-client test test-integration test-all stress upgrade-test deb dist release release-cli \
 	soak simulate api-fuzz fuzz bench release-server load load-cluster load-fleet load-growth load-protocols \
 	load-routes load-storm load-idle load-compare fmt lint deny fresh proto check
 
 prerequisites:
 	@./tools/ci/prerequisites.sh
 
-prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all:
+prerequisites-dev prerequisites-lint prerequisites-release prerequisites-test prerequisites-test-all:
 	@./tools/ci/prerequisites.sh $(@:prerequisites-%=%)
 
-run: prerequisites
-	@echo "Building Farad. The first build also compiles RocksDB, which takes several minutes."
-	$(CARGO) build --profile quick -p farad-node -p farad-cli -p farad-demo
-	@exec "$(TARGET)/quick/farad-demo"
+# Selecting the workspace gives dependencies the same features as in `make test`, which therefore reuses them.
+DEMO_BUILD = $(CARGO) build --workspace --no-default-features
 
-test: prerequisites-test
+# This server lacks jemalloc, so it is moved out of the way of tests. The first alert does not need the client, which is
+# built while the demo runs.
+run: prerequisites-dev
+	@echo "Building Farad. The first build takes several minutes."
+	$(DEMO_BUILD) --bin kapacitord --bin farad-demo
+	@cd "$(TARGET)" && rm -rf demo && mkdir demo && mv debug/kapacitord debug/farad-demo demo/
+	@$(MAKE) --no-print-directory --jobs=2 demo demo-client
+
+demo:
+	@exec "$(TARGET)/demo/farad-demo"
+
+demo-client:
+	@MAKEFLAGS= MFLAGS= $(DEMO_BUILD) --quiet --bin kapacitor --bin kapacitorctl --bin tickfmt
+	@echo "The client is built. Try: $(TARGET)/debug/kapacitor show demo"
+
+test: prerequisites-dev
+	@command -v python3 >/dev/null || { echo "The test runner needs python3. Install it, or use cargo test." >&2; exit 1; }
 	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py $(TESTS)
+
+test-integration: prerequisites-test
+	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --integration $(TESTS)
 
 test-all: prerequisites-test-all
 	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --all $(TESTS)
@@ -53,34 +71,38 @@ test-all: prerequisites-test-all
 stress: prerequisites-test
 	@CARGO="$(CARGO)" $(PYTHON) tools/ci/run_tests.py --stress $(or $(ROUNDS),3) $(ARGS) $(TESTS)
 
-# Builds the binaries with the same features as `make test`, so that the two share their dependencies.
-upgrade-test: prerequisites-test
-	$(CARGO) test --workspace --no-run --test node --test cli
+upgrade-test: prerequisites-dev
+	$(CARGO) build --workspace --bins
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/upgrade_test.py $(ARGS)
 	FARAD_BIN="$(TARGET)/debug" $(PYTHON) tools/upgrade/old_cluster_test.py
 
 # What `kapacitord version` shows.
 BUILD_INFO = FARAD_COMMIT="$$(git rev-parse --short HEAD)" FARAD_BRANCH="$$(git branch --show-current)"
 
+# Packages have kapacitorctl and tickfmt as links to kapacitor.
+SHIPPED = -p farad-node -p farad-cli --bin kapacitord --bin kapacitor
+
 deb dist: prerequisites
-	$(BUILD_INFO) $(CARGO) build --release --locked -p farad-node -p farad-cli
+	$(BUILD_INFO) $(CARGO) build --release --locked $(SHIPPED)
 	@./deploy/packages/build.sh $@ "$(TARGET)/release" "$(TARGET)/packages"
 
 release: prerequisites-release
 	$(BUILD_INFO) ./deploy/packages/portable.sh \
-		$(CARGO) build --release --locked -p farad-node -p farad-cli --target-dir "$(TARGET)/portable" $(ARGS)
+		$(CARGO) build --release --locked $(SHIPPED) -p farad-exporter --bin docker-stats-exporter \
+		--target-dir "$(TARGET)/portable" $(ARGS)
 	@CARGO="$(CARGO)" ./deploy/packages/release.sh "$(TARGET)/portable/release" "$(TARGET)/artifacts"
 
 # The command-line programs do not use RocksDB, so they need no prerequisites.
 release-cli:
-	$(BUILD_INFO) $(CARGO) build --release --locked -p farad-cli $(ARGS)
+	$(BUILD_INFO) $(CARGO) build --release --locked -p farad-cli --bin kapacitor $(ARGS)
 	@CARGO="$(CARGO)" ./deploy/packages/release.sh --cli "$(TARGET)/release" "$(TARGET)/artifacts"
 
 soak: prerequisites-test
+	$(CARGO) build --workspace --bins
 	$(CARGO) test --workspace --test scenarios -- --ignored --exact soak
 	$(MAKE) simulate FARAD_SEED=0
 
-simulate: prerequisites-test
+simulate: prerequisites-dev
 	FARAD_SEEDS=$(or $(FARAD_SEEDS),500) $(CARGO) test --workspace --profile simulation --test simulation -- \
 		--nocapture with_faults
 
@@ -142,4 +164,4 @@ fresh:
 proto:
 	$(CARGO) run --manifest-path proto/generate/Cargo.toml
 
-check: fmt lint test
+check: fmt lint test test-integration

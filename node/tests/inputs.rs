@@ -289,6 +289,9 @@ fn opentsdb_over_tls() {
     assert_eq!(&answer, b"InfluxDB TSDB proxy");
     let point = r#"[{"metric":"by.http","timestamp":1356998400,"value":7,"tags":{"host":"a"}}]"#;
     let url = format!("https://{address}/api/put");
+    if !test_support::has_program("curl", "curl", &["--version"]) {
+        return;
+    }
     let posted = Command::new("curl").args(["-sk", "-w", "%{http_code}", "-d", point, &url]).output();
     assert_eq!(posted.expect("curl").stdout, b"204");
     until("both points", || points(&server) == ["by.http host=a value=7", "by.telnet host=a value=6"]);

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Runs the README's first commands on a fresh Debian 12, from a clean clone, and prints how long they took.
+# Runs the README's first commands on a fresh Debian 12, from a clean clone, and prints their wall and CPU time.
+# Each command reuses what the earlier ones have built.
 # The machine is a folder made by debootstrap that gets only what the README asks for: gcc, make, a Rust
 # toolchain, and git for the clone. It is removed at the end, with all that ran in it. Needs root, and some
 # 20 GB on the disk.
@@ -80,7 +81,7 @@ enter() { # root, command...
     mkdir "$root/opt/rust" "$root/old"
     mount --bind "$(rustc --print sysroot)" "$root/opt/rust"
     # Proxies and certificates, where the network needs them.
-    mapfile -t network < <(env | grep -E '^([a-z]+_proxy|[A-Z]+_PROXY|SSL_CERT_FILE|CARGO_HTTP_[A-Z_]+|CARGO_REGISTR[A-Z_]+)=')
+    mapfile -t network < <(env | grep -E '^([a-z]+_proxy|[A-Z]+_PROXY|SSL_CERT_FILE|PIP_CERT|NODE_EXTRA_CA_CERTS|CARGO_HTTP_[A-Z_]+|CARGO_REGISTR[A-Z_]+)=')
     cd "$root"
     pivot_root . old
     umount -l /old
@@ -122,10 +123,16 @@ inside() {
     done
 }
 
+# The CPU time of all processes that this shell has waited for, and of their descendants.
+cpu_seconds() {
+    awk -v ticks="$(getconf CLK_TCK)" '{ print int(($16 + $17) / ticks) }' "/proc/$$/stat"
+}
+
 # Runs a command, and writes down how long it took. A command that goes on for ever is ended at the first line
 # of its output that begins with the second argument.
 timed() { # name, words or "", command...
-    local name=$1 last=$2 began=$SECONDS status=0 took pid
+    local name=$1 last=$2 began=$SECONDS status=0 took pid cpu_before
+    cpu_before=$(cpu_seconds)
     shift 2
     echo "--- $*"
     if [ -z "$last" ]; then
@@ -143,11 +150,11 @@ timed() { # name, words or "", command...
     took=$((SECONDS - began))
     took="$((took / 60)) min $((took % 60)) s"
     [ "$status" = 0 ] || took="FAILED after $took"
-    echo "$name: $took" >>/tmp/times
     if [ -n "$last" ]; then
         kill -- "-$pid" 2>/dev/null || true
         wait || true
     fi
+    echo "$name: $took, $(($(cpu_seconds) - cpu_before)) CPU-seconds" >>/tmp/times
     return "$status"
 }
 

@@ -22,7 +22,8 @@ def main() -> None:
     failure = tool.CACHE / f"{tool.prefix_of('rocksdb').name}.failed"
     compiled = tool.CACHE.parent.glob(f"librocksdb-sys-*+{tool.FROM_CONDA_FORGE['rocksdb']}-*/librocksdb.a")
     if failure.exists() and any(compiled):
-        print(f"Using the compiled RocksDB. To try the prebuilt one again, remove {failure}", file=sys.stderr)
+        retry = f"rm {failure}; cargo clean -p farad-store"
+        print(f"Using the compiled RocksDB. To try the prebuilt one again: {retry}", file=sys.stderr)
         return
 
     if try_to_install():

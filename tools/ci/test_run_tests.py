@@ -9,8 +9,9 @@ import unittest
 from contextlib import redirect_stdout
 from pathlib import Path
 
-from testrun import discover, execute, report, schedule, stress, suite
+from testrun import build, discover, execute, report, schedule, stress, suite, targets
 from testrun.model import Job, Program
+from testrun.suite import Suite
 
 
 class Runner(unittest.TestCase):
@@ -94,7 +95,7 @@ class Runner(unittest.TestCase):
                 def setUpClass(cls): raise OSError("broken fixture")
                 def test_one(self): pass
         """))
-        command = [sys.executable, str(discover.CI / "unittest_harness.py"), str(path)]
+        command = [sys.executable, str(targets.CI / "unittest_harness.py"), str(path)]
         program = discover.with_tests(Program("sample", command, self.directory))
         [result] = self.run_jobs(Job(program, program.tests))
         self.assertEqual((result.passed, set(result.failed)), (["A.test_good"], {"A.test_bad", "C.test_one"}))
@@ -103,16 +104,34 @@ class Runner(unittest.TestCase):
 
     def test_selection(self):
         programs = [
-            Program("cluster-tests/scenarios", [], self.directory, tests=["wipe", "witness"]),
+            Program("cluster-tests/scenarios", [], self.directory, tests=["wipe", "partition_leader", "witness"]),
             Program("cluster-tests/docker", [], self.directory, tests=["image"]),
         ]
-        quick = suite.select(programs, [], everything=False)
-        self.assertEqual([(job.tests, list(job.deferred)) for job in quick], [(["wipe"], ["witness"]), ([], ["image"])])
-        everything = suite.select(programs, [], everything=True)
-        self.assertEqual([(job.tests, job.exclusive) for job in everything], [(["wipe", "witness"], False), (["image"], True)])
-        self.assertEqual([job.tests for job in suite.select(programs, ["s::wit"], everything=True)], [["witness"]])
+        jobs, others = suite.select(programs, [], {Suite.BASIC})
+        self.assertEqual([job.tests for job in jobs], [["wipe"]])
+        self.assertEqual(others, {Suite.INTEGRATION: 1, Suite.LONG: 2})
+
+        jobs, _ = suite.select(programs, [], {Suite.INTEGRATION})
+        self.assertEqual([job.tests for job in jobs], [["partition_leader"]])
+
+        jobs, _ = suite.select(programs, ["s::wit", "image"], set(Suite))
+        self.assertEqual([(job.tests, job.exclusive) for job in jobs], [(["witness"], False), (["image"], True)])
+
         with self.assertRaisesRegex(SystemExit, "matches no test"):
             suite.check_names(programs)
+
+    def test_a_filter_builds_only_the_programs_that_can_match(self):
+        source = self.directory / "main.rs"
+        source.write_text('// wipe\nmod clock { #[test] fn ticks() { read("api/api") } }')
+        target = targets.Target("engine/lib", "lib", source, "farad-engine", "engine")
+        for pattern in ("engine/", "gine/lib::clo", "clock::ticks", "::tick", "engine"):
+            self.assertTrue(target.may_match(pattern), pattern)
+        for pattern in ("api/", "engine/engine", "wipe", "engine/lib::wipe"):
+            self.assertFalse(target.may_match(pattern), pattern)
+
+        self.assertLessEqual({"--package=farad-engine", "--lib"}, set(build.cargo_test([target])))
+        with self.assertRaisesRegex(SystemExit, "would not find"):
+            suite.check_filters([target], [Program("engine/lib", [], self.directory, tests=["generated"])])
 
     def test_the_longest_job_of_the_previous_run_is_first(self):
         path = self.directory / "durations.json"
@@ -150,8 +169,8 @@ class Runner(unittest.TestCase):
             self.assertEqual(stress.depends_on_timing(Program("a/lib", [], self.directory)), expected, code)
 
     def test_doctests_are_found(self):
-        self.assertTrue(discover.has_doctest("//! ```text\n//! ```\n    /// ```\n    /// f();\n    /// ```\n"))
-        self.assertFalse(discover.has_doctest("//! ```text\n//! a diagram\n//! ```\n"))
+        self.assertTrue(targets.has_doctest("//! ```text\n//! ```\n    /// ```\n    /// f();\n    /// ```\n"))
+        self.assertFalse(targets.has_doctest("//! ```text\n//! a diagram\n//! ```\n"))
 
 
 if __name__ == "__main__":

@@ -25,9 +25,8 @@ class StoredDirectories(unittest.TestCase):
     def test_every_release_opens_whole(self):
         names = [f"{release.commit}-{kind}" for release in releases() for kind in kinds_of(release)]
         self.assertCountEqual(map(archive, names), stored.ARCHIVES.iterdir())
-        # Clusters take longest, so they start first.
-        names.sort(key=lambda name: name.endswith(("single", "backup")))
-        with ThreadPoolExecutor(4) as pool:
+        # More clusters at a time starve each other on two cores, until their leaders lose quorum.
+        with ThreadPoolExecutor(2) as pool:
             checks = {name: pool.submit(stored.check, BINARIES, archive(name)) for name in names}
         for name, check in checks.items():
             with self.subTest(name):

@@ -64,9 +64,9 @@ pub mod kind {
     pub const CARDINALITY: u32 = 30;
     /// Asks for the recent values of an alert.
     pub const TRACE: u32 = 31;
-    /// Asks what the latest points of firing alerts would report. Needs cluster version 4.
+    /// Asks what the latest points of firing alerts would report.
     pub const LATEST: u32 = 32;
-    /// Asks a member to make an attempt of a delivery. Needs cluster version 4, like the kinds below.
+    /// Asks a member to make an attempt of a delivery.
     pub const DELIVER: u32 = 33;
     /// Fetches that attempt from the member that has asked.
     pub const TAKE_ATTEMPT: u32 = 34;

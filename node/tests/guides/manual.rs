@@ -112,6 +112,11 @@ fn follow(name: &str) {
 }
 
 pub fn follow_blocks(blocks: &[Block]) {
+    let needs_curl = blocks.iter().any(|block| block.text.contains("curl "));
+    if needs_curl && !test_support::has_program("curl", "curl", &["--version"]) {
+        return;
+    }
+
     let mut reader = Reader::new();
     if !blocks.iter().any(|block| block.text.contains("$ kapacitord")) {
         blocks

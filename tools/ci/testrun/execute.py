@@ -79,8 +79,7 @@ class Process:
 
 def run(jobs: list[Job], limits: Limits, logs: Path) -> Iterator[Result]:
     """Starts the jobs in the given order, and yields their results as they finish."""
-    yield from (Result(job, skipped=job.deferred) for job in jobs if not job.tests)
-    queue = deque(job for job in jobs if job.tests)
+    queue = deque(jobs)
     running: list[Process] = []
 
     def can_start(job: Job) -> bool:

@@ -23,8 +23,6 @@ class Job:
 
     program: Program
     tests: list[str]
-    # Tests that are left to `make test-all`, with the reason.
-    deferred: dict[str, str] = field(default_factory=dict)
     # No other job may run at the same time.
     exclusive: bool = False
 

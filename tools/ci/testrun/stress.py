@@ -72,7 +72,7 @@ def repeat(jobs: list[Job], rounds: int, limits: execute.Limits, logs: Path) -> 
         for number in range(1, rounds + 1):
             directory = logs / f"round-{number}"
             directory.mkdir()
-            for result in execute.run([job for job in jobs if job.tests], limits, directory):
+            for result in execute.run(jobs, limits, directory):
                 tally.add(result)
                 print(f"[round {number}/{rounds}] {report.progress(result)}{report.failures([result])}", flush=True)
     finally:

@@ -21,7 +21,7 @@ def read(job: Job, stdout: str, stderr: str, error: str | None) -> Result:
     complete = not error and bool(totals) and sum(map(int, totals[-1])) == len(tests)
     skips = dict(SKIP.findall(stderr))
 
-    result = Result(job, skipped=dict(job.deferred))
+    result = Result(job)
     for test in tests:
         verdict, note = reported.get(test, ("ok" if complete else None, ""))
         if verdict is None:
