@@ -3,8 +3,11 @@
 mod commands;
 mod v4;
 
+use alerting::log::Has;
+use catalog::rejoin::Report;
 use catalog::version::OLDEST;
 use catalog::{Catalog, Command};
+use model::Level;
 use std::collections::BTreeMap;
 
 /// Commands between two digests.
@@ -102,6 +105,23 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
     }
 }
 
+/// The reports of a version 3 catalog, once its log has the timers of its queued escalations.
+fn expected_reports(mut catalog: Catalog) -> Vec<Report> {
+    let timers: Vec<_> =
+        catalog.deliveries().filter(|delivery| *delivery.handler.kind == *alert::ESCALATE).collect();
+
+    let log = &mut catalog.alerting_mut().log;
+    for timer in timers {
+        let id = timer.event.state.id.as_str().into();
+        let Some(key) = log.key(&timer.topic, &timer.handler.id, &id) else { continue };
+        log.edit(&key, |entry| {
+            entry.has = Has::Level(Level::Ok);
+            entry.since = Some(timer.created);
+        });
+    }
+    catalog.alerting().reports_after(0)
+}
+
 #[test]
 fn an_isolated_copy_of_version_3_keeps_its_queue_and_what_its_rejoin_reports() {
     // The timers of escalations move from the queue to the log.
@@ -124,7 +144,7 @@ fn an_isolated_copy_of_version_3_keeps_its_queue_and_what_its_rejoin_reports() {
         let after = store.catalog();
         assert_eq!((after.version(), after.alerting().rejoins.fork), (OLDEST, Some(fork)), "seed {seed}");
         assert_eq!(queued(&after), queued(&before), "seed {seed}");
-        assert_eq!(after.alerting().reports_after(0), before.alerting().reports_after(0), "seed {seed}");
+        assert_eq!(after.alerting().reports_after(0), expected_reports(before), "seed {seed}");
         reports += after.alerting().reports_after(0).len();
     }
     assert!(reports >= 20, "only {reports} reports were compared");
