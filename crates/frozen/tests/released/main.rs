@@ -107,8 +107,9 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
 
 /// The reports of a version 3 catalog, once its log has the timers of its queued escalations.
 fn expected_reports(mut catalog: Catalog) -> Vec<Report> {
-    let timers: Vec<_> =
-        catalog.deliveries().filter(|delivery| *delivery.handler.kind == *alert::ESCALATE).collect();
+    let outbox = &catalog.alerting().outbox;
+    let queued = outbox.deliveries.keys().filter_map(|id| outbox.delivery(*id));
+    let timers: Vec<_> = queued.filter(|delivery| *delivery.handler.kind == *alert::ESCALATE).collect();
 
     let log = &mut catalog.alerting_mut().log;
     for timer in timers {
@@ -124,11 +125,7 @@ fn expected_reports(mut catalog: Catalog) -> Vec<Report> {
 
 #[test]
 fn an_isolated_copy_of_version_3_keeps_its_queue_and_what_its_rejoin_reports() {
-    // The timers of escalations move from the queue to the log.
-    let queued = |catalog: &Catalog| -> Vec<_> {
-        let deliveries = catalog.deliveries().filter(|delivery| *delivery.handler.kind != *alert::ESCALATE);
-        deliveries.map(|delivery| delivery.key()).collect()
-    };
+    let queued = |catalog: &Catalog| Vec::from_iter(catalog.deliveries().map(|delivery| delivery.key()));
     let mut reports = 0;
 
     for seed in 0..20 {
