@@ -47,7 +47,7 @@ jobs:
         id: cache
         with:
           path: ${{ runner.temp }}/cache
-          key: ${{ inputs.name }}-${{ env.IMAGE }}-${{ hashFiles('Cargo.*', 'crates/store/build*', 'tools/ci/tool.py', 'tools/upgrade/releases.txt') }}
+          key: ${{ inputs.name }}-${{ env.IMAGE }}-${{ hashFiles('Cargo.*', 'crates/server/store/build*', 'tools/ci/tool.py', 'tools/upgrade/releases.txt') }}
 
       - name: Start the container
         run: |

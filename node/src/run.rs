@@ -203,7 +203,7 @@ async fn serve(
     let serving = tokio::spawn(api::serve(
         listener,
         backend.clone(),
-        api_console::routes(),
+        console_routes::routes(),
         settings,
         Arc::new(log),
         stopped,

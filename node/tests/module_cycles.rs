@@ -4,10 +4,11 @@
 //! that a parent only imports or re-exports counts as a use of the module that it comes from. Glob imports are not
 //! expanded, and test code is ignored.
 
-use crate::repository::{folder, none, read, skip_item};
+use crate::repository::{none, read, skip_item};
 use std::collections::{BTreeMap, BTreeSet};
+use test_support::checkout::package_directory;
 
-const CRATES: &str = "alert aws cluster engine limits status effects member jobs listeners insight auth api api-console api-types gofmt pipeline";
+const CRATES: &str = "alert-types aws cluster engine limits status effects member jobs listeners insight auth api console-routes api-types gofmt pipeline";
 
 /// The segments of a path. The path of a module is relative to the crate root.
 type Segments = Vec<String>;
@@ -176,7 +177,7 @@ fn cycles(source: &dyn Fn(&str) -> String) -> Vec<String> {
 }
 
 pub(crate) fn cycles_of(package: &str) -> Vec<String> {
-    let found = cycles(&|file| read(&folder(package).join("src").join(file)));
+    let found = cycles(&|file| read(&package_directory(package).join("src").join(file)));
     found.into_iter().map(|cycle| format!("{package}: {cycle}")).collect()
 }
 

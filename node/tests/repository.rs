@@ -4,9 +4,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use test_support::checkout::{package_directory, root};
 
 /// The packages in the order of the data flow. Each may use only those before it.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console auth api api-console pipeline-cases kapacitor-db node cli";
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [
@@ -25,29 +26,20 @@ const OWNED: [(&str, &str); 9] = [
 const FORBIDDEN: [(&str, &str); 2] = [("cluster", "farad-catalog"), ("shard", "farad-cluster")];
 
 /// Crates whose answers depend on nothing but what they are given.
-const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert routing alerting timeline catalog frozen ide console";
+const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert-types routing alerting timeline catalog frozen ide console-pages";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
 /// time zone of the system.
 const IMPURE: &str = "std::fs std::net std::thread std::env std::process Instant SystemTime rand:: tokio Timestamp::now Zoned::now TimeZone::system";
 
+/// Blank lines are not counted, so that the limit does not reward dense code.
 const LINES_MAX: usize = 700;
 
 /// Larger files do not belong in the repository.
 const BYTES_MAX: usize = 500_000;
 
-fn root() -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
-    root.expect("node/ lies in the repository").to_owned()
-}
-
 pub(crate) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()))
-}
-
-pub(crate) fn folder(package: &str) -> PathBuf {
-    let mut places = ["crates", "testing", ""].into_iter().map(|parent| root().join(parent).join(package));
-    places.find(|place| place.is_dir()).unwrap_or_else(|| panic!("there is no package {package}"))
 }
 
 /// Every file below `dir` with that ending, except in build and hidden folders.
@@ -90,7 +82,7 @@ fn every_package_uses_only_what_stands_upstream() {
     let mut wrong = Vec::new();
     let packages: Vec<&str> = DATA_FLOW.split(' ').collect();
     for (at, package) in packages.iter().enumerate() {
-        for (table, name) in dependencies(&read(&folder(package).join("Cargo.toml"))) {
+        for (table, name) in dependencies(&read(&package_directory(package).join("Cargo.toml"))) {
             let own = name.strip_prefix("farad-").map(|own| packages.iter().position(|other| *other == own));
             // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
             let is_backend =
@@ -99,7 +91,7 @@ fn every_package_uses_only_what_stands_upstream() {
             let is_upgrade = ["alerting", "catalog"].contains(package)
                 && ["farad-catalog", "farad-frozen"].contains(&&*name);
             // The tests of `api` cover the console too.
-            let is_console = *package == "api" && name == "farad-api-console";
+            let is_console = *package == "api" && name == "farad-console-routes";
             let for_tests = table == "dev-dependencies"
                 && (["farad-pipeline-cases", "farad-test-cluster", "farad-test-network"].contains(&&*name)
                     || is_backend
@@ -128,9 +120,10 @@ fn the_build_settings_disable_no_test_and_no_assertion() {
     let mut wrong = Vec::new();
 
     for package in DATA_FLOW.split(' ') {
-        let manifest: toml::Table = read(&folder(package).join("Cargo.toml")).parse().expect("a manifest");
+        let manifest: toml::Table =
+            read(&package_directory(package).join("Cargo.toml")).parse().expect("a manifest");
         let source: String =
-            files(&folder(package).join("src"), ".rs").iter().map(|path| read(path)).collect();
+            files(&package_directory(package).join("src"), ".rs").iter().map(|path| read(path)).collect();
 
         let runs_unit_tests = manifest.get("lib").and_then(|lib| lib.get("test")?.as_bool()).unwrap_or(true);
         if !runs_unit_tests && (source.contains("#[test]") || source.contains("#[tokio::test")) {
@@ -190,7 +183,7 @@ fn impurities(code: &str) -> Vec<&'static str> {
 fn pure_crates_look_at_nothing_but_their_input() {
     let mut wrong = Vec::new();
     for package in PURE.split(' ') {
-        for path in files(&folder(package).join("src"), ".rs") {
+        for path in files(&package_directory(package).join("src"), ".rs") {
             let stem = path.file_stem().unwrap_or_default().to_string_lossy();
             if stem != "tests" && !stem.ends_with("_tests") && !path.iter().any(|part| part == "tests") {
                 let found = impurities(&code(&read(&path)));
@@ -216,7 +209,7 @@ fn every_source_file_says_what_it_is_and_is_short() {
     let mut wrong = Vec::new();
     for path in files(&root(), ".rs") {
         let text = read(&path);
-        let lines = text.lines().count();
+        let lines = text.lines().filter(|line| !line.is_empty()).count();
         if !text.starts_with("//!") {
             wrong.push(format!("{} must begin with //! and what it is", path.display()));
         }
@@ -229,7 +222,7 @@ fn every_source_file_says_what_it_is_and_is_short() {
 
 #[test]
 fn every_node_has_a_case_file() {
-    let cases: Vec<(String, String)> = files(&root().join("crates/pipeline/cases"), ".md")
+    let cases: Vec<(String, String)> = files(&root().join("crates/tasks/pipeline/cases"), ".md")
         .into_iter()
         .map(|path| {
             (path.file_stem().unwrap_or_default().to_string_lossy().replace(['-', '_'], ""), read(&path))
@@ -244,8 +237,9 @@ fn every_node_has_a_case_file() {
         let (name, call) = (kind.name.to_lowercase(), format!("|{}(", kind.name));
         !cases.iter().any(|(stem, text)| tells_of(stem, &name) && text.contains(&call))
     });
-    let missing: Vec<String> =
-        missing.map(|kind| format!("|{}() has no case file in crates/pipeline/cases", kind.name)).collect();
+    let missing: Vec<String> = missing
+        .map(|kind| format!("|{}() has no case file in crates/tasks/pipeline/cases", kind.name))
+        .collect();
     none(&missing);
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs the prebuilt RocksDB that development builds link (crates/store/build), or says that they will compile it."""
+"""Installs the prebuilt RocksDB that development builds link (crates/server/store/build), or says that they will compile it."""
 
 import os
 import sys

@@ -74,7 +74,7 @@ class Installer(unittest.TestCase):
 
     def test_the_version_is_that_of_the_bindings(self):
         locked = re.search(r'name = "librocksdb-sys"\nversion = ".*\+(.*)"', (ROOT / "Cargo.lock").read_text())
-        linked = re.search(r'const VERSION: &str = "(.*)"', (ROOT / "crates/store/build/prebuilt.rs").read_text())
+        linked = re.search(r'const VERSION: &str = "(.*)"', (ROOT / "crates/server/store/build/prebuilt.rs").read_text())
         self.assertEqual([locked[1], linked[1]], [VERSION, VERSION])
 
 

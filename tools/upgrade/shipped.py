@@ -20,12 +20,12 @@ PATTERNS = (
     "README.md",
     "docs/manual/*.md",
     "docs/examples/*",
-    "crates/offline/library/*",
+    "crates/*offline/library/*",
     "deploy/*.tick",
     "tools/demo/*.tick",
     "deploy/*/kapacitor.conf*",
     # The output of `kapacitord config`, with which many users start their file.
-    "crates/config/tests/defaults.toml",
+    "crates/*config/tests/defaults.toml",
     # The rule tests in docs/examples refer to their scripts.
     "node/tests/guides/*.md",
 )

@@ -14,7 +14,7 @@ from servers import REPOSITORY, current_binaries
 
 def registered(file: str, name: str) -> str:
     """The entries of a list in the crate `handler`."""
-    source = (REPOSITORY / "crates/handler/src" / file).read_text()
+    source = (REPOSITORY / "crates/alerts/handler/src" / file).read_text()
     (entries,) = re.findall(rf"(?s) {name}: [^=]*= &\[(.*?)\];", source)
     return entries
 

@@ -146,7 +146,7 @@ class ShippedFiles(unittest.TestCase):
                     self.output("kapacitor", "-url", server.url, "define-topic-handler", file)
 
     def test_configuration_is_read_as_written(self) -> None:
-        files = self.files("deploy/**/kapacitor.conf*") + self.files("crates/config/tests/defaults.toml")
+        files = self.files("deploy/**/kapacitor.conf*") + self.files("crates/**/config/tests/defaults.toml")
         for example in files + self.blocks(CONFIGURATION):
             with self.subTest(example.place):
                 text = completed(example.text)
@@ -158,12 +158,12 @@ class ShippedFiles(unittest.TestCase):
                 self.assertEqual([*differences(written, tomllib.loads(effective), "")], [])
 
     def test_a_server_with_a_packaged_configuration_runs_the_library(self) -> None:
-        for task in self.paths("crates/offline/library/tasks/*"):
+        for task in self.paths("crates/**/offline/library/tasks/*"):
             # `kapacitor library install` adds this.
             task.write_text(task.read_text() + "dbrps: [{db: telegraf, rp: autogen}]\n")
         for configuration in self.files("deploy/*/kapacitor.conf"):
             with self.subTest(configuration.place), self.server(configuration.text) as server:
-                for library in self.paths("crates/offline/library"):
+                for library in self.paths("crates/**/offline/library"):
                     self.output("kapacitor", "-url", server.url, "apply", "-yes", "-prune", "tasks/*", "-f", library)
                     executing = [task["id"] for task in server.call("GET", "/tasks").json()["tasks"] if task["executing"]]
                     self.assertCountEqual(executing, [path.stem for path in library.glob("tasks/*")])

@@ -309,7 +309,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     let creates_tree =
         changes.iter().any(|change| matches!(change, Change::Create(new) if new.kind == What::Routes));
     for found in &checked.warnings {
-        if creates_tree && found.warning == alert::NO_TREE_WARNING {
+        if creates_tree && found.warning == alert_types::NO_TREE_WARNING {
             continue;
         }
         if let Some(definition) = find(&found.kind, &found.id) {

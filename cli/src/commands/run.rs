@@ -376,7 +376,7 @@ fn in_text(happened: &Happened) -> String {
 fn in_json(happened: &Happened) -> Value {
     let (kind, what) = match &happened.what {
         What::Event(event) => {
-            let event = alert::event_json(event, event.previous_level);
+            let event = alert_types::event_json(event, event.previous_level);
             ("event", serde_json::from_slice(&event).unwrap_or_default())
         }
         What::Delivery(delivery) => ("delivery", json!(&*delivery.handler.kind)),

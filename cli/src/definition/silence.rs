@@ -1,7 +1,7 @@
 //! Recurring silences in one form, whether they come from a file or from a server.
 
-use alert::silence::{SilenceState, Zone};
-use alert::{Silence, SilenceSpec};
+use alert_types::silence::{SilenceState, Zone};
+use alert_types::{Silence, SilenceSpec};
 use config::silence_file::KEYS;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -7,7 +7,7 @@ use cluster_tests::{Failure, Outcome, catalogs, oracle, wait};
 use serde_json::Value;
 use std::time::Duration;
 
-const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/udf/tests/agent.py");
+const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/tasks/udf/tests/agent.py");
 
 /// Points that are written before and after each fault.
 const POINTS: u64 = 40;

@@ -26,7 +26,7 @@ fn conf() -> Option<String> {
     test_support::has_python().then(|| CONF.replace("$AGENT", AGENT))
 }
 
-const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/udf/tests/agent.py");
+const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/tasks/udf/tests/agent.py");
 
 fn define(site: &Site, task: &str, script: &str) {
     write(site, task, script);

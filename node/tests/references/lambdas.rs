@@ -17,7 +17,7 @@ fn row(function: &Function) -> [String; 3] {
 
 /// The crate does not export the functions of match expressions.
 fn match_functions() -> String {
-    let code = code("crates/lambda/src/functions/matching.rs");
+    let code = code("crates/languages/lambda/src/functions/matching.rs");
     let declared = captures(r#"ask!\(\s*"(\w+)",\s*(\w+),\s*\w+,\s*"([^"]*)""#, &code);
     assert_eq!(declared.len(), code.matches("ask!(").count());
     let rows = declared.into_iter().map(|[name, result, doc]| {
@@ -36,7 +36,7 @@ fn the_page_is_current() {
         }
         let code: String = families
             .split(' ')
-            .map(|family| code(&format!("crates/lambda/src/functions/{family}.rs")))
+            .map(|family| code(&format!("crates/languages/lambda/src/functions/{family}.rs")))
             .collect();
         let names = captures::<1>(r#"(?:name: |!\(\s*)"(\w+)","#, &code);
         let functions = unlisted.extract_if(.., |function| names.iter().any(|[name]| name == function.name));

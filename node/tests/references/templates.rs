@@ -25,8 +25,10 @@ fn variables(object: &str, fields: &[String]) -> String {
 }
 
 fn functions() -> String {
-    let declared: Vec<[String; 3]> =
-        captures(r#"\("(\w+)", Function::\w+, (\d+), ([\w:]+)\)"#, &code("crates/template/src/function.rs"));
+    let declared: Vec<[String; 3]> = captures(
+        r#"\("(\w+)", Function::\w+, (\d+), ([\w:]+)\)"#,
+        &code("crates/languages/template/src/function.rs"),
+    );
     let names: Vec<String> = declared.iter().map(|[name, ..]| name.clone()).collect();
     let rows =
         declared.into_iter().zip(descriptions("functions", &names)).map(|([name, min, max], about)| {
@@ -42,7 +44,7 @@ fn functions() -> String {
 
 /// Methods with several results are left out, because a template cannot call them.
 fn methods(list: &str) -> String {
-    let code = code("crates/template/src/method.rs");
+    let code = code("crates/languages/template/src/method.rs");
     let [body] = captures(&format!(r"(?ms)^const {list}: &\[Method\] = (.*?)^\];"), &code).pop().expect(list);
     let names: Vec<String> = captures::<1>(r#"\bof\(\s*"(\w+)""#, &body).into_iter().flatten().collect();
     let rows =

@@ -64,7 +64,7 @@ pub fn facts() -> Facts {
         let names = query.filter_map(|parameter| parameter["name"].as_str());
         facts.extend(names.map(|name| format!("{} ?{name}", operation.name())));
     }
-    let lists = ["crates/api/src/routes.rs", "crates/api-console/src/lib.rs"].map(code).concat();
+    let lists = ["crates/http/api/src/routes.rs", "crates/http/console-routes/src/lib.rs"].map(code).concat();
     let undescribed = captures(r#"Route::new\(\s*Method::(\w+),\s*"([^"]+)""#, &lists);
     facts.extend(undescribed.into_iter().map(|[method, pattern]| format!("{method} {pattern}")));
     facts

@@ -63,7 +63,8 @@ pub fn environment_variables() -> Facts {
         [("server", "crates"), ("server", "node/src"), ("cli", "cli/src"), ("exporter", "exporter/src")];
     for (reader, directory) in programs {
         // That file lists the variables that the configuration ignores.
-        let is_reader = |file: &String| file.contains("/src/") && file != "crates/config/src/environment.rs";
+        let is_reader =
+            |file: &String| file.contains("/src/") && file != "crates/base/config/src/environment.rs";
         for file in files(directory, ".rs").into_iter().filter(is_reader) {
             let code = code(&file);
             let at_run_time = regex.captures_iter(&code).filter(|found| found.get(2).is_none());

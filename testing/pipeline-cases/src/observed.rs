@@ -109,7 +109,7 @@ pub fn endpoint_json(rows: &[Option<Arc<Row>>]) -> String {
         for (number, row) in rows.iter().enumerate() {
             out.push(if number == 0 { b'[' } else { b',' });
             match row {
-                Some(row) => alert::row_json(row, &mut out),
+                Some(row) => alert_types::row_json(row, &mut out),
                 None => out.extend_from_slice(b"null"),
             }
         }

@@ -586,7 +586,11 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
     if let Some(topic) = event.topics.first().filter(|topic| topics.handlers(topic).is_empty()) {
         topics.open_topic(
             topic,
-            vec![alert::Handler::load(alert::HandlerSpec::new("observer", "log", Default::default()))],
+            vec![alert_types::Handler::load(alert_types::HandlerSpec::new(
+                "observer",
+                "log",
+                Default::default(),
+            ))],
         );
     }
     let mut published = topics.publish(
@@ -602,7 +606,7 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
     // The observer gets no change to the level that it already has.
     let undelivered = if decision.topics.is_empty() { event.previous_level } else { event.state.level };
     let previous = published.deliveries.first().map_or(undelivered, |delivery| delivery.previous_level);
-    Some(String::from_utf8(alert::event_json(event, previous)).expect("the JSON writer writes text"))
+    Some(String::from_utf8(alert_types::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 
 fn figures(task: &Task, before: &[[u64; 3]]) -> Vec<[u64; 3]> {

@@ -37,7 +37,7 @@ fn main() -> ExitCode {
 }
 
 fn files() -> Vec<PathBuf> {
-    let own = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/pipeline/cases");
+    let own = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/tasks/pipeline/cases");
     let folder = std::env::var_os("CASES").map_or_else(own, PathBuf::from);
     let entries = std::fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     let paths = entries.map(|entry| entry.expect("the folder can be read").path());

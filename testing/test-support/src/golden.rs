@@ -25,7 +25,7 @@ Released builds have stored and sent these bytes. To evolve a format (see docs/i
   - Never change existing bytes: do not add, remove, reorder or retype fields, or insert or reorder variants.
   - Append a variant, or add a new version of the type and convert the old one on read.
   - Gate new commands and messages on the cluster version.
-  - Keep old decoders in crates/migrate.
+  - Keep old decoders in crates/upgrade/migrate.
   - Add the new samples with `UPDATE=1 cargo test --workspace --lib golden`, and run `make upgrade-test`.
 If you only renamed a field or variant, rename it in the sample file too, and leave the `bytes:` lines alone.";
 
@@ -38,7 +38,7 @@ const SHOWN_MAX: usize = 10;
 /// If a format has changed or a sample is missing.
 #[track_caller]
 pub fn check(name: &str, declare: impl FnOnce(&mut Samples)) {
-    let path = source::root().join(format!("testing/test-support/golden/{name}.txt"));
+    let path = crate::checkout::root().join(format!("testing/test-support/golden/{name}.txt"));
     if let Err(problems) = check_file(&path, std::env::var_os("UPDATE").is_some(), declare) {
         panic!("{problems}");
     }

@@ -3,6 +3,7 @@
 
 pub mod allocator;
 pub mod chance;
+pub mod checkout;
 mod data_dir;
 pub mod golden;
 pub mod http;

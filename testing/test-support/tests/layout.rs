@@ -3,11 +3,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-
-fn entries(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten();
-    entries.map(|entry| entry.expect("a readable directory").path()).collect()
-}
+use test_support::checkout::{entries, package_directories, root};
 
 fn rust_files(dir: &Path) -> Vec<PathBuf> {
     let below = |path: PathBuf| if path.is_dir() { rust_files(&path) } else { vec![path] };
@@ -46,10 +42,8 @@ fn unused_files(package: &Path) -> Vec<PathBuf> {
 
 #[test]
 fn every_test_file_is_compiled() {
-    let package = std::env::current_dir().expect("the working directory exists");
-    let root = package.ancestors().nth(2).expect("the repository");
-    let packages = ["", "crates", "testing", "tools"].map(|dir| entries(&root.join(dir))).concat();
-    assert!(packages.contains(&root.join("crates/engine")));
+    let packages = package_directories();
+    assert!(packages.contains(&root().join("crates/server/engine")));
     let unused: Vec<PathBuf> = packages.iter().flat_map(|package| unused_files(package)).collect();
     assert!(unused.is_empty(), "these files never run; add `mod` lines to tests/main.rs: {unused:#?}");
 }

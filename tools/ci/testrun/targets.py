@@ -16,7 +16,7 @@ ROOT = CI.parent.parent
 CARGO = os.environ.get("CARGO") or shutil.which("cargo") or "cargo"
 PYTHON_DIRECTORIES = "cluster-tests", "deploy", "tools"
 # Programs that name their tests after the files in a directory.
-CASE_DIRECTORIES = {"pipeline-cases/cases": ROOT / "crates/pipeline/cases"}
+CASE_DIRECTORIES = {"pipeline-cases/cases": ROOT / "crates/tasks/pipeline/cases"}
 DOCTESTS = "doctests"
 
 

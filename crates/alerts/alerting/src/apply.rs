@@ -25,7 +25,7 @@ pub use trial::Trial;
 
 use crate::Hold;
 use crate::outbox::{Dropped, OutboxLimits};
-use alert::{Delivery, HandlerSpec};
+use alert_types::{Delivery, HandlerSpec};
 use model::{Identity, Level, Name, Time};
 use std::sync::Arc;
 

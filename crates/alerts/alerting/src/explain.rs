@@ -4,7 +4,7 @@ use crate::log::{Failure, GroupKey, Has, Sent};
 use crate::plan::{self, Action, Context, Latest, Reason, plan};
 use crate::state::member_key;
 use crate::{Alert, Alerting, Hold};
-use alert::{Handler, Role};
+use alert_types::{Handler, Role};
 use model::{Level, Name, Time};
 use std::collections::BTreeMap;
 

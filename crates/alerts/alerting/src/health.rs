@@ -1,7 +1,7 @@
 //! Which receivers are failing, and which notifications that affects. It follows from the queues and the log.
 
 use crate::Alerting;
-use alert::{DropReason, Lost, RECEIVER_PREFIX};
+use alert_types::{DropReason, Lost, RECEIVER_PREFIX};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Why a receiver is not notified of a firing alert.
 
-use alert::{Inhibitors, Silences, Source, Table};
+use alert_types::{Inhibitors, Silences, Source, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

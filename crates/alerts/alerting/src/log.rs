@@ -2,8 +2,8 @@
 
 use crate::Alert;
 use crate::indexed::{Changed, IndexedMap};
-use alert::Table;
-use alert::incident::{Acknowledgement, Incident};
+use alert_types::Table;
+use alert_types::incident::{Acknowledgement, Incident};
 use model::{Level, Name, TagSet, Time};
 use routing::Timing;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub type ReceiverId = u64;
 /// A handler, or an integration of the routing tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receiver {
-    /// With `handler`, the name of its queue. For an integration, it begins with [`alert::RECEIVER_PREFIX`].
+    /// With `handler`, the name of its queue. For an integration, it begins with [`alert_types::RECEIVER_PREFIX`].
     pub topic: Name,
     pub handler: Name,
     /// The index of the latest delivery that the log no longer shows, because its alerts have ended.

@@ -1,6 +1,6 @@
 //! How far the events of each shard were accepted, so that a replay changes nothing.
 
-use alert::{NO_SHARD, Table};
+use alert_types::{NO_SHARD, Table};
 use model::{Event, Identity, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The durable queue through which Kapacitor's handlers get every event, in order.
 
 use crate::indexed::Changed;
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec, Table};
+use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec, Table};
 use model::{Event, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -164,7 +164,7 @@ impl Outbox {
 
     /// Adds an event. The deliveries that need it must follow.
     pub fn hold(&mut self, number: u64, event: Arc<Event>) {
-        let bytes = alert::event_bytes(&event);
+        let bytes = alert_types::event_bytes(&event);
         self.bytes += bytes;
         self.events.insert(number, Held { event, bytes, pending: 0 });
     }
@@ -185,7 +185,7 @@ impl Outbox {
         let lane = self.lanes.entry((stored.topic.clone(), stored.handler.id.clone())).or_default();
         lane.bytes += held.bytes;
         lane.pending.insert(id);
-        if alert::waits(&stored.handler.kind) {
+        if alert_types::waits(&stored.handler.kind) {
             let window = (stored.topic.clone(), stored.handler.id.clone());
             self.changed_windows.insert(window.clone());
             self.windows.entry(window).or_default().insert((stored.created, id));
@@ -292,7 +292,7 @@ impl Outbox {
     pub fn give_up(&mut self, id: DeliveryId, reason: DropReason) -> Option<Dropped> {
         let event = self.events.get(&self.deliveries.get(&id.0)?.event)?.event.clone();
         let Stored { topic, handler, error, .. } = self.remove(id)?;
-        let (handler, waited) = (handler.id.clone(), alert::waits(&handler.kind));
+        let (handler, waited) = (handler.id.clone(), alert_types::waits(&handler.kind));
         let lane = self.lanes.entry((topic.clone(), handler.clone())).or_default();
         *lane.dropped.entry(reason).or_default() += 1;
         self.changed.insert(Row::Lane(topic.clone(), handler.clone()));
@@ -317,7 +317,7 @@ impl Outbox {
         }
         // Users choose how long an aggregate waits.
         let too_old =
-            now.saturating_sub(stored.created) > limits.age_max && !alert::waits(&stored.handler.kind);
+            now.saturating_sub(stored.created) > limits.age_max && !alert_types::waits(&stored.handler.kind);
         too_old.then_some((DeliveryId(oldest), DropReason::Age))
     }
 
@@ -327,7 +327,7 @@ impl Outbox {
         };
         stored.attempts = attempts;
         stored.next_at = next_at;
-        stored.error = alert::clip(error, ERROR_BYTES_MAX).to_owned();
+        stored.error = alert_types::clip(error, ERROR_BYTES_MAX).to_owned();
         self.changed.insert(Row::Delivery(id.0));
     }
 

@@ -10,7 +10,7 @@ use crate::log::{GroupKey, MemberKey};
 use crate::results::{Content, Outcome};
 use crate::subscription::Mode;
 use crate::{Alert, Alerting, Hold};
-use alert::AlertKey;
+use alert_types::AlertKey;
 use model::{Event, Level, Name, Time};
 use routing::Notification;
 use std::borrow::Cow;
@@ -73,7 +73,7 @@ pub enum Reason {
 pub struct Planned {
     pub event: Arc<Event>,
     pub previous_level: Level,
-    /// See [`alert::Delivery::variant`].
+    /// See [`alert_types::Delivery::variant`].
     pub variant: u64,
     pub group: Option<Arc<Notification>>,
     pub content: Content,

@@ -10,7 +10,7 @@ use crate::plan::{Action, Context, Latest, Plan, Planned, Reason, members, plan}
 use crate::results::{Content, Outcome, PlanResult};
 use crate::{Alert, Alerting, Changes, Hold};
 use agenda::{Agenda, Trigger, Watch};
-use alert::{Delivery, DeliveryId, DropReason};
+use alert_types::{Delivery, DeliveryId, DropReason};
 use model::Time;
 use std::collections::{BTreeMap, BTreeSet};
 

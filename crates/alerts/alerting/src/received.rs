@@ -1,6 +1,6 @@
 //! Alerts that other programs send, such as Prometheus. They are in one topic, and end unless their senders renew them.
 
-use alert::Table;
+use alert_types::Table;
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
 use std::collections::BTreeSet;
 

@@ -2,8 +2,8 @@
 
 use crate::Hold;
 use crate::received::{self, RECEIVED};
-use alert::notification::{UTC_OFFSET, texts};
-use alert::{Ack, HandlerSpec, Labels, event_bytes};
+use alert_types::notification::{UTC_OFFSET, texts};
+use alert_types::{Ack, HandlerSpec, Labels, event_bytes};
 use model::{Event, EventState, Identity, Level, Name, Purpose, Row, TagSet, Time, Value};
 use routing::Severities;
 use serde::{Deserialize, Serialize};
@@ -109,7 +109,7 @@ impl Selected {
 
 impl Origin {
     fn of(event: &Event) -> Origin {
-        if alert::is_silent(event) {
+        if alert_types::is_silent(event) {
             return Origin::Silent;
         }
         // The recovery of an expired group names only its series.
@@ -186,7 +186,7 @@ impl Alert {
     }
 
     /// The topic that its source names, and its ID.
-    pub(crate) fn source_key(&self) -> alert::AlertKey {
+    pub(crate) fn source_key(&self) -> alert_types::AlertKey {
         (self.source.topic.clone(), self.state.id.as_str().into())
     }
 

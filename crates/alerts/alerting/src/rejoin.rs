@@ -2,7 +2,7 @@
 
 use crate::Alert;
 use crate::log::{GroupKey, LogEntry};
-use alert::{AlertKey, Table};
+use alert_types::{AlertKey, Table};
 use model::{Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

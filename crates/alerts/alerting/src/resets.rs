@@ -1,7 +1,7 @@
 //! Levels that a topic has and its alert node has not, because a user resolved the alert or the topic ignored an event. The
 //! shards give them to the nodes.
 
-use alert::AlertKey;
+use alert_types::AlertKey;
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

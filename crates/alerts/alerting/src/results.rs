@@ -1,7 +1,7 @@
 //! What a receiver's owner commits after it has acted on a plan.
 
 use crate::log::{Failure, GroupKey, Listed, Listing};
-use alert::{DeliveryId, DropReason};
+use alert_types::{DeliveryId, DropReason};
 use model::{Level, TagSet, Time};
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! What alerting knows of tasks, and the names of their anonymous topics.
 
-use alert::Table;
+use alert_types::Table;
 use model::Name;
 use serde::{Deserialize, Serialize};
 

@@ -13,8 +13,8 @@ use crate::resets::PendingResets;
 use crate::scripts::Scripts;
 use crate::subscription::{Subscription, Tree};
 use crate::{Alert, Hold, Topics};
-use alert::notification::Urgency;
-use alert::{AlertKey, Delivery, Handler, History, Labels, Role};
+use alert_types::notification::Urgency;
+use alert_types::{AlertKey, Delivery, Handler, History, Labels, Role};
 use model::{Level, Name, Time};
 use routing::Severities;
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ pub struct Alerting {
     /// The default urgency of received alerts. It outlasts the tree that chose it.
     pub urgency: Urgency,
     pub groups: Groups,
-    pub trial: alert::Tracked<crate::Trial>,
+    pub trial: alert_types::Tracked<crate::Trial>,
     pub(crate) displaced: Displaced,
     pub(crate) changes: Changes,
 }

@@ -1,6 +1,6 @@
 //! What a handler or an integration of the routing tree is notified of, and when.
 
-use alert::{Escalate, Handler, HandlerSpec, RECEIVER, RECEIVER_PREFIX, Role};
+use alert_types::{Escalate, Handler, HandlerSpec, RECEIVER, RECEIVER_PREFIX, Role};
 use model::Name;
 use routing::{Integration, Routes};
 use std::collections::BTreeMap;

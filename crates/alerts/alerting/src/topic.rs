@@ -3,7 +3,7 @@
 
 use crate::Alert;
 use crate::indexed::IndexedMap;
-use alert::{Ack, Handler, HandlerSpec};
+use alert_types::{Ack, Handler, HandlerSpec};
 use model::{EventState, Level, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -152,7 +152,7 @@ impl Topic {
     pub(crate) fn bound(&self, alert: &mut Alert) {
         let left = TEXT_BYTES_MAX.saturating_sub(self.text_bytes);
         if alert.text_bytes() > left {
-            let message = alert::clip(&alert.state.message, left.max(MESSAGE_BYTES_MIN)).to_owned();
+            let message = alert_types::clip(&alert.state.message, left.max(MESSAGE_BYTES_MIN)).to_owned();
             let id = alert.state.id.clone();
             alert.state = Arc::new(EventState { id, message, details: String::new(), ..*alert.state });
         }

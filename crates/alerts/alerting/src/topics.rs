@@ -3,7 +3,7 @@
 use crate::indexed::Changed;
 use crate::record::Source;
 use crate::{Alert, Topic};
-use alert::{AlertKey, Handler};
+use alert_types::{AlertKey, Handler};
 use model::{Level, Name};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,7 +5,7 @@ mod endings;
 
 use crate::common;
 use crate::common::{Member, event, handler};
-use alert::{Delivery, HandlerSpec, SilenceSpec};
+use alert_types::{Delivery, HandlerSpec, SilenceSpec};
 use alerting::{Error, Reason, Verdict};
 use catalog::{Catalog, Command, OutboxLimits, Outcome, Published, Rejection};
 use model::{Event, Inhibitor, Level, Purpose, TagSet};
@@ -638,7 +638,7 @@ fn a_lost_delivery_is_kept_with_its_alert() {
     // It is given up when the alert is over.
     member.publish(at(2, &["t"], Level::Ok));
     let error = "connection refused".to_owned();
-    member.apply(Command::GiveUp { id, reason: alert::DropReason::Age, error }).expect("never refused");
+    member.apply(Command::GiveUp { id, reason: alert_types::DropReason::Age, error }).expect("never refused");
     assert_eq!((failing(&member), lost(&member)), (None, 0), "the recovery is not lost");
     let (_, change, kept) = member.catalog().history().with_losses().next().expect("it stays in the history");
     assert_eq!((change.level, &*kept[0].handler, kept[0].count), (Level::Critical, "h", 1));

@@ -9,8 +9,8 @@ mod trial;
 
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence};
-use alert::HandlerSpec;
-use alert::notification::Occasion;
+use alert_types::HandlerSpec;
+use alert_types::notification::Occasion;
 use catalog::rejoin::Report;
 use catalog::{Command, OutboxLimits};
 use model::Level::{self, Critical, Ok, Warning};
@@ -325,7 +325,7 @@ fn a_new_handler_that_refuses_a_repeated_event_gets_the_state() {
         .apply(Command::DefineHandler { topic: "cpu".into(), handler })
         .level("a", Critical);
     let id = story.member.catalog.deliveries().next().unwrap().id;
-    story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "404".into() });
+    story.apply(Command::GiveUp { id, reason: alert_types::DropReason::Refused, error: "404".into() });
     assert_eq!(story.until(50).got, ["10 new +a"]);
 }
 

@@ -1,7 +1,7 @@
 //! Topics and their queues, by example.
 
 use crate::common::{Member, event, handler, task};
-use alert::{DeliveryId, DropReason};
+use alert_types::{DeliveryId, DropReason};
 use alerting::Reason;
 use catalog::{Command, Error, OutboxLimits, Outcome, Rejection, Status, TaskPatch};
 use model::Level;
@@ -153,10 +153,10 @@ fn handlers_are_checked() {
         ("a b", vec![], "handler topic must contain only letters"),
         ("t", vec![handler("a b")], "handler ID must contain only letters"),
         ("t", vec![handler("h"), handler("h")], "handler with ID \"h\" already exists"),
-        ("t", vec![alert::HandlerSpec { kind: "".into(), ..handler("h") }], "Kind must not be empty"),
+        ("t", vec![alert_types::HandlerSpec { kind: "".into(), ..handler("h") }], "Kind must not be empty"),
         (
             "t",
-            vec![alert::HandlerSpec { matching: "nope(".into(), ..handler("h") }],
+            vec![alert_types::HandlerSpec { matching: "nope(".into(), ..handler("h") }],
             "invalid match expression",
         ),
     ] {
@@ -231,12 +231,12 @@ fn what_waits_is_counted_once_however_many_handlers_it_waits_for() {
     let made = member.publish(vec![critical(1), critical(2)], OutboxLimits::default()).deliveries;
     assert_eq!(
         (made.len(), member.catalog.alerting().outbox.bytes),
-        (4, 2 * alert::event_bytes(&critical(1)))
+        (4, 2 * alert_types::event_bytes(&critical(1)))
     );
     member.restart();
-    assert_eq!(member.catalog.alerting().outbox.bytes, 2 * alert::event_bytes(&critical(1)));
+    assert_eq!(member.catalog.alerting().outbox.bytes, 2 * alert_types::event_bytes(&critical(1)));
     for (delivery, left) in made.iter().zip([2, 1, 1, 0]) {
         member.apply(&Command::Delivered { ids: vec![delivery.id] }).expect("never refused");
-        assert_eq!(member.catalog.alerting().outbox.bytes, left * alert::event_bytes(&critical(1)));
+        assert_eq!(member.catalog.alerting().outbox.bytes, left * alert_types::event_bytes(&critical(1)));
     }
 }

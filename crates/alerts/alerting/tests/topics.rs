@@ -2,7 +2,7 @@
 
 use crate::common::owner::Owner;
 use crate::common::{Member, event, handler, silence};
-use alert::{DropReason, HandlerSpec};
+use alert_types::{DropReason, HandlerSpec};
 use alerting::received::{self, RECEIVED, RECEIVED_MAX};
 use alerting::{Alerting, Order, Published, RECOVERED_MAX, Terms, Verdict};
 use catalog::{Command, OutboxLimits};

@@ -3,7 +3,7 @@
 use crate::Retry;
 use crate::deliver::{span, wall_clock};
 use crate::message::is_summary;
-use alert::{AlertKey, Delivery};
+use alert_types::{AlertKey, Delivery};
 use config::Config;
 use parking_lot::Mutex;
 use std::pin::Pin;

@@ -1,7 +1,7 @@
 //! Reads the file that defines a topic handler, and finds what is valid in a definition but does not do what it says.
 
 use crate::{KINDS, OptionDef, OptionKind, Secrets};
-use alert::{HandlerSpec, Matcher};
+use alert_types::{HandlerSpec, Matcher};
 use files::Document;
 use serde_json::{Map, Value};
 

@@ -17,8 +17,8 @@ pub use stats::LaneStats;
 
 use crate::trial::Gate;
 use crate::{Handlers, Rendering, Retry, Service, ServiceTest, Services, Unusable, service_test};
-use alert::spec::Options;
-use alert::{AlertKey, Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert_types::spec::Options;
+use alert_types::{AlertKey, Delivery, DeliveryId, DropReason, HandlerSpec};
 use arc_swap::ArcSwap;
 use lane::Lane;
 use model::{Name, Time};
@@ -264,7 +264,8 @@ impl Deliverer {
         let before = handlers.services().routes.swap(routes.cloned());
         if before.as_ref().map(Arc::as_ptr) != routes.map(Arc::as_ptr) {
             let lanes = self.shared.lanes.lock();
-            let routed = lanes.iter().filter(|((topic, _), _)| topic.starts_with(alert::RECEIVER_PREFIX));
+            let routed =
+                lanes.iter().filter(|((topic, _), _)| topic.starts_with(alert_types::RECEIVER_PREFIX));
             routed.for_each(|(_, lane)| lane.rebuild(&handlers));
         }
     }

@@ -1,6 +1,6 @@
 //! Services whose API is about to end.
 
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use config::Config;
 
 /// Warns if the configuration sends a handler's alerts to an API whose end has been announced.

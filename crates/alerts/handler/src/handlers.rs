@@ -44,7 +44,7 @@ use crate::options::Options;
 use crate::service_test::{self, TestOption};
 use crate::settings;
 use crate::{DeliveryError, Error, OptionDef, Unusable};
-use alert::{Delivery, HandlerSpec};
+use alert_types::{Delivery, HandlerSpec};
 use arc_swap::ArcSwapOption;
 use config::Config;
 use pipeline::nodes::alert::handlers::{GlobalHandlers, InlineKind, Method, Property};
@@ -285,18 +285,20 @@ impl Handlers {
     /// kind is checked too, because it is stored all the same.
     pub fn build(&self, spec: &HandlerSpec) -> Built {
         let kind = find(&spec.kind)?;
-        let invalid = |error: alert::Error| Error::Invalid(error.to_string());
+        let invalid = |error: alert_types::Error| Error::Invalid(error.to_string());
         let mut own = spec.options.clone();
         // These concern the planner.
         if kind.method.is_some() {
             own.retain(|name, _| {
-                ![alert::REPEAT_INTERVAL, alert::CATCH_UP].iter().any(|own| name.eq_ignore_ascii_case(own))
+                ![alert_types::REPEAT_INTERVAL, alert_types::CATCH_UP]
+                    .iter()
+                    .any(|own| name.eq_ignore_ascii_case(own))
             });
         }
         let options = Options::check(kind.name, kind.config, kind.options, &own)?;
-        alert::Role::of(spec).map_err(invalid)?;
-        alert::role::repeat_interval(spec).map_err(invalid)?;
-        alert::catches_up(spec).map_err(invalid)?;
+        alert_types::Role::of(spec).map_err(invalid)?;
+        alert_types::role::repeat_interval(spec).map_err(invalid)?;
+        alert_types::catches_up(spec).map_err(invalid)?;
         let handler = (kind.build)(&options, &self.services)?;
         if self.is_disabled(kind.name) {
             return Err(Error::Disabled(kind.name.to_owned()));

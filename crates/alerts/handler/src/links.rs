@@ -3,7 +3,7 @@
 use crate::markup::Markup;
 use crate::message::is_summary;
 use crate::service_test;
-use alert::Delivery;
+use alert_types::Delivery;
 use config::Config;
 use model::TagSet;
 use routing::Notification;
@@ -59,7 +59,7 @@ impl Links {
     }
 
     /// Tasks may share an ID. `alertname` is the task, unless a tag overrides it.
-    pub fn routed(&self, (topic, id): &alert::AlertKey, alert: &routing::Alert) -> Option<String> {
+    pub fn routed(&self, (topic, id): &alert_types::AlertKey, alert: &routing::Alert) -> Option<String> {
         self.base.as_ref()?;
         let Some(task) = alert.labels.get("alertname") else { return self.alert(topic, id) };
         self.console(&format!("/alert?topic={}&id={}&task={}", escape(topic), escape(id), escape(task)))
@@ -76,9 +76,9 @@ impl Links {
         let is_simple = |name: &str| name.chars().all(|c| c.is_alphanumeric() || "_-./".contains(c));
         let tags = tags.iter().filter(|(name, _)| is_simple(name)).map(|(name, value)| {
             let prefix = if ["topic", "id", "level"].contains(&name) { "tag:" } else { "" };
-            format!("{prefix}{name}={}", alert::labels::quoted(value))
+            format!("{prefix}{name}={}", alert_types::labels::quoted(value))
         });
-        let topic = topic.map(|topic| format!("topic={}", alert::labels::quoted(topic)));
+        let topic = topic.map(|topic| format!("topic={}", alert_types::labels::quoted(topic)));
         match topic.into_iter().chain(tags).collect::<Vec<_>>().join(" ") {
             query if query.is_empty() => self.console(""),
             query => self.console(&format!("?q={}", escape(&query))),

@@ -153,16 +153,16 @@ impl<'a> Options<'a> {
 
     /// Zero when the option is absent.
     pub fn int(&self, option: &'static str) -> Result<i64, Error> {
-        Ok(self.read(option, OptionKind::Int, alert::spec::integer)?.unwrap_or_default())
+        Ok(self.read(option, OptionKind::Int, alert_types::spec::integer)?.unwrap_or_default())
     }
 
     /// The number of the chosen name. 0 when the option is absent.
     pub fn choice(&self, option: &'static str, names: &'static [&'static str]) -> Result<usize, Error> {
         let read = |value: &Value| match value {
             Value::String(name) => names.iter().position(|known| known.split('|').any(|known| known == name)),
-            value => {
-                usize::try_from(alert::spec::integer(value)?).ok().filter(|number| *number < names.len())
-            }
+            value => usize::try_from(alert_types::spec::integer(value)?)
+                .ok()
+                .filter(|number| *number < names.len()),
         };
         let chosen = self.read(option, OptionKind::Choice(names), read);
         chosen.map(Option::unwrap_or_default)
@@ -177,7 +177,7 @@ impl<'a> Options<'a> {
         self.read(option, OptionKind::Duration, |value| {
             let nanos = match value {
                 Value::String(text) => tick::duration::parse_influx(text).ok()?,
-                value => alert::spec::integer(value)?,
+                value => alert_types::spec::integer(value)?,
             };
             u64::try_from(nanos).ok().map(Duration::from_nanos)
         })
@@ -187,7 +187,7 @@ impl<'a> Options<'a> {
         self.read(option, OptionKind::Mode, |value| {
             let mode = match value {
                 Value::String(text) => u32::from_str_radix(text, 8).ok()?,
-                value => u32::try_from(alert::spec::integer(value)?).ok()?,
+                value => u32::try_from(alert_types::spec::integer(value)?).ok()?,
             };
             (mode <= 0o7777).then_some(mode)
         })

@@ -28,7 +28,7 @@ pub use file::{parse, read, read_with};
 use crate::destination::Destination;
 use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
 use crate::{Error, Unusable};
-use alert::{Delivery, HandlerSpec};
+use alert_types::{Delivery, HandlerSpec};
 use group::{Group, Surroundings};
 use model::Level;
 use routing::{Findings, Integration, Problems, Routes, Section};

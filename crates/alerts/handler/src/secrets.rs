@@ -2,8 +2,8 @@
 
 use crate::options::is_same;
 use crate::{KINDS, OptionDef};
-use alert::HandlerSpec;
-use alert::spec::Options;
+use alert_types::HandlerSpec;
+use alert_types::spec::Options;
 use serde_json::Value;
 
 pub(crate) use routing::secrets::HIDDEN;

@@ -1,7 +1,7 @@
 //! Tests of services (`kapacitor service-tests`): the handler of the service sends an event at once.
 
 use crate::{KINDS, Kind, settings};
-use alert::{Delivery, DeliveryId, HandlerSpec};
+use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use config::Config;
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time};
 use serde_json::{Map, Value};

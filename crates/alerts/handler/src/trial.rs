@@ -78,7 +78,7 @@ impl Gate {
             return false;
         }
         let (source, what) = describe();
-        let [source, what] = [source, what].map(|text| alert::clip(&text, TEXT_BYTES_MAX).to_owned());
+        let [source, what] = [source, what].map(|text| alert_types::clip(&text, TEXT_BYTES_MAX).to_owned());
         let mut all = self.withheld.lock();
         let withheld = all.entry(kind).or_default();
         withheld.count += 1;
@@ -89,7 +89,7 @@ impl Gate {
         true
     }
 
-    pub(crate) fn withholds_delivery(&self, delivery: &alert::Delivery) -> bool {
+    pub(crate) fn withholds_delivery(&self, delivery: &alert_types::Delivery) -> bool {
         self.withholds(Kind::Notification, || {
             let state = &delivery.event.state;
             let what = format!("{} {}: {}", state.level.name(), state.id, state.message);

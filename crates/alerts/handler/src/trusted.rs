@@ -5,7 +5,7 @@ use model::{Event, Value};
 use pipeline::Task;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::GraphNode;
-use pipeline::nodes::{alert::Alert, default::Defaults, eval::Eval, influxql, sideload};
+use pipeline::nodes::{alert_types::Alert, default::Defaults, eval::Eval, influxql, sideload};
 use std::any::Any;
 use std::collections::BTreeSet;
 use tick::ast::{Expr, ExprKind};

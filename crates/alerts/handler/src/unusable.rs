@@ -4,7 +4,7 @@
 use crate::handlers::{Built, Handlers, find};
 use crate::web::unusable;
 use crate::{Error, KINDS, service_test};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub type Service = &'static str;
 impl Handlers {
     /// The handler of a definition that was accepted before. If it cannot work now, its attempts fail and are repeated.
     pub(crate) fn accepted(&self, spec: &HandlerSpec) -> Built {
-        let is_routed = *spec.kind == *alert::RECEIVER;
+        let is_routed = *spec.kind == *alert_types::RECEIVER;
         match if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) } {
             Err(error @ Error::Disabled(_)) => Err(error),
             Err(error) => unusable(error.to_string()),

@@ -60,7 +60,7 @@ impl Object for EventView<'_> {
     }
 
     fn json(&self, out: &mut String) -> Encoded {
-        put_json(out, alert::event_json(self.event, self.previous_level))
+        put_json(out, alert_types::event_json(self.event, self.previous_level))
     }
 }
 
@@ -95,7 +95,7 @@ impl Object for ResultView<'_> {
 
     fn json(&self, out: &mut String) -> Encoded {
         let mut bytes = Vec::new();
-        alert::payload::result_json(self.rows, &mut bytes);
+        alert_types::payload::result_json(self.rows, &mut bytes);
         put_json(out, bytes)
     }
 }
@@ -151,7 +151,7 @@ impl Object for RowView<'_> {
 
     fn json(&self, out: &mut String) -> Encoded {
         let mut bytes = Vec::new();
-        alert::row_json(self.row, &mut bytes);
+        alert_types::row_json(self.row, &mut bytes);
         put_json(out, bytes)
     }
 }

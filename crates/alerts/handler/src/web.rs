@@ -7,7 +7,7 @@ use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
 use crate::transport::{Transport, TransportSettings, credentials};
 use crate::{DeliveryError, Error, Unusable, multipart, service_test};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::{Tls, beginning, retry_after};
 use model::{Row, Time};
 use reqwest::{Method, Response, StatusCode, Url};
@@ -456,7 +456,7 @@ pub(crate) fn seconds(time: Time) -> i64 {
 /// RFC 3339.
 pub(crate) fn time(time: Time) -> Value {
     let mut json = Vec::new();
-    alert::json::time(&mut json, time);
+    alert_types::json::time(&mut json, time);
     serde_json::from_slice(&json).unwrap_or_default()
 }
 
@@ -467,7 +467,7 @@ pub(crate) fn data(delivery: &Delivery) -> Value {
 
 pub(crate) fn rows(rows: &[Row]) -> Value {
     let mut json = Vec::new();
-    alert::payload::result_json(rows, &mut json);
+    alert_types::payload::result_json(rows, &mut json);
     // Our own JSON is valid.
     serde_json::from_slice(&json).unwrap_or_default()
 }

@@ -3,7 +3,7 @@
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec};
 use crate::links::{EXTERNAL_URL, PAGE, routed};
 use crate::services::{config, services};
-use alert::{AlertKey, Delivery};
+use alert_types::{AlertKey, Delivery};
 use config::Config;
 use handler::Rendering;
 use model::Level;

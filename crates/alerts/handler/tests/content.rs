@@ -2,7 +2,7 @@
 
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
-use alert::{Delivery, DropReason};
+use alert_types::{Delivery, DropReason};
 use handler::{AlertTemplates, Report};
 use model::{Event, Level, TagSet, Value as Field};
 use serde_json::{Value, json};

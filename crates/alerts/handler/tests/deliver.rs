@@ -2,7 +2,7 @@
 
 use crate::common;
 use crate::common::{LIMIT, Receiver, Rig, delivery, fast, post, spec};
-use alert::{DeliveryId, DropReason};
+use alert_types::{DeliveryId, DropReason};
 use handler::{LaneStats, Report, Services, Settings};
 use model::{Level, Name};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use crate::common::peer::{Certificate, Peer, has_module};
 use crate::common::{Receiver, Rig, delivery, fast, idempotency_key, spec};
 use crate::links::PAGE;
-use alert::DropReason;
+use alert_types::DropReason;
 use config::Config;
 use config::tables::Smtp;
 use handler::{Report, Services};

@@ -1,7 +1,7 @@
 //! Each kind of handler against the real thing: files, programs, sockets.
 
 use crate::common::{LIMIT, Receiver, Rig, delivery, fast, idempotency_key, now, payload, post, spec};
-use alert::DropReason;
+use alert_types::DropReason;
 use handler::{Endpoint, Report, Services};
 use model::Level;
 use serde_json::json;
@@ -29,7 +29,7 @@ async fn log_appends_lines_with_the_mode_asked_for() {
         rig.submit(1, "e", Level::Critical, &spec);
         rig.submit(2, "e", Level::Ok, &spec);
         assert_eq!(rig.delivered(2).await, [1, 2]);
-        rig.deliverer.forget([1, 2].map(alert::DeliveryId));
+        rig.deliverer.forget([1, 2].map(alert_types::DeliveryId));
         let text = std::fs::read_to_string(&path).expect("written");
         assert_eq!(text, payload(1, "e", Level::Critical) + "\n" + &payload(2, "e", Level::Ok) + "\n");
         let about = std::fs::metadata(&path).expect("written");
@@ -116,7 +116,7 @@ async fn exec_that_fails_is_run_a_few_times() {
     let Report::Failed { attempts: 1, next_at, .. } = rig.report().await else { panic!("it is tried again") };
     assert!(next_at >= begun + 5_000_000_000, "a service behind it may be back by then");
 
-    let last = alert::Delivery { attempts: 4, ..delivery(2, "f", Level::Warning, &spec) };
+    let last = alert_types::Delivery { attempts: 4, ..delivery(2, "f", Level::Warning, &spec) };
     assert!(rig.deliverer.submit(last));
     let Report::Dropped { reason, error, .. } = rig.outcome().await else { panic!("it cannot succeed") };
     assert_eq!(reason, DropReason::Attempts);

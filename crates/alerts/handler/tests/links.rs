@@ -2,7 +2,7 @@
 
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
-use alert::Delivery;
+use alert_types::Delivery;
 use model::{Event, Identity, Level, TagSet, Value as Field};
 use routing::{Alert, Notification};
 use serde_json::{Value, json};
@@ -196,7 +196,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         ..Notification::default()
     };
     let id = &routes.receivers["ops"][0].id;
-    let handler = spec(id, alert::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));
+    let handler = spec(id, alert_types::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));
     let event = Arc::new(group.summary(Identity::default(), Level::Ok));
     Delivery {
         event,

@@ -2,7 +2,7 @@
 
 use crate::common;
 use crate::common::{Receiver, Rig, delivery, fast, post};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use catalog::{Catalog, Command, OutboxLimits, Outcome};
 use handler::Report;
 use model::{Event, Level};

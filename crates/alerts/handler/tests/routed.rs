@@ -3,8 +3,8 @@
 use crate::common::{Receiver, Request, Rig, fast};
 use crate::links::routed;
 use crate::services::{config, services};
-use alert::incident::Incident;
-use alert::notification::{Notification, Occasion, Urgency};
+use alert_types::incident::Incident;
+use alert_types::notification::{Notification, Occasion, Urgency};
 use model::{Level, TagSet};
 use serde_json::{Value, json};
 use std::sync::Arc;

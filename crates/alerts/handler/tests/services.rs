@@ -2,7 +2,7 @@
 
 use crate::common::peer::Peer;
 use crate::common::{LIMIT, Receiver, Request, Rig, fast, now, spec, telegram};
-use alert::DropReason;
+use alert_types::DropReason;
 use config::Config;
 use config::tables as t;
 use handler::{Report, Services};

@@ -1,6 +1,6 @@
 //! What users call rules, receivers and holds.
 
-use alert::{Labels, RECEIVER_PREFIX, Role};
+use alert_types::{Labels, RECEIVER_PREFIX, Role};
 use alerting::received::RECEIVED;
 use alerting::{Alerting, Hold};
 use catalog::Task;

@@ -2,8 +2,8 @@
 
 use crate::names::is_routed;
 use crate::{MINUTE, duration, timestamp};
-use alert::history::{CHANGES_MAX, CHANGES_OF_ALERT_MAX};
-use alert::{Change, Labels};
+use alert_types::history::{CHANGES_MAX, CHANGES_OF_ALERT_MAX};
+use alert_types::{Change, Labels};
 use alerting::Alerting;
 use api_types::{Noise, NoiseOrder, NoiseReport, Saving};
 use model::{Level, Name, Time};

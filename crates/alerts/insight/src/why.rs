@@ -5,8 +5,8 @@ mod delivery;
 mod input;
 
 use crate::timestamp;
-use alert::labels::Matcher;
-use alert::silence::MATCHERS_MAX;
+use alert_types::labels::Matcher;
+use alert_types::silence::MATCHERS_MAX;
 use alerting::Alerting;
 use api_types::{Stage, Step, Stop, Why};
 use catalog::Status;

@@ -1,7 +1,7 @@
 //! The matchers of routes and inhibition rules. Unlike in silences, no label name is reserved.
 
 use crate::Section;
-use alert::labels::{self, operator, quoted};
+use alert_types::labels::{self, operator, quoted};
 use model::TagSet;
 
 #[derive(Clone, Debug)]

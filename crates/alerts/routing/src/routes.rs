@@ -4,7 +4,7 @@ use crate::inhibition::Rule;
 use crate::intervals::Interval;
 use crate::tree::{Known, Route};
 use crate::{Findings, Problems, Section, Severities, templates};
-use alert::notification::Urgency;
+use alert_types::notification::Urgency;
 use model::{Name, TagSet, Time};
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 mod functions;
 
 use crate::{Alert, Notification};
-use alert::notification::Urgency;
+use alert_types::notification::Urgency;
 use functions::Arenas;
 use model::{TagSet, Time};
 use std::sync::Arc;

@@ -77,7 +77,7 @@ impl Finding {
             id: format!("{}{separator}{}", kind.name(), pairs.join(",")),
             tags: TagSet::new(subject.iter().copied().chain([(KIND_TAG, kind.name())])),
             level,
-            message: format!("Farad: {}", alert::clip(message, MESSAGE_BYTES_MAX)),
+            message: format!("Farad: {}", alert_types::clip(message, MESSAGE_BYTES_MAX)),
             advice: advice.to_owned(),
         }
     }

@@ -356,7 +356,7 @@ fn checks_of_values() {
 #[test]
 fn files_of_packages_suit_telegraf() {
     for name in ["docker", "packages"] {
-        let path = format!("{}/../../deploy/{name}/kapacitor.conf", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../../../deploy/{name}/kapacitor.conf", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path).expect("the file");
         let (config, _) = Config::from_toml(&text).expect("a valid file");
         assert_eq!(config.default_retention_policy, "autogen", "{name}");

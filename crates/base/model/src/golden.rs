@@ -22,9 +22,9 @@ fn formats_are_unchanged() {
         samples.require_types("model", &[]);
         samples.bytes("tag set", TagSet::new([("host", "a"), ("long", &"x".repeat(130))]).as_bytes());
 
-        samples.constants("entry constants", "model/src/codec.rs");
-        samples.constants("column constants", "model/src/codec/column.rs");
-        samples.constants("packing constants", "model/src/codec/pack.rs");
+        samples.constants("entry constants", "base/model/src/codec.rs");
+        samples.constants("column constants", "base/model/src/codec/column.rs");
+        samples.constants("packing constants", "base/model/src/codec/pack.rs");
         entries(samples);
     });
 }

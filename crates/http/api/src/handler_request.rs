@@ -2,7 +2,7 @@
 
 use crate::go_json::member;
 use crate::json_patch::kind;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use alerting::Topic;
 use catalog::Catalog;
 use engine::Engine;
@@ -36,14 +36,14 @@ pub fn specs<'c>(catalog: &'c Catalog, name: &str) -> impl Iterator<Item = &'c H
 /// Makes the checks that Kapacitor makes first.
 pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
     let invalid = |why: String| format!("invalid handler spec: {why}");
-    if alert::check_topic_name(topic).is_err() {
+    if alert_types::check_topic_name(topic).is_err() {
         // Kapacitor's error names the handler, not the topic.
-        let wrong = alert::Error::TopicName(spec.id.to_string());
+        let wrong = alert_types::Error::TopicName(spec.id.to_string());
         return Err(invalid(wrong.to_string()));
     }
-    alert::check_handler_id(&spec.id).map_err(|error| invalid(error.to_string()))?;
+    alert_types::check_handler_id(&spec.id).map_err(|error| invalid(error.to_string()))?;
     if spec.kind.is_empty() {
-        return Err(invalid(alert::Error::NoKind.to_string()));
+        return Err(invalid(alert_types::Error::NoKind.to_string()));
     }
     Ok(())
 }

@@ -33,7 +33,7 @@ pub fn pretty_list<I: Iterator<Item: Serialize> + Send + 'static>(
     begin.truncate(begin.len() - 2);
     begin.push(b',');
     new_line(&mut begin, Some(1));
-    alert::json::string(&mut begin, name);
+    alert_types::json::string(&mut begin, name);
     begin.extend_from_slice(b": [");
     let is_empty = items.peek().is_none();
     new_line(&mut begin, if is_empty { None } else { Some(2) });
@@ -76,14 +76,14 @@ fn write(out: &mut Vec<u8>, value: &Value, depth: Option<usize>) {
         Value::Bool(true) => out.extend_from_slice(b"true"),
         Value::Bool(false) => out.extend_from_slice(b"false"),
         Value::Number(number) => write_number(out, number),
-        Value::String(text) => alert::json::string(out, text),
+        Value::String(text) => alert_types::json::string(out, text),
         Value::Array(items) => {
             let write_item = |out: &mut Vec<u8>, item: &Value, depth| write(out, item, depth);
             write_list(out, [b'[', b']'], items, depth, write_item);
         }
         Value::Object(members) => {
             let write_member = |out: &mut Vec<u8>, (key, value): (&String, &Value), depth: Option<usize>| {
-                alert::json::string(out, key);
+                alert_types::json::string(out, key);
                 out.extend_from_slice(if depth.is_some() { b": " } else { b":" });
                 write(out, value, depth);
             };

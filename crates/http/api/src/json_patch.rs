@@ -64,7 +64,7 @@ impl Patch {
                 other => return Err(format!("Unexpected kind: {other}")),
             }
             // Each copy can double size and depth, so that a check at the end would come too late.
-            alert::spec::check_bounds(document).map_err(|error| error.to_string())?;
+            alert_types::spec::check_bounds(document).map_err(|error| error.to_string())?;
         }
         Ok(())
     }

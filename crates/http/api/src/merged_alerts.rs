@@ -1,9 +1,9 @@
 //! An alert as lists show it: once, however many topics have a record of it.
 
 use crate::error::ApiError;
-use alert::labels::Matcher;
-use alert::silence::MATCHERS_MAX;
-use alert::{Ack, Change, Labels, Lost};
+use alert_types::labels::Matcher;
+use alert_types::silence::MATCHERS_MAX;
+use alert_types::{Ack, Change, Labels, Lost};
 use alerting::groups::{Group, GroupName};
 use alerting::log::MemberKey;
 use alerting::received::RECEIVED;

@@ -2,8 +2,8 @@
 
 use crate::reply::{Content, Reply};
 use auth::oidc::CALLBACK;
-use console::login::Login;
-use console::{Frame, Markup, Place};
+use console_pages::login::Login;
+use console_pages::{Frame, Markup, Place};
 use http::request::Parts;
 use http::{Method, StatusCode};
 
@@ -33,18 +33,18 @@ pub fn is_open_page(path: &str) -> bool {
 
 /// `address` if it is a console page, or else the first page: a login must not redirect to another site.
 pub fn own_page(address: &str) -> &str {
-    let below = address.strip_prefix(console::url::ROOT);
-    if below.is_some_and(|below| below.starts_with(['/', '?'])) { address } else { console::url::ROOT }
+    let below = address.strip_prefix(console_pages::url::ROOT);
+    if below.is_some_and(|below| below.starts_with(['/', '?'])) { address } else { console_pages::url::ROOT }
 }
 
 /// A page that names no user.
 pub fn anonymous(status: StatusCode, title: &str, content: &Markup) -> Reply {
     let frame = Frame { title, place: Place::Other, user: None, is_live: false };
-    Reply::new(status, Content::Page, console::page(&frame, content))
+    Reply::new(status, Content::Page, console_pages::page(&frame, content))
 }
 
 pub fn login(status: StatusCode, login: &Login<'_>) -> Reply {
-    anonymous(status, "Log in", &console::login::form(login))
+    anonymous(status, "Log in", &console_pages::login::form(login))
 }
 
 /// Leads somebody without a session to the login, and then back. A form is answered with a page that says how
@@ -53,10 +53,10 @@ pub fn log_in_first(parts: &Parts) -> Reply {
     let address = parts.uri.path_and_query().map_or("", |address| address.as_str());
     if parts.method == Method::POST && !is_typing(parts.uri.path()) {
         // With 401, the browser would ask for a password by itself.
-        return anonymous(StatusCode::FORBIDDEN, "Logged out", &console::login::logged_out());
+        return anonymous(StatusCode::FORBIDDEN, "Logged out", &console_pages::login::logged_out());
     }
     let back = if parts.method == Method::GET { address } else { "" };
-    Reply::see_other(&console::url::page(&["login"], &[("back", back)]))
+    Reply::see_other(&console_pages::url::page(&["login"], &[("back", back)]))
 }
 
 /// An error of the API as a page for a user. Other answers stay as they are.
@@ -67,7 +67,7 @@ pub fn readable(reply: Reply, user: Option<&str>) -> Reply {
     let text = reply.error_text();
     let title = reply.status.canonical_reason().unwrap_or("Error");
     let frame = Frame { title, place: Place::Other, user, is_live: false };
-    let body = console::page(&frame, &console::frame::failed(title, &text));
+    let body = console_pages::page(&frame, &console_pages::frame::failed(title, &text));
     Reply { content: Content::Page, body: body.into(), ..reply }
 }
 

@@ -3,8 +3,8 @@
 use crate::error::ApiError;
 use crate::fields::{moment, span};
 use crate::task_request::given;
-use alert::SilenceSpec;
-use alert::silence::{DAY, Zone};
+use alert_types::SilenceSpec;
+use alert_types::silence::{DAY, Zone};
 use api_types::NewSilence;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

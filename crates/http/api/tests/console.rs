@@ -1,4 +1,4 @@
-//! The console over a socket: who may see and change what, and the way from data to an alert. The crate `console` tests the
+//! The console over a socket: who may see and change what, and the way from data to an alert. The crate `console-pages` tests the
 //! pages themselves, and `node/tests/console.rs` has a browser use them.
 
 mod alerts;
@@ -17,7 +17,7 @@ use tokio::net::{TcpSocket, TcpStream};
 const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
 
 fn form(pairs: &[(&str, &str)]) -> Vec<u8> {
-    let page = console::url::page(&[], pairs);
+    let page = console_pages::url::page(&[], pairs);
     page.split_once('?').map_or("", |(_, form)| form).as_bytes().to_vec()
 }
 

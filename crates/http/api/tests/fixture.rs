@@ -153,7 +153,7 @@ impl Fixture {
         let serving = tokio::spawn(serve(
             listener.with_tls(tls),
             backend,
-            api_console::routes(),
+            console_routes::routes(),
             settings,
             log.clone(),
             stopped,

@@ -1,17 +1,17 @@
 //! The pages of tasks and the cluster, with names that would be markup, leave an attribute or turn a line around.
 
-use console::cluster::{Cluster, Lane, Member, Problem as Fault, Shard};
-use console::editor::Problem;
-use console::graph::Node;
-use console::login::Login;
-use console::node::History;
-use console::start::{Draft, Measurement, Start};
-use console::task::{Detail, New, Reason, Script, Task};
-use console::tasks::{Row, State, Tasks, Trend};
-use console::template::Template;
-use console::trial::{Choice, Comparison, Tried};
-use console::url::Query;
-use console::{Frame, Markup, Place, page};
+use console_pages::cluster::{Cluster, Lane, Member, Problem as Fault, Shard};
+use console_pages::editor::Problem;
+use console_pages::graph::Node;
+use console_pages::login::Login;
+use console_pages::node::History;
+use console_pages::start::{Draft, Measurement, Start};
+use console_pages::task::{Detail, New, Reason, Script, Task};
+use console_pages::tasks::{Row, State, Tasks, Trend};
+use console_pages::template::Template;
+use console_pages::trial::{Choice, Comparison, Tried};
+use console_pages::url::Query;
+use console_pages::{Frame, Markup, Place, page};
 use jiff::tz::TimeZone;
 use model::{Level, TagSet, Value};
 use std::collections::BTreeMap;
@@ -39,8 +39,8 @@ fn script() -> Script {
     Script { text: evil(), problems, notice: evil(), is_unsaved: true }
 }
 
-fn row() -> console::alerts::Alert {
-    console::alerts::Alert {
+fn row() -> console_pages::alerts::Alert {
+    console_pages::alerts::Alert {
         topic: evil(),
         id: evil(),
         key: evil(),
@@ -53,12 +53,12 @@ fn row() -> console::alerts::Alert {
 }
 
 fn alerts() -> Markup {
-    console::alerts::alerts(&console::alerts::Alerts {
+    console_pages::alerts::alerts(&console_pages::alerts::Alerts {
         query: query(),
         search: evil(),
         problems: vec![evil()],
         tags: vec![evil()],
-        groups: vec![console::alerts::Group {
+        groups: vec![console_pages::alerts::Group {
             name: evil(),
             term: evil(),
             counts: [0, 0, 2],
@@ -70,9 +70,9 @@ fn alerts() -> Markup {
     })
 }
 
-fn change() -> console::history::Change {
+fn change() -> console_pages::history::Change {
     let (from, to, remarks) = (Level::Ok, Level::Info, vec![evil()]);
-    console::history::Change {
+    console_pages::history::Change {
         id: evil(),
         topic: evil(),
         time: 1,
@@ -87,15 +87,21 @@ fn change() -> console::history::Change {
 
 fn history() -> Markup {
     let (problems, shown) = (vec![evil()], vec![change()]);
-    let history =
-        console::history::History { query: query(), search: evil(), problems, total: 1, page: 1, shown };
-    console::history::history(&history)
+    let history = console_pages::history::History {
+        query: query(),
+        search: evil(),
+        problems,
+        total: 1,
+        page: 1,
+        shown,
+    };
+    console_pages::history::history(&history)
 }
 
 fn alert() -> Markup {
     let lines = vec![chart::Line { name: evil(), points: vec![(1, 1.0), (1_000_000_000, 2.0)] }];
     let (topic, handler, name, status, error) = (evil(), evil(), evil(), evil(), evil());
-    let page = console::alert::alert(&console::alert::Detail {
+    let page = console_pages::alert::alert(&console_pages::alert::Detail {
         alert: row(),
         since: 1,
         task: evil(),
@@ -108,8 +114,13 @@ fn alert() -> Markup {
         runbook: "javascript:alert(2)".to_owned(),
         annotations: vec![(evil(), format!("https://{EVIL}")), (evil(), "javascript:alert(2)".to_owned())],
         acknowledged: Some((evil(), evil(), 1)),
-        silences: vec![console::alert::Silence { id: evil(), author: evil(), comment: evil(), until: 1 }],
-        receivers: vec![console::alert::Receiver { topic, handler, name, sent: None, status, error }],
+        silences: vec![console_pages::alert::Silence {
+            id: evil(),
+            author: evil(),
+            comment: evil(),
+            until: 1,
+        }],
+        receivers: vec![console_pages::alert::Receiver { topic, handler, name, sent: None, status, error }],
         history: vec![change()],
         related: vec![row()],
         may_act: true,
@@ -126,7 +137,14 @@ fn tasks() -> Markup {
     let row = Row { id: evil(), state: State::Fails, error: evil(), trend: trend() };
     let templates = vec![evil()];
     let (counts, shown) = ([1, 2, 3], vec![row]);
-    console::tasks::tasks(&Tasks { query: query(), counts, page: 1, shown, templates, may_change: true })
+    console_pages::tasks::tasks(&Tasks {
+        query: query(),
+        counts,
+        page: 1,
+        shown,
+        templates,
+        may_change: true,
+    })
 }
 
 fn choices() -> Vec<Choice> {
@@ -159,9 +177,9 @@ fn tried(is_new: bool) -> Tried {
     }
 }
 
-fn groups() -> console::rule::Groups {
-    let state = console::rule::State::Firing(Level::Warning);
-    let group = |title| console::rule::Group {
+fn groups() -> console_pages::rule::Groups {
+    let state = console_pages::rule::State::Firing(Level::Warning);
+    let group = |title| console_pages::rule::Group {
         tags: vec![(evil(), evil())],
         search: evil(),
         title,
@@ -174,7 +192,7 @@ fn groups() -> console::rule::Groups {
         hold: Some(evil()),
     };
     let shown = vec![group(evil()), group(String::new())];
-    console::rule::Groups { query: query(), problems: vec![evil()], counts: vec![(state, 3)], shown }
+    console_pages::rule::Groups { query: query(), problems: vec![evil()], counts: vec![(state, 3)], shown }
 }
 
 fn why() -> Markup {
@@ -188,7 +206,11 @@ fn why() -> Markup {
     let steps = vec![api_types::Step { time: None, ..step.clone() }, step];
     let (group, notes) = (BTreeMap::from([(evil(), evil())]), vec![evil()]);
     let why = api_types::Why { task: evil(), alert: evil(), group, steps, notes, ..Default::default() };
-    console::why::why(&console::why::Question { query: query(), tasks: vec![evil()], answer: Some(Ok(why)) })
+    console_pages::why::why(&console_pages::why::Question {
+        query: query(),
+        tasks: vec![evil()],
+        answer: Some(Ok(why)),
+    })
 }
 
 fn noisy() -> Markup {
@@ -199,14 +221,15 @@ fn noisy() -> Markup {
         notes: vec![evil()],
         ..Default::default()
     };
-    console::noisy::noisy(&query(), &report, |_| true)
+    console_pages::noisy::noisy(&query(), &report, |_| true)
 }
 
 fn targets() -> Markup {
     let (scraper, address, member, error, tags) =
         (evil(), evil(), evil(), evil(), vec![(evil(), format!("a{EVIL}"))]);
-    let shown = vec![console::targets::Target { scraper, address, tags, member, time: 1, nanos: 1, error }];
-    console::targets::targets(&console::targets::Targets {
+    let shown =
+        vec![console_pages::targets::Target { scraper, address, tags, member, time: 1, nanos: 1, error }];
+    console_pages::targets::targets(&console_pages::targets::Targets {
         query: query(),
         total: 1,
         down: 1,
@@ -216,13 +239,13 @@ fn targets() -> Markup {
     })
 }
 
-fn offer() -> console::setup::Offer {
-    console::setup::Offer { set: "telegraf", database: evil(), rules: vec!["cpu"] }
+fn offer() -> console_pages::setup::Offer {
+    console_pages::setup::Offer { set: "telegraf", database: evil(), rules: vec!["cpu"] }
 }
 
 fn setup(is_installed: bool) -> Markup {
-    console::setup::setup(&console::setup::Setup {
-        query: query().with("kind", console::setup::EXISTING),
+    console_pages::setup::setup(&console_pages::setup::Setup {
+        query: query().with("kind", console_pages::setup::EXISTING),
         offer: offer(),
         is_installed,
         handlers: vec![evil()],
@@ -237,7 +260,7 @@ fn setup(is_installed: bool) -> Markup {
 fn task() -> Markup {
     let node = |parents| Node { name: evil(), parents, sent: 1, errors: 1 };
     let detail = || Detail { collected: 1, groups: 1, takes: 1 };
-    console::task::task(&Task {
+    console_pages::task::task(&Task {
         id: evil(),
         state: State::Runs,
         error: evil(),
@@ -252,7 +275,7 @@ fn task() -> Markup {
         modified: 0,
         template: Some(evil()),
         groups: Some(groups()),
-        variables: console::variable::all(
+        variables: console_pages::variable::all(
             &format!("// {EVIL}\nvar a = '''{EVIL}'''\nstream|from()"),
             &BTreeMap::new(),
         ),
@@ -266,7 +289,7 @@ fn task() -> Markup {
 }
 
 fn template() -> Markup {
-    console::template::template(&Template {
+    console_pages::template::template(&Template {
         id: evil(),
         kind: "stream",
         modified: 0,
@@ -288,7 +311,7 @@ fn node(history: Option<Result<History, String>>) -> Markup {
     };
     let names = || vec![evil()];
     let (parents, children, results) = (names(), names(), vec![(1, Arc::new(row))]);
-    console::node::node(&console::node::Node {
+    console_pages::node::node(&console_pages::node::Node {
         task: evil(),
         name: evil(),
         parents,
@@ -302,7 +325,7 @@ fn node(history: Option<Result<History, String>>) -> Markup {
 }
 
 fn cluster() -> Markup {
-    console::cluster::cluster(&Cluster {
+    console_pages::cluster::cluster(&Cluster {
         is_standalone: false,
         problems: vec![Fault { is_critical: true, what: evil(), advice: evil() }],
         members: vec![Member {
@@ -340,7 +363,7 @@ fn start(rule: &str, made: &str) -> Markup {
         tags: vec![(evil(), evil())],
         fields: vec![(evil(), Value::str(EVIL))],
     };
-    console::start::start(&Start {
+    console_pages::start::start(&Start {
         address: evil(),
         user: Some(evil()),
         measurements: vec![measurement],
@@ -361,7 +384,7 @@ fn start(rule: &str, made: &str) -> Markup {
 #[test]
 fn hostile_names_are_texts_on_every_page() {
     let not_tried = Tried { data: evil(), outcome: Err(evil()) };
-    let new = console::task::new(&New {
+    let new = console_pages::task::new(&New {
         id: evil(),
         dbrp: evil(),
         script: script(),
@@ -374,7 +397,7 @@ fn hostile_names_are_texts_on_every_page() {
         ("task", task()),
         ("new", new),
         ("template", template()),
-        ("not tried", console::trial::tried(&not_tried)),
+        ("not tried", console_pages::trial::tried(&not_tried)),
         ("node", node(None)),
         ("history of a node", node(Some(Ok(History { plots: plots(), remark: evil() })))),
         ("no history", node(Some(Err(evil())))),
@@ -392,9 +415,9 @@ fn hostile_names_are_texts_on_every_page() {
         ("made", start("", EVIL)),
         (
             "login",
-            console::login::form(&Login { back: EVIL, name: EVIL, problem: Some(EVIL), has_sso: true }),
+            console_pages::login::form(&Login { back: EVIL, name: EVIL, problem: Some(EVIL), has_sso: true }),
         ),
-        ("failed", console::frame::failed(EVIL, EVIL)),
+        ("failed", console_pages::frame::failed(EVIL, EVIL)),
     ] {
         let frame = Frame { title: EVIL, place: Place::Other, user: Some(EVIL), is_live: true };
         let page = page(&frame, &content);
@@ -423,13 +446,13 @@ fn hostile_names_are_texts_on_every_page() {
 fn files_of_pages_have_an_address_for_each_version() {
     let page = page(
         &Frame { title: "", place: Place::Alerts, user: None, is_live: false },
-        &console::login::form(&Login::default()),
+        &console_pages::login::form(&Login::default()),
     );
     let (_, rest) = page.split_once("/console/assets/").expect("a file");
     let version = rest.split('/').next().expect("a version");
     for name in ["console.css", "console.js", "live.js", "editor.js", "complete.js", "trial.js", "icon.svg"] {
-        assert!(console::asset(version, name).is_some_and(|(_, is_current)| is_current), "{name}");
-        assert!(console::asset("other", name).is_some_and(|(_, is_current)| !is_current), "{name}");
+        assert!(console_pages::asset(version, name).is_some_and(|(_, is_current)| is_current), "{name}");
+        assert!(console_pages::asset("other", name).is_some_and(|(_, is_current)| !is_current), "{name}");
     }
-    assert!(console::asset(version, "../Cargo.toml").is_none());
+    assert!(console_pages::asset(version, "../Cargo.toml").is_none());
 }

@@ -2,7 +2,7 @@
 
 use super::firing::{Firing, Found, distinct, plain};
 use super::{Asked, Page, history, rule};
-use alert::{Lost, Role};
+use alert_types::{Lost, Role};
 use alerting::plan::Reason;
 use alerting::{Alerting, explain};
 use api::Server;
@@ -10,8 +10,8 @@ use api::merged_alerts::Merged;
 use api::operations::ACKNOWLEDGE;
 use api::reply::Reply;
 use catalog::Status;
-use console::Place;
-use console::alert::{Detail, Receiver, Silence};
+use console_pages::Place;
+use console_pages::alert::{Detail, Receiver, Silence};
 use http::Method;
 use insight::names;
 use model::{Event, Name, TagSet, Time};
@@ -37,8 +37,8 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     });
     // A link in an old notification can outlive its alert.
     let Some(mut detail) = found else {
-        let search = format!("id={}", alert::labels::quoted(id));
-        return Err(Reply::see_other(&console::url::page(&["history"], &[("q", &search)])));
+        let search = format!("id={}", alert_types::labels::quoted(id));
+        return Err(Reply::see_other(&console_pages::url::page(&["history"], &[("q", &search)])));
     };
     detail.chart =
         timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
@@ -53,7 +53,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         _ => None,
     };
     detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
-    Ok(Page::new(Place::Alerts, id, console::alert::alert(&detail)).live())
+    Ok(Page::new(Place::Alerts, id, console_pages::alert::alert(&detail)).live())
 }
 
 /// The last nanoseconds of a chart.
@@ -102,7 +102,7 @@ fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
 }
 
 /// Other alerts of the same host or instance, and then those of the same rule.
-fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console::alerts::Alert> {
+fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console_pages::alerts::Alert> {
     let source =
         ["host", "instance", "pod"].into_iter().find_map(|key| Some((key, found.alert.tags.get(key)?)));
     let others = || {
@@ -167,5 +167,5 @@ fn describe_next(reason: Reason, wait: i64) -> Option<String> {
         Reason::Acknowledged => "The acknowledgement",
         Reason::UpToDate | Reason::Queued | Reason::Held | Reason::Unwanted => return None,
     };
-    Some(format!(" {what} is due in {}.", console::text::span(wait)))
+    Some(format!(" {what} is due in {}.", console_pages::text::span(wait)))
 }

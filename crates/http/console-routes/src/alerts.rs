@@ -4,15 +4,15 @@ use super::firing::{Firing, Found, distinct};
 use super::form::{Sent, back};
 use super::search::Search;
 use super::{Asked, Page};
-use alert::labels::{Matcher, quoted, write};
+use alert_types::labels::{Matcher, quoted, write};
 use alerting::record::Selected;
 use api::Server;
 use api::operations::{ACKNOWLEDGE, SILENCES};
 use api::reply::Reply;
 use api_types::{Acknowledgement, Resolution};
 use catalog::Catalog;
-use console::Place;
-use console::alerts::{Alert, Alerts, Group, LENGTH};
+use console_pages::Place;
+use console_pages::alerts::{Alert, Alerts, Group, LENGTH};
 use hashbrown::HashMap;
 use http::Method;
 use model::{Level, Name, Time};
@@ -34,7 +34,7 @@ pub async fn alerts(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> 
     let permit = server.cpu.acquire().await;
     let mut alerts = permit.run(|| list(&Firing::new(server, &server.engine.catalog_in_turn()), asked));
     alerts.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
-    Ok(Page::new(Place::Alerts, "Alerts", console::alerts::alerts(&alerts)).live())
+    Ok(Page::new(Place::Alerts, "Alerts", console_pages::alerts::alerts(&alerts)).live())
 }
 
 fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
@@ -114,7 +114,7 @@ fn shared_tags(alerts: &[(Urgency, Found<'_>)]) -> Vec<(String, String)> {
     first.alert.tags.iter().filter(is_shared).map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
-/// A [`console::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.
+/// A [`console_pages::alerts::Alert::key`]: the ID, the level, the topics and the task. Pages of earlier releases lack the task.
 #[derive(Deserialize)]
 struct Key(Name, String, Vec<Name>, #[serde(default)] Option<Name>);
 
@@ -217,7 +217,7 @@ async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result
             let matchers = matchers(&sent.server.engine.catalog(), &alerts);
             let mut query: Vec<_> = matchers.iter().map(|one| ("match", one.as_str())).collect();
             query.push(("comment", &comment));
-            return Ok(Reply::see_other(&console::url::page(&["silences"], &query)));
+            return Ok(Reply::see_other(&console_pages::url::page(&["silences"], &query)));
         }
         _ => return Err(Reply::not_found()),
     }

@@ -1,7 +1,7 @@
 //! The problems that every console page shows at its top. Finding them can wait for a dead member, so pages show the last
 //! result.
 
-use console::frame::Notice;
+use console_pages::frame::Notice;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 use super::Page;
 use api::Server;
 use api::reply::Reply;
-use console::Place;
-use console::cluster::{Cluster, Lane, Member, Problem, Shard};
+use console_pages::Place;
+use console_pages::cluster::{Cluster, Lane, Member, Problem, Shard};
 use engine::status::{ClusterStatus, MemberView, Severity, State};
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
         waiting_max: stats.queue_bytes_max as u64,
         handlers: lanes(server),
     };
-    Ok(Page::new(Place::Cluster, "Cluster", console::cluster::cluster(&shown)).live())
+    Ok(Page::new(Place::Cluster, "Cluster", console_pages::cluster::cluster(&shown)).live())
 }
 
 fn member(status: &ClusterStatus, member: &MemberView) -> Member {

@@ -27,7 +27,7 @@ fn choice(item: &Completion) -> serde_json::Value {
     json!({
         "name": item.name,
         "detail": item.detail.lines().next().unwrap_or_default(),
-        "about": console::text::short(&about, ABOUT_CHARS_MAX),
+        "about": console_pages::text::short(&about, ABOUT_CHARS_MAX),
     })
 }
 

@@ -1,7 +1,7 @@
 //! Finds firing alerts for the console's lists. There may be a hundred thousand, so only those on a page are looked at closely.
 
 use super::search::Subject;
-use alert::{Change, Labels};
+use alert_types::{Change, Labels};
 use alerting::{Alert, Alerting};
 use api::Server;
 use api::merged_alerts::{Identity, Merged, is_inhibited};
@@ -150,7 +150,7 @@ impl<'c> Firing<'c> {
         )
     }
 
-    pub fn row(&self, found: &Found<'_>) -> console::alerts::Alert {
+    pub fn row(&self, found: &Found<'_>) -> console_pages::alerts::Alert {
         let (alert, Alert { state, source, tags, .. }) = (self.merged(found), found.alert);
         let (condition, fields) = self.cause(found);
         let mut values: Vec<_> = fields
@@ -169,7 +169,7 @@ impl<'c> Firing<'c> {
             ("Inhibited", alert.is_inhibited()),
         ];
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
-        console::alerts::Alert {
+        console_pages::alerts::Alert {
             topic: found.topic.to_string(),
             id: state.id.clone(),
             task: shares_id.then(|| source.task.to_string()),

@@ -3,7 +3,7 @@
 use super::Asked;
 use api::Server;
 use api::operations::Actor;
-use console::url::Query;
+use console_pages::url::Query;
 use std::net::IpAddr;
 use std::sync::Arc;
 

@@ -2,13 +2,13 @@
 
 use super::search::{Search, Subject};
 use super::{Asked, Page};
-use alert::Change;
+use alert_types::Change;
 use api::Server;
 use api::merged_alerts::history_labels;
 use api::reply::Reply;
 use catalog::Catalog;
-use console::Place;
-use console::history::{History, LENGTH};
+use console_pages::Place;
+use console_pages::history::{History, LENGTH};
 use model::Name;
 use std::sync::Arc;
 
@@ -37,16 +37,17 @@ pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply>
             shown: shown.map(|(number, change)| row(&catalog, *number, change)).collect(),
         }
     });
-    Ok(Page::new(Place::History, "History", console::history::history(&history)).live())
+    Ok(Page::new(Place::History, "History", console_pages::history::history(&history)).live())
 }
 
-pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console::history::Change {
+pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::history::Change {
     let lost = catalog.history().lost(number).iter();
-    let name = |lost: &alert::Lost| insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler);
+    let name =
+        |lost: &alert_types::Lost| insight::names::receiver(catalog.alerting(), &lost.topic, &lost.handler);
     let lost = lost.map(|lost| format!("delivery to {} failed: {} {}", name(lost), lost.reason, lost.error));
     let silenced = (!change.silence.is_empty()).then(|| "silenced".to_owned());
     let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());
-    console::history::Change {
+    console_pages::history::Change {
         id: change.id.to_string(),
         topic: change.topics.last().map(ToString::to_string).unwrap_or_default(),
         time: change.time,

@@ -1,4 +1,4 @@
-//! The console's routes. They gather the data that the crate `console` renders, and carry out forms with the operations of `api`.
+//! The console's routes. They gather the data that the crate `console-pages` renders, and carry out forms with the operations of `api`.
 
 mod act;
 mod alert;
@@ -36,8 +36,8 @@ use api::{Call, Route, Server, query};
 use auth::Session;
 use banner::Banner;
 use catalog::User;
-use console::url::Query;
-use console::{Frame, Markup, Place};
+use console_pages::url::Query;
+use console_pages::{Frame, Markup, Place};
 use form::Sent;
 use http::header::{ACCEPT, SET_COOKIE};
 use http::{Method, StatusCode};
@@ -78,7 +78,7 @@ struct Asked {
     /// A link on another site led here, with the session's cookie.
     is_cross_site: bool,
     /// `None` on pages that need no login.
-    notices: Option<Vec<console::frame::Notice>>,
+    notices: Option<Vec<console_pages::frame::Notice>>,
 }
 
 impl Asked {
@@ -137,14 +137,14 @@ impl Page {
         Reply::new(
             StatusCode::OK,
             Content::Page,
-            console::frame::page_with_banner(&frame, asked.notices.as_deref(), &self.content),
+            console_pages::frame::page_with_banner(&frame, asked.notices.as_deref(), &self.content),
         )
     }
 }
 
 /// GET /
 async fn root(_: Call) -> Reply {
-    Reply::see_other(console::url::ROOT)
+    Reply::see_other(console_pages::url::ROOT)
 }
 
 /// GET /console and below
@@ -155,7 +155,11 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
     // Polling does not renew a session.
     if call.path == "/console/banner" {
         let notices = banner.get(BANNER_PATIENCE, notices::find(call.server.clone())).await;
-        return Reply::new(StatusCode::OK, Content::Page, console::frame::banner(&notices).into_string());
+        return Reply::new(
+            StatusCode::OK,
+            Content::Page,
+            console_pages::frame::banner(&notices).into_string(),
+        );
     }
     if !api::pages::is_open_page(&call.path) {
         banner.get(PAGE_PATIENCE, notices::find(call.server.clone())).await;
@@ -224,8 +228,8 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
 }
 
 fn asset(file: &str) -> Reply {
-    use console::frame::AssetKind::{Image, Script, Style};
-    let found = file.split_once('/').and_then(|(version, name)| console::asset(version, name));
+    use console_pages::frame::AssetKind::{Image, Script, Style};
+    let found = file.split_once('/').and_then(|(version, name)| console_pages::asset(version, name));
     match found {
         Some((asset, true)) => {
             let kind = match asset.kind {
@@ -260,7 +264,7 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         ["tasks"] => tasks::tasks(server, asked).await,
         ["tasks", id] => tasks::task(server, asked, id, None).await,
         ["tasks", id, node] => tasks::node(server, asked, id, node).await,
-        ["edit"] => Ok(tasks::new(console::task::New {
+        ["edit"] => Ok(tasks::new(console_pages::task::New {
             id: String::new(),
             dbrp: String::new(),
             script: script::unchanged("stream\n    |from()\n"),

@@ -7,8 +7,8 @@ use api::guard::{self, cookies, proxy_user};
 use api::pages::{self, LOGIN};
 use api::reply::Reply;
 use auth::AuthError;
-use console::Place;
-use console::login::Login;
+use console_pages::Place;
+use console_pages::login::Login;
 use http::StatusCode;
 use http::header::SET_COOKIE;
 use http::request::Parts;
@@ -16,7 +16,7 @@ use http::request::Parts;
 pub fn show(server: &Server, asked: &Asked) -> Page {
     let has_sso = server.settings.auth.oidc.is_some();
     let login = Login { back: asked.query.get("back"), name: "", problem: None, has_sso };
-    Page::new(Place::Other, "Log in", console::login::form(&login))
+    Page::new(Place::Other, "Log in", console_pages::login::form(&login))
 }
 
 impl Sent {
@@ -54,7 +54,7 @@ impl Sent {
 /// Ends the session on all members. The browser forgets it whatever becomes of that.
 pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
     if matches!(proxy_user(server, parts), Ok(Some(_))) {
-        return pages::anonymous(StatusCode::OK, "Log out", &console::login::log_out_at_proxy());
+        return pages::anonymous(StatusCode::OK, "Log out", &console_pages::login::log_out_at_proxy());
     }
     let ended = match guard::session(server, parts).await {
         Ok(Some(session)) => server.auth.log_out(&session).await.map_err(|error| error.to_string()),

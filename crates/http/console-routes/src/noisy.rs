@@ -3,8 +3,8 @@
 use super::{Asked, Page};
 use api::Server;
 use api::reply::Reply;
-use console::Place;
-use console::noisy::LENGTH;
+use console_pages::Place;
+use console_pages::noisy::LENGTH;
 
 pub async fn noisy(server: &Server, asked: &Asked) -> Result<Page, Reply> {
     let last = api::fields::span(asked.query.get("last"), "last")?.unwrap_or(insight::NOISE_PERIOD);
@@ -13,7 +13,7 @@ pub async fn noisy(server: &Server, asked: &Asked) -> Result<Page, Reply> {
         let catalog = server.engine.catalog_in_turn();
         let report =
             insight::noise(catalog.alerting(), now.saturating_sub(last)..now, |_| true, order, LENGTH);
-        console::noisy::noisy(&asked.query, &report, |rule| catalog.task(rule).is_some())
+        console_pages::noisy::noisy(&asked.query, &report, |rule| catalog.task(rule).is_some())
     });
     Ok(Page::new(Place::History, "Noisy rules", content))
 }

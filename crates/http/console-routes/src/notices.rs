@@ -2,7 +2,7 @@
 
 use super::tasks;
 use api::Server;
-use console::frame::Notice;
+use console_pages::frame::Notice;
 use engine::status::Severity;
 use std::sync::Arc;
 

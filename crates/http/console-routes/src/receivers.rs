@@ -13,9 +13,9 @@ use super::{Asked, Page};
 use api::operations::firing_notice;
 use api::reply::Reply;
 use api::{ApiError, Server};
-use console::Place;
-use console::receivers::{LENGTH, Outcome, Receivers, Section, Sort};
-use console::url::page;
+use console_pages::Place;
+use console_pages::receivers::{LENGTH, Outcome, Receivers, Section, Sort};
+use console_pages::url::page;
 use http::{Method, StatusCode};
 use inventory::{Entry, Target};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ fn list(server: &Server, asked: &Asked) -> Page {
     });
     all.sort_by_key(Entry::section);
     let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
-    let content = console::receivers::receivers(&Receivers {
+    let content = console_pages::receivers::receivers(&Receivers {
         query: asked.query.clone(),
         total: all.len(),
         failing: all.iter().filter(|entry| entry.section() == Section::Failing).count(),
@@ -104,7 +104,11 @@ fn find(server: &Server, asked: &Asked) -> Result<Entry, Reply> {
 
 fn details(server: &Server, asked: &Asked, entry: &Entry, outcome: Option<Outcome>) -> Page {
     let receiver = entry.view(server, asked);
-    Page::new(Place::Receivers, &receiver.name, console::receivers::receiver(&receiver, outcome.as_ref()))
+    Page::new(
+        Place::Receivers,
+        &receiver.name,
+        console_pages::receivers::receiver(&receiver, outcome.as_ref()),
+    )
 }
 
 /// The inner error is the result of the test.

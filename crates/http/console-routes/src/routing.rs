@@ -1,13 +1,13 @@
 //! Gathers the routing tree, and tests labels against it.
 
 use super::{Asked, Page};
-use alert::Role;
+use alert_types::Role;
 use api::Server;
 use api::reply::Reply;
 use catalog::Catalog;
 use catalog::received::RECEIVED;
-use console::Place;
-use console::routing::{self as view, Destination, Inhibition, Interval, Settings};
+use console_pages::Place;
+use console_pages::routing::{self as view, Destination, Inhibition, Interval, Settings};
 use model::{Name, TagSet};
 use routing::{Route, Routes};
 use serde_json::Value;

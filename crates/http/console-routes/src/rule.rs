@@ -1,11 +1,11 @@
 //! Gathers the groups of a task's alerts from the summaries of all shards.
 
 use super::{Asked, search};
-use alert::labels::quoted;
+use alert_types::labels::quoted;
 use alerting::{Alert, Alerting};
 use api::Server;
 use chart::{Chart, Line};
-use console::rule::{Group, Groups, LENGTH, State};
+use console_pages::rule::{Group, Groups, LENGTH, State};
 use engine::summaries::{self, GetSummary, GroupSummary, Purpose, TaskSummary, is_silent, last_point};
 use hashbrown::{HashMap, HashSet};
 use model::{Level, Name, TagSet, Time};

@@ -2,8 +2,8 @@
 
 use api::reply::Reply;
 use catalog::Var;
-use console::editor::Problem;
-use console::task::Script;
+use console_pages::editor::Problem;
+use console_pages::task::Script;
 use engine::Engine;
 use engine::definition::{DefinitionError, compile_script, compile_template};
 use ide::Severity;
@@ -90,7 +90,7 @@ impl Checked {
                 "warning": one.is_warning,
             })
         });
-        let highlighted = console::editor::highlighted(script).into_string();
+        let highlighted = console_pages::editor::highlighted(script).into_string();
         json!({"problems": problems.collect::<Vec<_>>(), "formatted": self.formatted, "highlighted": highlighted})
     }
 }

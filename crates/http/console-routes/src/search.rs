@@ -1,8 +1,8 @@
 //! The search box of the alert list and the history: the matchers of silences, the name of a rule, and free text.
 
-use alert::Labels;
-use alert::labels::{Matcher, operator, quoted, write};
-use console::url::Query;
+use alert_types::Labels;
+use alert_types::labels::{Matcher, operator, quoted, write};
+use console_pages::url::Query;
 use insight::names::rule;
 use model::Level;
 use regex::{Regex, RegexBuilder};

@@ -8,11 +8,11 @@ use api::task_request::new_task;
 use api::{ApiError, Server, handler_request};
 use api_types::NewTemplate;
 use catalog::{Dbrp, Status};
-use console::Place;
-use console::setup::TOPIC;
-use console::setup::{EXISTING, Setup};
-use console::start::Measurement;
-use console::url::Query;
+use console_pages::Place;
+use console_pages::setup::TOPIC;
+use console_pages::setup::{EXISTING, Setup};
+use console_pages::start::Measurement;
+use console_pages::url::Query;
 use engine::NewTask;
 use http::{Method, StatusCode};
 use offline::library::{self, SETS, Set};
@@ -37,7 +37,10 @@ pub async fn show(
         handler_request::specs(&server.engine.catalog(), TOPIC).map(|spec| spec.id.to_string()).collect();
     let delivers = |id: &&String| {
         let catalog = server.engine.catalog();
-        catalog.alerting().handler(TOPIC, id).is_some_and(|one| matches!(one.role, alert::Role::Deliver))
+        catalog
+            .alerting()
+            .handler(TOPIC, id)
+            .is_some_and(|one| matches!(one.role, alert_types::Role::Deliver))
     };
     let testable = handlers.iter().filter(delivers).cloned().collect();
     let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
@@ -55,7 +58,7 @@ pub async fn show(
         refused,
         may_change: asked.may_change,
     };
-    Ok(Page::new(Place::Start, "Set up rules", console::setup::setup(&setup)))
+    Ok(Page::new(Place::Start, "Set up rules", console_pages::setup::setup(&setup)))
 }
 
 pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
@@ -70,7 +73,7 @@ pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
         install_set(sent, set, &source).await
     };
     match installed.await {
-        Ok(()) => Ok(Reply::see_other(&console::url::page(&["setup"], &[("set", set.name)]))),
+        Ok(()) => Ok(Reply::see_other(&console_pages::url::page(&["setup"], &[("set", set.name)]))),
         Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.into_notice()?)).await?.reply(asked)),
     }
 }

@@ -5,14 +5,14 @@ mod schedule;
 
 use super::form::Sent;
 use super::{Asked, Page};
-use alert::{Silence, SilenceSpec, SilenceState};
+use alert_types::{Silence, SilenceSpec, SilenceState};
 use api::Server;
 use api::operations::SILENCES;
 use api::reply::Reply;
 use api_types::NewSilence;
-use console::Place;
-use console::silences::{Form, LENGTH, Preview, Repeat, State};
-use console::url::{Query, page};
+use console_pages::Place;
+use console_pages::silences::{Form, LENGTH, Preview, Repeat, State};
+use console_pages::url::{Query, page};
 use http::{Method, StatusCode};
 use model::Time;
 use serde_json::json;
@@ -80,19 +80,19 @@ fn list(server: &Server, asked: &Asked) -> Page {
     });
     let states = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired];
     let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
-    let silences = console::silences::Silences {
+    let silences = console_pages::silences::Silences {
         query: asked.query.clone(),
         counts: states.map(|state| all.iter().filter(|silence| silence.spec.state(now) == state).count()),
         page: asked.page(),
         shown: shown.map(|silence| view(&silence.spec, now)).collect(),
         may_change: asked.may(server, &Method::POST, SILENCES),
     };
-    Page::new(Place::Silences, "Silences", console::silences::silences(&silences))
+    Page::new(Place::Silences, "Silences", console_pages::silences::silences(&silences))
 }
 
-fn view(spec: &SilenceSpec, now: Time) -> console::silences::Silence {
+fn view(spec: &SilenceSpec, now: Time) -> console_pages::silences::Silence {
     let (start, end) = spec.window(now);
-    console::silences::Silence {
+    console_pages::silences::Silence {
         id: spec.id.to_string(),
         state: match spec.state(now) {
             SilenceState::Active => State::Active,
@@ -146,10 +146,10 @@ fn editor(
         may_change: asked.may(server, &Method::POST, SILENCES),
     };
     let Some(spec) = stored else {
-        return Page::new(Place::Silences, "New silence", console::silences::new(&form));
+        return Page::new(Place::Silences, "New silence", console_pages::silences::new(&form));
     };
     let is_saved = !asked.query.get("saved").is_empty();
-    let content = console::silences::silence(&view(spec, engine::clock::wall()), &form, is_saved);
+    let content = console_pages::silences::silence(&view(spec, engine::clock::wall()), &form, is_saved);
     Page::new(Place::Silences, &format!("Silence {}", spec.id), content)
 }
 
@@ -168,7 +168,7 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
                 .to_owned(),
         ),
         Some(Ok(matches)) if has_preview && !preview::is_seen(sent.form.get("seen"), &lines, matches.count) => {
-            let alerts = console::text::plural(matches.count, "alert");
+            let alerts = console_pages::text::plural(matches.count, "alert");
             Err(format!("It now matches {alerts}. Check the list, then save again."))
         }
         Some(Ok(_)) => schedule::read(&sent.form, stored),

@@ -6,7 +6,7 @@ use api::{Call, pages};
 use auth::oidc::{Attempt, CALLBACK, Oidc};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use console::login::Login;
+use console_pages::login::Login;
 use http::StatusCode;
 use http::header::SET_COOKIE;
 

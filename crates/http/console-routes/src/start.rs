@@ -4,10 +4,10 @@ use super::{Asked, Page, script, trial};
 use api::Server;
 use api::reply::Reply;
 use catalog::{Selector, TaskKind};
-use console::Place;
-use console::setup::Offer;
-use console::start::{Draft, Measurement, Start};
-use console::trial::Tried;
+use console_pages::Place;
+use console_pages::setup::Offer;
+use console_pages::start::{Draft, Measurement, Start};
+use console_pages::trial::Tried;
 use http::Method;
 use offline::library::{SETS, Set};
 use std::collections::BTreeMap;
@@ -65,7 +65,7 @@ pub async fn start(
             .check_script(|| script::check(engine, &written, Some(&BTreeMap::new())).problems(&written));
         start.problems = checked.await?;
     }
-    Ok(Page::new(Place::Start, "New alert", console::start::start(&start)).live())
+    Ok(Page::new(Place::Start, "New alert", console_pages::start::start(&start)).live())
 }
 
 /// The sets of the library whose data arrives, unless they are installed.

@@ -8,9 +8,9 @@ use super::{Asked, Page};
 use api::Server;
 use api::reply::Reply;
 use catalog::tables::Table;
-use console::Place;
-use console::tables::{Cell, LENGTH, Row, Summary};
-use console::url::page;
+use console_pages::Place;
+use console_pages::tables::{Cell, LENGTH, Row, Summary};
+use console_pages::url::page;
 use edits::Edits;
 use http::{Method, StatusCode};
 use serde_json::Value;
@@ -101,7 +101,7 @@ fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Pa
     let mut all: Vec<Summary> = tables.iter().map(summary).collect();
     all.extend(readers.into_iter().map(|(name, readers)| Summary { name, rows: None, readers }));
     let may_change = asked.may(server, &Method::PATCH, "/tables/");
-    let content = console::tables::tables(&console::tables::Tables { all, refused, may_change });
+    let content = console_pages::tables::tables(&console_pages::tables::Tables { all, refused, may_change });
     Page::new(Place::Tables, "Tables", content)
 }
 
@@ -143,7 +143,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
     let rows = names.into_iter().map(row).collect();
     let mut additions = edits.additions;
     additions.resize(additions.len().max(ADDITIONS), Default::default());
-    let content = console::tables::table(&console::tables::Table {
+    let content = console_pages::tables::table(&console_pages::tables::Table {
         name: name.to_owned(),
         readers: readers(server).remove(name).unwrap_or_default(),
         query: asked.query.clone(),

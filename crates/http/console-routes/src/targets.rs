@@ -2,8 +2,8 @@
 
 use super::{Asked, Page};
 use api::Server;
-use console::Place;
-use console::targets::{LENGTH, Target, Targets};
+use console_pages::Place;
+use console_pages::targets::{LENGTH, Target, Targets};
 use engine::targets::Scrape;
 
 pub async fn targets(server: &Server, asked: &Asked) -> Page {
@@ -29,5 +29,5 @@ pub async fn targets(server: &Server, asked: &Asked) -> Page {
         shown: all.into_iter().skip((asked.page() - 1) * LENGTH).take(LENGTH).map(target).collect(),
         missing,
     };
-    Page::new(Place::Targets, "Scrape targets", console::targets::targets(&targets)).live()
+    Page::new(Place::Targets, "Scrape targets", console_pages::targets::targets(&targets)).live()
 }

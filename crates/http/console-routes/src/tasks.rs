@@ -1,17 +1,17 @@
 //! Gathers tasks and their nodes.
 
 use super::{Asked, Page, rule, script, trial, variables};
-use alert::{Change, Lost};
+use alert_types::{Change, Lost};
 use api::Server;
 use api::reply::Reply;
 use catalog::{Dbrp, Status};
-use console::Place;
-use console::graph::Node;
-use console::node::History;
-use console::task::{Detail, Reason, Script};
-use console::tasks::{Row, State, Trend};
-use console::trial::Tried;
-use console::url::Query;
+use console_pages::Place;
+use console_pages::graph::Node;
+use console_pages::node::History;
+use console_pages::task::{Detail, Reason, Script};
+use console_pages::tasks::{Row, State, Trend};
+use console_pages::trial::Tried;
+use console_pages::url::Query;
 use engine::TaskView;
 use engine::definition::compile_script;
 use engine::trends::{INTERVAL, Trend as Samples};
@@ -58,7 +58,7 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     found.sort_by_key(|(state, _)| *state != State::Fails);
     let count = |wanted: State| found.iter().filter(|(state, _)| *state == wanted).count();
     let counts = [State::Runs, State::Fails, State::Disabled].map(count);
-    let length = console::tasks::LENGTH;
+    let length = console_pages::tasks::LENGTH;
     let shown: Vec<_> = found.into_iter().skip((page - 1) * length).take(length).collect();
     let ids: Vec<String> = shown.iter().map(|(_, view)| view.task.id.to_string()).collect();
     let trends = server.engine.trends(&ids).await;
@@ -73,8 +73,8 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let templates = catalog.templates().map(|template| template.id.to_string());
     let templates = templates.filter(|id| id.contains(name)).take(length).collect();
     let (query, may_change) = (asked.query.clone(), asked.may_change);
-    let tasks = console::tasks::Tasks { query, counts, page, shown, templates, may_change };
-    Ok(Page::new(Place::Tasks, "Tasks", console::tasks::tasks(&tasks)).live())
+    let tasks = console_pages::tasks::Tasks { query, counts, page, shown, templates, may_change };
+    Ok(Page::new(Place::Tasks, "Tasks", console_pages::tasks::tasks(&tasks)).live())
 }
 
 /// What the reader has sent, if it was not saved.
@@ -131,7 +131,7 @@ pub async fn task(
             insight::names::receiver(server.engine.catalog().alerting(), &lost.topic, &lost.handler);
         (change.id.to_string(), receiver, lost.why().to_owned())
     };
-    let shown = console::task::Task {
+    let shown = console_pages::task::Task {
         id: task.id.to_string(),
         state: state(&view),
         error: view.error(),
@@ -154,7 +154,7 @@ pub async fn task(
         may_change: asked.may_change,
         missing: view.missing.clone(),
     };
-    Ok(Page::new(Place::Tasks, id, console::task::task(&shown)).live())
+    Ok(Page::new(Place::Tasks, id, console_pages::task::task(&shown)).live())
 }
 
 /// Database and retention policy; the default one has no name.
@@ -198,7 +198,7 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
     let Some(running) = running else {
         // Without a run there are no results.
         server.engine.catalog().task(id).ok_or(engine::TaskError::NoTask)?;
-        return Err(Reply::see_other(&console::url::page(&["tasks", id], &[])));
+        return Err(Reply::see_other(&console_pages::url::page(&["tasks", id], &[])));
     };
     // What the source has is what comes in: the nodes below it show that.
     let at = running.names.iter().skip(1).position(|node| **node == *name).ok_or_else(Reply::not_found)? + 1;
@@ -213,7 +213,7 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         None => None,
     };
     let may_try = trial::may_try(server, asked).is_ok();
-    let shown = console::node::Node {
+    let shown = console_pages::node::Node {
         thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
         query: asked.query.clone(),
         periods: trial::periods().filter(|_| may_try).collect(),
@@ -225,7 +225,7 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         results: results.into_iter().filter_map(|result| Some((result.since.0, result.row?))).collect(),
     };
     let title = format!("{name} of {id}");
-    let page = Page::new(Place::Tasks, &title, console::node::node(&shown));
+    let page = Page::new(Place::Tasks, &title, console_pages::node::node(&shown));
     // A history is too expensive to compute for every update.
     Ok(if shown.history.is_none() { page.live() } else { page })
 }
@@ -245,6 +245,6 @@ async fn history(
     Ok(History { plots: tried.plots, remark: tried.remark })
 }
 
-pub fn new(new: console::task::New) -> Page {
-    Page::new(Place::Tasks, "New task", console::task::new(&new))
+pub fn new(new: console_pages::task::New) -> Page {
+    Page::new(Place::Tasks, "New task", console_pages::task::new(&new))
 }

@@ -7,10 +7,10 @@ use api::reply::Reply;
 use api::{Server, var_json};
 use api_types::NewTemplate;
 use catalog::{Dbrp, Task, Template};
-use console::Place;
-use console::task::Script;
-use console::trial::Tried;
-use console::url::page;
+use console_pages::Place;
+use console_pages::task::Script;
+use console_pages::trial::Tried;
+use console_pages::url::page;
 use engine::definition::compile_template;
 use engine::{Engine, TaskError};
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ fn shown(
 ) -> Page {
     let Template { id, kind, modified, .. } = template;
     let tasks = server.engine.catalog().tasks_of_template(id).map(|task| task.id.to_string()).collect();
-    let shown = console::template::Template {
+    let shown = console_pages::template::Template {
         id: id.to_string(),
         kind: kind.name(),
         modified: *modified,
@@ -60,7 +60,7 @@ fn shown(
         tried,
         may_change: asked.may_change,
     };
-    Page::new(Place::Tasks, id, console::template::template(&shown))
+    Page::new(Place::Tasks, id, console_pages::template::template(&shown))
 }
 
 /// The databases and the variables of a task, as a script declares them.

@@ -4,8 +4,8 @@ use super::Asked;
 use super::form::Sent;
 use api::Server;
 use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
-use console::trial::plots::GROUP;
-use console::trial::{Choice, Comparison, Tried};
+use console_pages::trial::plots::GROUP;
+use console_pages::trial::{Choice, Comparison, Tried};
 use http::Method;
 use jiff::tz::TimeZone;
 use jobs::TrialData;
@@ -32,7 +32,7 @@ pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
     recordings.sort_by_key(|recording| Reverse(recording.date));
     let of_recording = |recording: &Recording| {
         let seconds = recording.date / 1_000_000_000 * 1_000_000_000;
-        let date = console::text::value(&Value::Time(seconds));
+        let date = console_pages::text::value(&Value::Time(seconds));
         Choice {
             value: format!("{RECORDING}{}", recording.id),
             name: format!("recording {} of {date}", recording.id),

@@ -2,8 +2,8 @@
 
 use api::var_json;
 use catalog::Task;
-use console::url::Query;
-use console::variable::{self, Variable};
+use console_pages::url::Query;
+use console_pages::variable::{self, Variable};
 use std::cmp::Reverse;
 
 /// Those of a script, with the values of a task.

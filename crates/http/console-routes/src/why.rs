@@ -2,8 +2,8 @@
 
 use super::{Asked, Page, search};
 use api::{ApiError, Server};
-use console::Place;
-use console::why::Question;
+use console_pages::Place;
+use console_pages::why::Question;
 use jiff::tz::TimeZone;
 
 /// Tasks that the form suggests.
@@ -22,6 +22,6 @@ pub async fn why(server: &Server, asked: &Asked) -> Page {
     Page::new(
         Place::Tasks,
         "Why did it not fire?",
-        console::why::why(&Question { query: query.clone(), tasks, answer }),
+        console_pages::why::why(&Question { query: query.clone(), tasks, answer }),
     )
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-const PAGE: &str = include_str!("../../../docs/manual/rules/nodes.md");
+const PAGE: &str = include_str!("../../../../docs/manual/rules/nodes.md");
 
 /// Something that can be called, as the page describes it.
 #[derive(Clone, Debug, Default, PartialEq)]

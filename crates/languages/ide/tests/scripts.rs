@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
 }
 
 fn files(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -53,7 +53,7 @@ fn errors(script: &str) -> Vec<ide::Diagnostic> {
 #[test]
 fn errors_are_those_of_the_server() {
     let mut wrong = String::new();
-    let cases = |name: &str| name.starts_with("crates/pipeline/cases") && !name.contains("udf.md");
+    let cases = |name: &str| name.starts_with("crates/tasks/pipeline/cases") && !name.contains("udf.md");
     for (name, script) in SCRIPTS.iter().filter(|(name, _)| cases(name)) {
         let (started, errors) = (pipeline_cases::server::build(script, 1), errors(script));
         match started {

@@ -271,7 +271,7 @@ impl Jobs {
             );
         }
         for (name, handlers) in replay::topics(task) {
-            let handlers = handlers.into_iter().map(alert::Handler::load).collect();
+            let handlers = handlers.into_iter().map(alert_types::Handler::load).collect();
             topics.open_topic(&name.into(), handlers);
         }
         topics

@@ -7,7 +7,7 @@ use crate::notation::Clock;
 use crate::table::{self, Columns, Defaults};
 use crate::world::{Sink, Watch};
 use crate::{Error, Prepared};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use alerting::Alerting;
 use jiff::tz::TimeZone;
 use line::Precision;
@@ -109,7 +109,7 @@ impl<'s> Run<'s> {
         recorder.set_routes(setup.routes.clone());
         let place = task.dbrps.first().cloned().unwrap_or_default();
         let is_timed = |handler: &HandlerSpec| {
-            alert::waits(&handler.kind) || handler.options.contains_key(alert::REPEAT_INTERVAL)
+            alert_types::waits(&handler.kind) || handler.options.contains_key(alert_types::REPEAT_INTERVAL)
         };
         let collects = setup.routes.is_some() || setup.handlers.iter().any(|(_, handler)| is_timed(handler));
         let together_max = if collects || text.contains("now()") { TOGETHER } else { i64::MAX };
@@ -275,12 +275,12 @@ fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Co
 fn topics(task: &Task, setup: &Setup) -> Result<Alerting, Error> {
     let mut topics = Alerting::default();
     for (topic, spec) in &setup.handlers {
-        let handler = alert::Handler::new(spec.clone());
+        let handler = alert_types::Handler::new(spec.clone());
         let handler = handler.map_err(|error| Error::Data(format!("handler {}: {error}", spec.id)))?;
         topics.swap_handler(topic, &spec.id, Some(handler.defined()));
     }
     for (name, handlers) in replay::topics(task) {
-        topics.open_topic(&name.into(), handlers.into_iter().map(alert::Handler::load).collect());
+        topics.open_topic(&name.into(), handlers.into_iter().map(alert_types::Handler::load).collect());
     }
     Ok(topics)
 }

@@ -145,7 +145,7 @@ impl Script {
     fn id(&self) -> Name {
         let name = self.path.rsplit_once('#').map_or(self.path.as_str(), |(_, block)| block);
         let stem = self.task.as_deref().or_else(|| Path::new(name).file_stem()?.to_str());
-        stem.filter(|stem| alert::check_task_id(stem).is_ok()).unwrap_or("task").into()
+        stem.filter(|stem| alert_types::check_task_id(stem).is_ok()).unwrap_or("task").into()
     }
 
     /// The databases and retention policies that the task reads.

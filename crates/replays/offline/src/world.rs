@@ -2,7 +2,7 @@
 
 use crate::agents::Agents;
 use crate::{Fact, Setup};
-use alert::Delivery;
+use alert_types::Delivery;
 use flate2::read::GzDecoder;
 use line::Precision;
 use model::{Event, Name, Time};
@@ -145,7 +145,7 @@ impl World for Watch<'_> {
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
         // Events that have waited for a handler come later than those that they are made of.
         let event = &delivery.event;
-        let time = if event.identity.shard == alert::NO_SHARD || delivery.id.is_planned() {
+        let time = if event.identity.shard == alert_types::NO_SHARD || delivery.id.is_planned() {
             delivery.created
         } else {
             event.state.time

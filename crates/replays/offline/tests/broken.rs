@@ -73,7 +73,7 @@ fn run(suite: &Suite) -> Result<Vec<Outcome>, Error> {
 
 #[test]
 fn broken_rules_are_noticed_and_explained() {
-    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples");
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/examples");
     let dir = tempfile::tempdir().expect("a folder");
     let (mut unnamed, mut noticed, mut all) = (String::new(), 0, 0);
     for path in find(std::slice::from_ref(&examples)).expect("the examples") {

@@ -4,7 +4,7 @@ use offline::suite::{Coverage, Suite, find};
 use std::path::{Path, PathBuf};
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/examples")
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn a_test_that_takes_too_long_names_what_costs() {
 
 /// The agents are those that the server's tests use.
 fn configure(dir: &Path, program: &str) {
-    let agent = Path::new(env!("CARGO_MANIFEST_DIR")).join("../udf/tests/agent.py");
+    let agent = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tasks/udf/tests/agent.py");
     let text = format!(
         "[udf.functions.number]\nprog = {program:?}\nargs = [\"-B\", {agent:?}, \"number\"]\ntimeout = \"20s\"\n"
     );

@@ -4,7 +4,7 @@ use crate::archive::{self, Spool};
 use crate::error::{Error, Result};
 use crate::partial::PartialFile;
 use crate::{BatchHead, BatchPoint, Summary};
-use alert::json;
+use alert_types::json;
 use model::Value;
 use std::path::PathBuf;
 

@@ -1,7 +1,7 @@
 //! Takes what a task wants to send, in place of the world.
 
 use crate::report::{Effect, EffectKind, Report};
-use alert::Delivery;
+use alert_types::Delivery;
 use alerting::plan::Latest;
 use alerting::planner::{Attempt, Sender};
 use alerting::{Alerting, Planner, Reason, Verdict};

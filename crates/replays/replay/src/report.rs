@@ -77,7 +77,7 @@ impl Report {
         let mut effect = effect();
         for text in [&mut effect.text, &mut effect.id].into_iter().chain(&mut effect.to) {
             if text.len() > TEXT_BYTES_MAX {
-                *text = format!("{}…", alert::clip(text, TEXT_BYTES_MAX));
+                *text = format!("{}…", alert_types::clip(text, TEXT_BYTES_MAX));
             }
         }
         let texts = effect.text.len() + effect.id.len() + effect.to.iter().map(String::len).sum::<usize>();
@@ -86,7 +86,7 @@ impl Report {
     }
 
     pub fn fail(&mut self, why: &str) {
-        let why = alert::clip(why, TEXT_BYTES_MAX);
+        let why = alert_types::clip(why, TEXT_BYTES_MAX);
         let known = self.failures.contains_key(why) || self.failures.len() < FAILURES_MAX;
         let why = if known { why } else { "other reasons" };
         *self.failures.entry(why.to_owned()).or_default() += 1;

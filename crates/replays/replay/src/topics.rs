@@ -1,6 +1,6 @@
 //! The topics that belong to a task.
 
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use pipeline::Task;
 use pipeline::task::AlertTopics;
 

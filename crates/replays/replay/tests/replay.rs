@@ -1,6 +1,6 @@
 //! Tasks over recordings: the results, the clock, and what is sent.
 
-use alert::Delivery;
+use alert_types::Delivery;
 use alerting::Alerting;
 use jiff::tz::TimeZone;
 use model::{Name, Time, Value};
@@ -142,7 +142,11 @@ fn player(task: &Arc<Task>, world: Remembering, executes: bool, times: Times) ->
     for alert in &task.alerts {
         let handlers = alert.handlers.iter().enumerate().map(|(number, handler)| {
             let id = format!("{}{number}", handler.kind);
-            alert::Handler::load(alert::HandlerSpec::new(&id, handler.kind, handler.options.clone()))
+            alert_types::Handler::load(alert_types::HandlerSpec::new(
+                &id,
+                handler.kind,
+                handler.options.clone(),
+            ))
         });
         if let Some(topic) = &alert.anonymous {
             topics.open_topic(&topic.as_str().into(), handlers.collect());

@@ -1,7 +1,7 @@
 //! Passes the commands about alerts to [`Alerting`].
 
 use crate::{Catalog, Command, MemberId, OutboxLimits, Outcome, Rejection};
-use alert::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
+use alert_types::{Delivery, DeliveryId, History, Inhibitors, Role, SilenceSpec, Silences};
 use alerting::record::Selected;
 use alerting::rejoin::REJOIN_MAX;
 use alerting::resets::Resets;
@@ -242,7 +242,7 @@ impl Catalog {
     pub fn deliveries(&self) -> impl Iterator<Item = Delivery> {
         let outbox = &self.alerting.outbox;
         let deliveries = outbox.deliveries.keys().filter_map(|id| outbox.delivery(*id));
-        deliveries.filter(|delivery| !alert::waits(&delivery.handler.kind)).map(|mut delivery| {
+        deliveries.filter(|delivery| !alert_types::waits(&delivery.handler.kind)).map(|mut delivery| {
             let current = self.alerting.handler(&delivery.topic, &delivery.handler.id);
             if let Some(current) = current.filter(|handler| matches!(handler.role, Role::Deliver)) {
                 delivery.handler = current.spec.clone();

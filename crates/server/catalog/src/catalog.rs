@@ -8,7 +8,7 @@ use crate::tables::StoredTables;
 use crate::tasks::Definitions;
 use crate::users::Accounts;
 use crate::{Command, ConfigOverrides, Dropped, LoadDir, Published, Rejection, Removed, Task};
-use alert::Tracked;
+use alert_types::Tracked;
 use alerting::{Alerting, TaskChange};
 use model::Time;
 use std::collections::BTreeSet;

@@ -7,7 +7,7 @@ use crate::{
     MemberStatus, OutboxLimits, Recording, Replay, Status, Task, TaskKind, Template, TemplateUpdate, User,
     UserPatch, Var, codec,
 };
-use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
+use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::record::Selected;
 use alerting::rejoin::Report;
 use alerting::results::PlanResult;
@@ -446,7 +446,7 @@ pub enum Command {
     /// [`Command::PutSilence`] for a silence that repeats in a time zone.
     PutZonedSilence {
         silence: SilenceSpec,
-        zone: Arc<alert::silence::Zone>,
+        zone: Arc<alert_types::silence::Zone>,
         now: Time,
     },
     /// Enters the results of a member's plans in the notification log. Needs cluster version 4, like the commands below.

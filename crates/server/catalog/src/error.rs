@@ -59,7 +59,7 @@ pub enum Rejection {
     TooManyReplays,
     /// A task, topic or handler has a name that is not allowed, or a match expression is wrong.
     #[error(transparent)]
-    Invalid(#[from] alert::Error),
+    Invalid(#[from] alert_types::Error),
     #[error(transparent)]
     Alerting(#[from] alerting::Error),
     #[error("the cluster version has just risen: try again")]

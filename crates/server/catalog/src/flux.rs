@@ -1,7 +1,7 @@
 //! Flux tasks and their latest runs. Older runs are in a bucket of InfluxDB.
 
 use crate::{MemberId, Outcome, Rejection};
-use alert::Table;
+use alert_types::Table;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

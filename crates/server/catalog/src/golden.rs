@@ -4,7 +4,7 @@ use crate::key::Key;
 use crate::load::Meta;
 use crate::sessions::EndedSessions;
 use crate::{Catalog, Command, codec};
-use alert::DropReason;
+use alert_types::DropReason;
 use alerting::outbox::Stored;
 use model::{Event, Identity, Inhibitor, Time};
 use serde::Serialize;
@@ -36,11 +36,11 @@ fn formats_are_unchanged() {
         samples.require_types("catalog", &[]);
         // Only sent between members; the crate `member` has their samples.
         let sent = [
-            "alert::delivery::Delivery",
-            "alert::notification::Notification",
-            "alert::notification::Occasion",
+            "alert_types::delivery::Delivery",
+            "alert_types::notification::Notification",
+            "alert_types::notification::Occasion",
         ];
-        samples.require_types("alert", &sent);
+        samples.require_types("alert_types", &sent);
         samples.require_types("alerting", &[]);
         samples.require_types("routing", &[]);
     });
@@ -66,12 +66,12 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::Recording(_) => value::<crate::Recording>,
         Key::Replay(_) => value::<crate::Replay>,
         Key::LoadDir => value::<crate::LoadDir>,
-        Key::Silence(_) => value::<alert::SilenceSpec>,
-        Key::ZonedSilence(_) => value::<(alert::SilenceSpec, alert::silence::Zone)>,
-        Key::Change(_) => value::<alert::Change>,
+        Key::Silence(_) => value::<alert_types::SilenceSpec>,
+        Key::ZonedSilence(_) => value::<(alert_types::SilenceSpec, alert_types::silence::Zone)>,
+        Key::Change(_) => value::<alert_types::Change>,
         Key::WindowClosed(..) | Key::Deadline(_) => value::<Time>,
-        Key::Lost(_) => value::<Vec<alert::Lost>>,
-        Key::Cause(_) => value::<alert::Cause>,
+        Key::Lost(_) => value::<Vec<alert_types::Lost>>,
+        Key::Cause(_) => value::<alert_types::Cause>,
         Key::User(_) => value::<crate::User>,
         Key::SubscriptionKey => value::<Vec<u8>>,
         Key::ConfigOverrides => value::<crate::ConfigOverrides>,
@@ -80,10 +80,10 @@ fn value_type(key: &Key) -> fn(&mut Samples, &Key) {
         Key::EndedSessions => value::<EndedSessions>,
         Key::Version => version,
         Key::Clock => value::<Time>,
-        Key::Tree => value::<(Option<(String, bool)>, alert::notification::Urgency)>,
+        Key::Tree => value::<(Option<(String, bool)>, alert_types::notification::Urgency)>,
         Key::TopicDefinition(_) => value::<alerting::TopicDefinition>,
         Key::Alerts(..) => value::<Vec<alerting::Alert>>,
-        Key::LabelSilence(_) => value::<(alert::SilenceSpec, Option<alert::silence::Zone>)>,
+        Key::LabelSilence(_) => value::<(alert_types::SilenceSpec, Option<alert_types::silence::Zone>)>,
         Key::Fading => value::<Vec<(Inhibitor, Time)>>,
         Key::Receiver(_) => value::<alerting::log::Receiver>,
         Key::LogEntry(..) => value::<alerting::log::LogEntry>,

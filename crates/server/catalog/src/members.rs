@@ -2,7 +2,7 @@
 
 use crate::ShardPlace;
 use crate::{Outcome, Rejection};
-use alert::{Table, Tracked};
+use alert_types::{Table, Tracked};
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

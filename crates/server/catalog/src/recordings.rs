@@ -1,8 +1,8 @@
 //! Recordings and replays. The file of a recording is on one member, which also runs its replays.
 
 use crate::{MemberId, Outcome, Rejection, TaskKind};
-use alert::Table;
-use alert::check_task_id;
+use alert_types::Table;
+use alert_types::check_task_id;
 use model::{Name, Origin, Time};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Display, Formatter};

@@ -3,7 +3,7 @@
 
 use crate::MemberId;
 use crate::key::Key;
-use alert::Table;
+use alert_types::Table;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::any::Any;

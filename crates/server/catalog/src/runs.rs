@@ -2,7 +2,7 @@
 
 use crate::tasks::Definitions;
 use crate::{Outcome, Rejection, Status, Task};
-use alert::{Handler, HandlerSpec};
+use alert_types::{Handler, HandlerSpec};
 use alerting::Alerting;
 use alerting::TaskChange;
 use model::Name;

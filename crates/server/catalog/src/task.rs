@@ -120,7 +120,7 @@ pub struct Task {
 /// Bytes of a task's definition.
 pub fn task_bytes(script: &str, vars: &BTreeMap<String, Var>, dbrps: &[Dbrp]) -> usize {
     let var = |(name, var): (&String, &Var)| {
-        name.len() + var.description.len() + alert::spec::json_bytes(&var.value)
+        name.len() + var.description.len() + alert_types::spec::json_bytes(&var.value)
     };
     let dbrps = dbrps.iter().map(|dbrp| dbrp.db.len() + dbrp.rp.len());
     script.len() + vars.iter().map(var).sum::<usize>() + dbrps.sum::<usize>()

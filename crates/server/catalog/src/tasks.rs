@@ -1,8 +1,8 @@
 //! Commands about tasks.
 
 use crate::{Outcome, Rejection, Run, Status, Task, TaskPatch, Template};
-use alert::Table;
-use alert::check_task_id;
+use alert_types::Table;
+use alert_types::check_task_id;
 use alerting::TaskChange;
 use model::{Name, Time};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::tasks::Definitions;
 use crate::tasks::later;
 use crate::{Dbrp, Outcome, Rejection, Task, TaskKind};
-use alert::{HandlerSpec, check_task_id};
+use alert_types::{HandlerSpec, check_task_id};
 use alerting::Alerting;
 use model::{Name, Time};
 use serde::{Deserialize, Serialize};

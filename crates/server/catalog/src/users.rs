@@ -2,7 +2,7 @@
 
 use crate::sessions::EndedSessions;
 use crate::{Outcome, Rejection};
-use alert::{Table, Tracked};
+use alert_types::{Table, Tracked};
 use model::Name;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

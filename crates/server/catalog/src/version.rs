@@ -84,11 +84,13 @@ mod tests {
         let (mut catalog, mut store) = (Catalog::default(), std::collections::BTreeMap::new());
         let mut add_and_save = |catalog: &mut Catalog| {
             // Each round also evicts changes.
-            for _ in 0..alert::history::CHANGES_OF_ALERT_MAX - 10 {
+            for _ in 0..alert_types::history::CHANGES_OF_ALERT_MAX - 10 {
                 let history = &mut catalog.alerting.history;
-                let number =
-                    *history.push(test_support::golden::values::<alert::Change>().remove(0)).last().unwrap();
-                history.put_cause(number, alert::Cause::default());
+                let number = *history
+                    .push(test_support::golden::values::<alert_types::Change>().remove(0))
+                    .last()
+                    .unwrap();
+                history.put_cause(number, alert_types::Cause::default());
                 history.put_lost(number, test_support::golden::values());
             }
             for (key, value) in catalog.take_changes() {

@@ -245,7 +245,13 @@ fn logs_of_earlier_versions_still_mean_the_same() {
     let cases = [
         (Command::DeleteTask { id: "a".into() }, 2),
         (Command::Delivered { ids: vec![] }, 9),
-        (Command::DropDelivery { id: alert::DeliveryId(0), reason: alert::DropReason::Refused }, 11),
+        (
+            Command::DropDelivery {
+                id: alert_types::DeliveryId(0),
+                reason: alert_types::DropReason::Refused,
+            },
+            11,
+        ),
         (found(1, 1, "k1"), 12),
         (join(1, "k1", 0), 13),
         (Command::SetMemberStatus { id, status: MemberStatus::Alive, now }, 14),

@@ -3,7 +3,7 @@
 use crate::common;
 use crate::common::cluster::TASKS;
 use crate::common::{Member, event, handler, task, template};
-use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
+use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use catalog::{
     Catalog, Command, Definition, LoadedFile, OutboxLimits, Outcome, Permission, Status, TaskPatch,
     TemplateUpdate, User, UserPatch, Var, VarKind,
@@ -330,7 +330,7 @@ fn deliveries(outcome: &Outcome) -> Vec<(DeliveryId, String, Level)> {
 fn summarize(topic: &Name, id: &Name, first: u64, now: i64, limits: OutboxLimits) -> Command {
     // A receiver's number follows from its name.
     let mut state = alerting::Alerting::default();
-    state.swap_handler(topic, id, Some(alert::Handler::load(handler(id))));
+    state.swap_handler(topic, id, Some(alert_types::Handler::load(handler(id))));
     let key = state.log.key(topic, id, &"e".into()).expect("it is registered");
     let outcome = alerting::results::Outcome::Summarize(DeliveryId(first));
     Command::RecordPlans {

@@ -9,7 +9,7 @@ use test_support::golden;
 fn formats_are_unchanged() {
     golden::check("engine", |samples| {
         samples.generated("LogQuery request", encode_request::<LogQuery>, decode_request::<LogQuery>);
-        samples.constants("on-call journal key", "engine/src/isolation/on_call.rs");
+        samples.constants("on-call journal key", "server/engine/src/isolation/on_call.rs");
         samples.generated(
             "on-call journal entry",
             member::wire::encode::<Entry>,

@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use alert::notification::Urgency;
+use alert_types::notification::Urgency;
 use catalog::Command;
 use routing::{Routes, secrets};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Tests of the services that Farad talks to.
 
 use crate::engine::Engine;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use effects::clusters::failure;
 use handler::ServiceTest;
 use limits::{Failure, permanent};

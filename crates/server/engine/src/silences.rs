@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use alert::SilenceSpec;
+use alert_types::SilenceSpec;
 use alerting::record::Selected;
 use catalog::{Command, User};
 use member::batches::command_parts;

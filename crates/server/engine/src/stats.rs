@@ -140,7 +140,7 @@ impl Engine {
         let catalog = self.catalog();
         let lanes = catalog.alerting().outbox.lanes.iter().filter_map(|((topic, id), lane)| {
             let kind = &catalog.topic(topic)?.handler(id)?.spec.kind;
-            let is_ours = alert::waits(kind) && self.host.replicated.owns(&catalog, Duty::Topic(topic));
+            let is_ours = alert_types::waits(kind) && self.host.replicated.owns(&catalog, Duty::Topic(topic));
             is_ours.then(|| handler::LaneStats {
                 topic: topic.clone(),
                 handler: id.clone(),

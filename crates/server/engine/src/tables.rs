@@ -78,7 +78,7 @@ impl<'t> Readers<'t> {
 impl Engine {
     /// Merges rows into a table, or replaces its content. Null deletes a row or a value.
     pub async fn change_table(&self, name: &str, rows: &Table, replaces: bool) -> Result<(), TaskError> {
-        if alert::check_task_id(name).and_then(|()| alert::check_new_name(name)).is_err() {
+        if alert_types::check_task_id(name).and_then(|()| alert_types::check_new_name(name)).is_err() {
             return Err(TaskError::Invalid(format!(
                 "the name of a table must contain only letters, numbers, '-', '.' and '_': {name:?}"
             )));

@@ -2,7 +2,7 @@
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use alert::{HandlerSpec, Role};
+use alert_types::{HandlerSpec, Role};
 use catalog::Command;
 use futures::{StreamExt, TryStreamExt, stream};
 use model::EventState;
@@ -14,7 +14,7 @@ impl Engine {
     /// Gives a topic the states of events that it does not know yet, without any handler seeing them. Returns how many
     /// there were.
     pub async fn restore_events(&self, topic: &str, states: Vec<EventState>) -> Result<usize, TaskError> {
-        alert::check_topic_name(topic).map_err(TaskError::invalid)?;
+        alert_types::check_topic_name(topic).map_err(TaskError::invalid)?;
         self.check_topic(topic)?;
         let mut states = states;
         if self.catalog().trial().is_running() && self.is_fed(topic) {
@@ -82,7 +82,7 @@ impl Engine {
     pub(crate) fn check_topic(&self, name: &str) -> Result<(), TaskError> {
         match self.catalog().topic(name) {
             Some(_) => Ok(()),
-            None => alert::check_new_name(name).map_err(TaskError::invalid),
+            None => alert_types::check_new_name(name).map_err(TaskError::invalid),
         }
     }
 
@@ -99,9 +99,11 @@ impl Engine {
     /// Checks a handler, also its match expression, without putting it on its topic.
     pub fn check_handler(&self, topic: &str, spec: &HandlerSpec) -> Result<(), TaskError> {
         self.check_topic(topic)?;
-        alert::check_new_name(&spec.id).map_err(TaskError::invalid)?;
-        spec.options.values().try_for_each(alert::spec::check_bounds).map_err(TaskError::invalid)?;
-        let inside = [alert::PUBLISH, alert::AGGREGATE, alert::ESCALATE, alert::ROUTE].contains(&&*spec.kind);
+        alert_types::check_new_name(&spec.id).map_err(TaskError::invalid)?;
+        spec.options.values().try_for_each(alert_types::spec::check_bounds).map_err(TaskError::invalid)?;
+        let inside =
+            [alert_types::PUBLISH, alert_types::AGGREGATE, alert_types::ESCALATE, alert_types::ROUTE]
+                .contains(&&*spec.kind);
         match self.deliverer.check(spec) {
             Ok(()) => {}
             // As in Kapacitor, such a handler is kept, and does nothing until its kind is enabled.
@@ -110,7 +112,7 @@ impl Engine {
             }
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
-        let handler = alert::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
+        let handler = alert_types::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
         match handler.role {
             Role::Deliver | Role::Route => Ok(()),
             Role::Publish(topics) => topics.iter().try_for_each(|topic| self.check_topic(topic)),

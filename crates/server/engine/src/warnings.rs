@@ -1,7 +1,7 @@
 //! Warnings about tasks and handlers that need a service which is missing or disabled.
 
 use crate::engine::Engine;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use handler::Unusable;
 use member::host::unusable::HANDLERS_MAX;
 use model::Name;
@@ -55,8 +55,8 @@ impl Engine {
             format!("alerts for {} {fate}: {why}", spec.kind)
         });
         let deprecated = handler::deprecation(spec, &self.configuration().borrow()).map(str::to_owned);
-        let lacks_tree = *spec.kind == *alert::ROUTE && self.catalog().routes().is_none();
-        let unusable = unusable.or_else(|| lacks_tree.then(|| alert::NO_TREE_WARNING.to_owned()));
+        let lacks_tree = *spec.kind == *alert_types::ROUTE && self.catalog().routes().is_none();
+        let unusable = unusable.or_else(|| lacks_tree.then(|| alert_types::NO_TREE_WARNING.to_owned()));
         unusable.into_iter().chain(deprecated).chain(handler::definition::warnings(spec)).collect()
     }
 

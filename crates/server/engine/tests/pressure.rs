@@ -186,7 +186,8 @@ async fn changes_overtake_events() {
     }
     until("all points to be events", || member.engine.waiting().points == 0).await;
     let path = file.display().to_string().into();
-    let handler = alert::HandlerSpec::new("late", "log", [("path".to_owned(), path)].into_iter().collect());
+    let handler =
+        alert_types::HandlerSpec::new("late", "log", [("path".to_owned(), path)].into_iter().collect());
     let mut change = Box::pin(member.engine.define_handler("t", handler));
     assert!(futures::poll!(change.as_mut()).is_pending(), "it waits behind the events");
     held.release();

@@ -5,7 +5,7 @@ use crate::support::receivers::{
     silence,
 };
 use crate::support::{Member, until};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use alerting::record::Selected;
 use catalog::Status;
 use catalog::received::RECEIVED;

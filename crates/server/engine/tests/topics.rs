@@ -2,7 +2,7 @@
 //! events that become one across a restart.
 
 use crate::support::{Member, lines, until};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;

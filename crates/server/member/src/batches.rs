@@ -7,7 +7,7 @@ use model::Event;
 const COMMAND_BYTES_MAX: u64 = 8 << 20;
 
 pub fn command_parts<T>(list: Vec<T>, event: impl Fn(&T) -> &Event) -> Vec<Vec<T>> {
-    sized_parts(list, |item| alert::event_bytes(event(item)))
+    sized_parts(list, |item| alert_types::event_bytes(event(item)))
 }
 
 pub fn sized_parts<T>(list: Vec<T>, size: impl Fn(&T) -> u64) -> Vec<Vec<T>> {

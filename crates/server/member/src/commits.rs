@@ -1,7 +1,7 @@
 //! Side effects of catalog commands other than deliveries: updates handlers in the deliverer, corrects the counts of
 //! inhibited alerts, and warns about failing match expressions and cycles between topics.
 
-use alert::Role;
+use alert_types::Role;
 use alerting::{Decision, Reason, Verdict};
 use catalog::{Catalog, Command};
 use handler::Deliverer;

@@ -76,11 +76,11 @@ fn calls(samples: &mut Samples) {
 
 fn stored(samples: &mut Samples) {
     samples.bytes("key of the number of shards", crate::shard_count::KEY);
-    samples.constants("control group key", "member/src/clustered/machine.rs");
-    samples.constants("catalog key", "member/src/catalog_store.rs");
-    samples.constants("bootstrap key", "member/src/clustered/bootstrap.rs");
+    samples.constants("control group key", "server/member/src/clustered/machine.rs");
+    samples.constants("catalog key", "server/member/src/catalog_store.rs");
+    samples.constants("bootstrap key", "server/member/src/clustered/bootstrap.rs");
     message::<Founder>(samples, "bootstrap promise");
-    samples.constants("isolation key", "member/src/fork.rs");
+    samples.constants("isolation key", "server/member/src/fork.rs");
     message::<crate::fork::Begin>(samples, "start of isolation");
     message::<crate::fork::RecentSeries>(samples, "series before the isolation");
 }

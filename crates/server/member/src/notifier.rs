@@ -1,7 +1,7 @@
 //! Drives this member's [`Planner`]: gives it the catalog's changes and the clock, and sends what it plans. The module `reports`
 //! commits the results.
 
-use alert::{Delivery, DeliveryId};
+use alert_types::{Delivery, DeliveryId};
 use alerting::plan::Latest;
 use alerting::planner::{Attempt, Sender};
 use alerting::results::PlanResult;

@@ -6,7 +6,7 @@ mod expiry;
 
 use crate::host::Host;
 use crate::membership::Membership;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::scripts::TaskState;

@@ -6,7 +6,7 @@ use crate::leases::Leases;
 use crate::notifier::Notifier;
 use crate::timers::{self, Timers};
 use crate::wire::Applied;
-use alert::{Delivery, DeliveryId, DropReason};
+use alert_types::{Delivery, DeliveryId, DropReason};
 use alerting::Topic;
 use catalog::received::RECEIVED;
 use catalog::{Catalog, Command, Dropped, Duty, OutboxLimits, Outcome};

@@ -6,7 +6,7 @@ use crate::host::Host;
 use crate::membership::Membership;
 use crate::publisher::retry_until_applied;
 use crate::replicated::ReplicatedState;
-use alert::{DeliveryId, DropReason};
+use alert_types::{DeliveryId, DropReason};
 use alerting::planner::Attempt;
 use alerting::results::PlanResult;
 use catalog::Command;
@@ -154,7 +154,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
     replicated.wait_applied(last).await;
     made.sort_unstable();
     let late = replicated.deliverer.unreported_of(&made).into_iter();
-    let late = late.map(|one| (one.topic, one.handler, alert::proposable(&one.event))).collect();
+    let late = late.map(|one| (one.topic, one.handler, alert_types::proposable(&one.event))).collect();
     for deliveries in command_parts(late, |(.., event)| event) {
         commit(Command::DeliveredLate { deliveries }).await;
     }

@@ -3,7 +3,7 @@
 use crate::calls::{Call, Envelope, kind};
 use crate::host::Host;
 use crate::membership::Membership;
-use alert::labels::Matcher;
+use alert_types::labels::Matcher;
 use futures::future::join;
 use model::{Level, TagSet, Time};
 use pipeline::group::{Group, GroupTable};

@@ -68,7 +68,7 @@ impl Outlet {
         let mut events = events.into_iter().map(|(event, revision)| (Arc::new(event), revision)).peekable();
         while events.peek().is_some() {
             let events: Vec<_> = events.by_ref().take(EVENTS_MAX).collect();
-            let bytes = events.iter().map(|(event, _)| alert::event_bytes(event) as usize).sum();
+            let bytes = events.iter().map(|(event, _)| alert_types::event_bytes(event) as usize).sum();
             self.backlog.add_events(bytes);
             let reservation = Reservation { backlog: self.backlog.clone(), bytes, _permit: None };
             pieces.push(Events { events, reservation });

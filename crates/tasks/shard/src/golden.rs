@@ -23,7 +23,7 @@ fn formats_are_unchanged() {
 }
 
 fn entries(samples: &mut Samples) {
-    samples.constants("kind of entry", "shard/src/entry.rs");
+    samples.constants("kind of entry", "tasks/shard/src/entry.rs");
     samples.bytes("log group of shard 5", &group(5).to_be_bytes());
     let points = model::Entry {
         clock: 4,
@@ -75,7 +75,7 @@ fn entries(samples: &mut Samples) {
 }
 
 fn checkpoint(samples: &mut Samples) {
-    samples.constants("checkpoint key", "shard/src/saved.rs");
+    samples.constants("checkpoint key", "tasks/shard/src/saved.rs");
     samples.bytes("key prefix of shard 5", &saved::prefix(5));
     samples.postcard::<Changes>("checkpoint changes");
     samples.postcard::<(Taken, Chain)>("last writes");
@@ -88,7 +88,7 @@ fn checkpoint(samples: &mut Samples) {
     samples.bytes("key of a pending call", key);
     samples.bytes("pending call", value);
 
-    samples.constants("crash key", "shard/src/crashes.rs");
+    samples.constants("crash key", "tasks/shard/src/crashes.rs");
     samples.postcard::<Vec<Crash>>("crashes");
     samples.bytes("task number in a crash mark", &crashes::key(&"task".into()).to_be_bytes());
 }

@@ -152,7 +152,7 @@ async fn the_state_of_an_agent_outlives_it() {
 #[tokio::test]
 async fn the_example_of_the_manual_works() {
     let Some(mut function) = function(&[]) else { return };
-    let manual = include_str!("../../../docs/manual/rules/user-defined-functions.md");
+    let manual = include_str!("../../../../docs/manual/rules/user-defined-functions.md");
     let begin = manual.find("    import json\n").expect("the example begins there");
     let lines = manual[begin..].lines().take_while(|line| line.is_empty() || line.starts_with("    "));
     let example: String = lines.map(|line| format!("{}\n", line.get(4..).unwrap_or_default())).collect();

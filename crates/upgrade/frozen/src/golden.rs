@@ -1,7 +1,7 @@
 //! Golden bytes of the values that only earlier versions store.
 
 use crate::{v2, v3};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use catalog::codec;
 use catalog::retired::{Heard, Sent};
 use model::{Event, EventState, TagSet};
@@ -25,7 +25,7 @@ fn formats_are_unchanged() {
         value::<v2::records::Suppressed>(samples, "Suppressed");
         value::<Heard>(samples, "Heard");
         value::<TagSet>(samples, "EventTags");
-        value::<alert::Ack>(samples, "Ack");
+        value::<alert_types::Ack>(samples, "Ack");
         value::<String>(samples, "Routes");
         value::<Vec<v3::dispatcher::Tracked>>(samples, "Routed");
         value::<v3::dispatcher::Group>(samples, "Group");

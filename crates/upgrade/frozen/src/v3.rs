@@ -39,9 +39,9 @@ pub use topics::Topics;
 pub use unsettled::{Unsettled, Wake};
 
 use crate::v2::records::Retired;
-use alert::aggregate::via;
-use alert::history::MESSAGE_BYTES_MAX;
-use alert::{
+use alert_types::aggregate::via;
+use alert_types::history::MESSAGE_BYTES_MAX;
+use alert_types::{
     Ack, AlertKey, Cause, Change, Delivery, DeliveryId, DropReason, Escalate, Handler, HandlerSpec, History,
     Inhibitors, Labels, Lost, Matching, NO_SHARD, RECEIVER, RECEIVER_PREFIX, Role, Silence, SilenceSpec,
     SilenceState, Silences, Source, ack, check_topic_name, clip, event_bytes, is_silent,

@@ -1,33 +1,25 @@
 //! Finds in the source code what Rust cannot enumerate: serialized types, implementations of a trait, and the
 //! constants of hand-written codecs. It relies on rustfmt's layout.
 
+use crate::checkout::{package_directory, root};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The types of constants that name a kind, a version or a key.
 const TAG_TYPES: [&str; 5] = ["u8", "u16", "u32", "&[u8", "[u8;"];
 
-/// The checkout, found from the working directory, which Cargo sets to the package under test. A compiled-in path would
-/// be stale in a target directory that several checkouts share.
-pub(crate) fn root() -> PathBuf {
-    let start = std::env::current_dir().expect("the working directory exists");
-    let found = start.ancestors().find(|dir| dir.join("testing/test-support/golden").is_dir());
-    found
-        .unwrap_or_else(|| panic!("run the tests inside the checkout, not in {}", start.display()))
-        .to_owned()
-}
-
-/// The code of a file without its inline tests. `path` is relative to `crates/`.
+/// The code of a file without its inline tests. A relative `path` starts at `crates/`.
 pub(crate) fn read(path: &Path) -> String {
     let text = fs::read_to_string(root().join("crates").join(path));
-    let text = text.unwrap_or_else(|error| panic!("cannot read crates/{}: {error}", path.display()));
+    let text = text.unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()));
     text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default().to_owned()
 }
 
 /// The path and code of a module, such as `cluster::gossip`, and of all modules below it, except tests.
 fn modules(module: &str) -> Vec<(String, String)> {
     let mut parts = module.split("::");
-    let folder = Path::new(parts.next().unwrap_or_default()).join("src").join(parts.collect::<PathBuf>());
+    let package = parts.next().unwrap_or_default().replace('_', "-");
+    let folder = package_directory(&package).join("src").join(parts.collect::<PathBuf>());
     let file = if module.contains("::") { folder.with_extension("rs") } else { folder.join("lib.rs") };
     let code = read(&file);
     let mut found = Vec::new();

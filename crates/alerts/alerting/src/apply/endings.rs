@@ -8,7 +8,7 @@ use crate::record::{Origin, Selected};
 use crate::resets::Reset;
 use crate::scripts::{DELETED, task_of_topic};
 use crate::{Alert, Alerting, Error, Topic, received};
-use alert::Delivery;
+use alert_types::Delivery;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,7 @@ impl Alerting {
         comment: &str,
         terms: Terms,
     ) -> Result<Published, Error> {
-        alert::ack::check(author, comment)?;
+        alert_types::ack::check(author, comment)?;
         let mut found: BTreeMap<(&Name, Name), (Alert, Vec<Name>)> = BTreeMap::new();
         for seen in selected {
             for alert in self.topics.with_id(&seen.topic, &seen.id).iter().filter(|alert| seen.is(alert)) {
@@ -112,7 +112,7 @@ impl Alerting {
                     fed.contains(name) && copy.origin == Origin::Escalated && copy.source == alert.source
                 });
                 self.edit_alerts(topic, id, |alerts| alerts.retain(|alert| alert.source.task != *task));
-            } else if alert::is_silent(&event) {
+            } else if alert_types::is_silent(&event) {
                 self.put_alert(topic, Alert { origin: Origin::Silent, ..alert.retracted() });
             } else {
                 published.append(self.end(&alert, event, Origin::Orphaned, terms));

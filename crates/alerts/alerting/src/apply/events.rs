@@ -8,7 +8,7 @@ use crate::outbox::New;
 use crate::received::RECEIVED;
 use crate::record::{self, Origin};
 use crate::{Alert, Alerting, Hold, Order};
-use alert::{DeliveryId, Handler, NO_SHARD, Role, Source};
+use alert_types::{DeliveryId, Handler, NO_SHARD, Role, Source};
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use super::{Published, Terms};
 use crate::log::{Has, Receiver};
 use crate::record::Origin;
 use crate::{Alert, Alerting, Error};
-use alert::{Handler, HandlerSpec, Role, check_topic_name};
+use alert_types::{Handler, HandlerSpec, Role, check_topic_name};
 use model::{Level, Name};
 
 impl Alerting {
@@ -88,7 +88,7 @@ impl Alerting {
     ) -> impl Iterator<Item = (&'a Name, &'a Alert)> {
         let firing = self.topics.get(topic).into_iter().flat_map(|topic| topic.firing());
         firing.filter(|(_, alert)| {
-            matches!(handler.matching, alert::Matching::All)
+            matches!(handler.matching, alert_types::Matching::All)
                 || handler.matches(&alert.event(topic), Level::Ok, self.clock) == Ok(true)
         })
     }
@@ -96,7 +96,7 @@ impl Alerting {
     /// Decides which firing alerts a new or edited handler gets. The routing tree gets all. Other handlers get those that they
     /// ask to catch up on, and those that a hold has kept from everybody.
     pub(super) fn subscribe(&mut self, topic: &Name, handler: &Handler) {
-        let (catches_up, now) = (alert::catches_up(&handler.spec) == Ok(true), self.clock);
+        let (catches_up, now) = (alert_types::catches_up(&handler.spec) == Ok(true), self.clock);
         let matching = self.matching(topic, handler).map(|(id, alert)| (id.clone(), alert.clone()));
         for (id, alert) in matching.collect::<Vec<_>>() {
             if matches!(handler.role, Role::Route) && alert.phase.routed.is_none() {

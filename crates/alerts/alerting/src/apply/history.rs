@@ -5,8 +5,8 @@ use crate::log::GroupKey;
 use crate::outbox::Dropped;
 use crate::results::Content;
 use crate::{Alerting, Hold};
-use alert::history::MESSAGE_BYTES_MAX;
-use alert::{Cause, Change, DropReason, Lost, clip};
+use alert_types::history::MESSAGE_BYTES_MAX;
+use alert_types::{Cause, Change, DropReason, Lost, clip};
 use model::{Event, Level, Name, Time};
 
 /// The handlers whose receivers get the event, or got it from an isolated member.

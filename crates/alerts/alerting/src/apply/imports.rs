@@ -4,7 +4,7 @@ use super::queue::refusal;
 use crate::log::Has;
 use crate::record::{Origin, Source};
 use crate::{Alert, Alerting};
-use alert::Role;
+use alert_types::Role;
 use model::{Event, Level, Name};
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use crate::record::Selected;
 use crate::{Alerting, Error, Hold};
-use alert::{Ack, Silence, SilenceSpec, SilenceState};
+use alert_types::{Ack, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ impl Alerting {
     pub fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Error> {
         let mut silence = Silence::new(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert::Error::Silence(
+            return Err(alert_types::Error::Silence(
                 "the silence has already expired: set a later end time".into(),
             )
             .into());
@@ -54,7 +54,7 @@ impl Alerting {
         comment: &str,
         now: Time,
     ) -> Result<(), Error> {
-        alert::ack::check(author, comment)?;
+        alert_types::ack::check(author, comment)?;
         if self.topics.acks() + alerts.len() > ACKS_MAX {
             return Err(Error::TooManyAcks(ACKS_MAX));
         }

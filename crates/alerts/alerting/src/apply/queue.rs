@@ -6,8 +6,8 @@ use crate::log::{Failure, GroupKey, Has};
 use crate::outbox::Dropped;
 use crate::record::Origin;
 use crate::{Alert, Alerting, Hold};
-use alert::aggregate::via;
-use alert::{DeliveryId, DropReason, Escalate, Handler, NO_SHARD};
+use alert_types::aggregate::via;
+use alert_types::{DeliveryId, DropReason, Escalate, Handler, NO_SHARD};
 use model::{Event, Level, Name, Time};
 use std::collections::BTreeSet;
 
@@ -190,7 +190,8 @@ impl Alerting {
             }
         }
         let deliveries = (first..self.outbox.next_delivery).filter_map(|id| self.outbox.delivery(id));
-        published.deliveries = deliveries.filter(|delivery| !alert::waits(&delivery.handler.kind)).collect();
+        published.deliveries =
+            deliveries.filter(|delivery| !alert_types::waits(&delivery.handler.kind)).collect();
         published
     }
 

@@ -8,7 +8,7 @@ use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
 use crate::{Alert, Alerting, Hold};
-use alert::{AlertKey, Delivery, Handler, Role};
+use alert_types::{AlertKey, Delivery, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 

@@ -8,7 +8,7 @@ use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
 use crate::subscription::Mode;
 use crate::{Alert, Alerting};
-use alert::{Delivery, DeliveryId, HandlerSpec, RECEIVER_PREFIX};
+use alert_types::{Delivery, DeliveryId, HandlerSpec, RECEIVER_PREFIX};
 use model::{Event, Level, Name, Time};
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@
 use crate::log::Has;
 use crate::scripts::{DELETED, task_of_topic};
 use crate::{Alerting, Topic};
-use alert::{Handler, HandlerSpec};
+use alert_types::{Handler, HandlerSpec};
 use model::Name;
 use std::collections::BTreeSet;
 use std::sync::Arc;

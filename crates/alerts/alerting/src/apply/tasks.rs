@@ -5,7 +5,7 @@ use crate::log::{Has, Receiver};
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
 use crate::{Alert, Alerting, Error, Hold, Topic};
-use alert::{Handler, HandlerSpec, check_topic_name};
+use alert_types::{Handler, HandlerSpec, check_topic_name};
 use model::{Event, Name};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::Alerting;
 use crate::log::{Listing, Receiver};
 use crate::subscription::{Tree, compile_routes, receiver_topic};
-use alert::Role;
+use alert_types::Role;
 use model::Name;
 use routing::{Integration, Route};
 use serde_json::Value;

@@ -7,7 +7,7 @@ use crate::resets::Reset;
 use crate::state::member_key;
 use crate::subscription::Mode;
 use crate::{Alert, Alerting};
-use alert::{AlertKey, DeliveryId, Role};
+use alert_types::{AlertKey, DeliveryId, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +50,7 @@ impl Alerting {
         }
         (*self.trial.edit(), self.clock) = (Trial::Ended { index: self.revision }, now);
         for id in self.outbox.deliveries.keys().copied().collect::<Vec<_>>() {
-            if self.outbox.delivery(id).is_some_and(|delivery| !alert::waits(&delivery.handler.kind)) {
+            if self.outbox.delivery(id).is_some_and(|delivery| !alert_types::waits(&delivery.handler.kind)) {
                 self.outbox.withdraw(DeliveryId(id));
             }
         }

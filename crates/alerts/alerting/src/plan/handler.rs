@@ -6,8 +6,8 @@ use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::subscription::{Mode, Subscription};
 use crate::{Alert, Alerting, Hold};
-use alert::aggregate::via;
-use alert::{Escalate, Matching, Role};
+use alert_types::aggregate::via;
+use alert_types::{Escalate, Matching, Role};
 use model::{Level, Time};
 use std::sync::Arc;
 

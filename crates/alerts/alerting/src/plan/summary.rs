@@ -6,7 +6,7 @@ use crate::log::GroupKey;
 use crate::outbox::SUMMARY_BYTES_MAX;
 use crate::results::Outcome;
 use crate::subscription::Subscription;
-use alert::Role;
+use alert_types::Role;
 use model::Time;
 
 pub(super) fn plan(

@@ -3,7 +3,7 @@
 use crate::Hold;
 use crate::log::GroupKey;
 use crate::plan::Reason;
-use alert::AlertKey;
+use alert_types::AlertKey;
 use model::Time;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@ use crate::Alerting;
 use crate::log::GroupKey;
 use crate::plan::{Action, Context, Latest, plan};
 use crate::results::Content;
-use alert::DeliveryId;
+use alert_types::DeliveryId;
 use model::Time;
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ impl Alerting {
         let lanes = self.outbox.lanes.iter().filter(|((topic, _), _)| owned(topic));
         let queued = lanes.flat_map(|(_, lane)| lane.pending.iter().take(IN_FLIGHT_MAX));
         for delivery in queued.filter_map(|id| self.outbox.delivery(*id)) {
-            if let Some(key) = self.key_of(&delivery).filter(|_| !alert::waits(&delivery.handler.kind)) {
+            if let Some(key) = self.key_of(&delivery).filter(|_| !alert_types::waits(&delivery.handler.kind))
+            {
                 found
                     .entry(key)
                     .or_insert(Content { level: delivery.event.state.level, ..Content::default() });

@@ -10,7 +10,7 @@ use crate::results::{Content, Outcome, PlanResult};
 use crate::state::member_key;
 use crate::subscription::Mode;
 use crate::{Alert, Alerting, Hold};
-use alert::incident::{Acknowledgement, Incident};
+use alert_types::incident::{Acknowledgement, Incident};
 use model::{Name, Time};
 use routing::Timing;
 use std::collections::{BTreeMap, BTreeSet};

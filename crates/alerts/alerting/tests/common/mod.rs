@@ -1,12 +1,12 @@
 //! Drives alerting as a member does: through the commands and the store of a catalog.
 
-#[path = "../../../catalog/tests/common/member.rs"]
+#[path = "../../../../server/catalog/tests/common/member.rs"]
 mod member;
 pub mod owner;
 
 pub use member::{Member, event, handler, task};
 
-use alert::SilenceSpec;
+use alert_types::SilenceSpec;
 use catalog::Command;
 
 pub fn silence(matcher: &str, start: i64, end: i64) -> SilenceSpec {

@@ -1,7 +1,7 @@
 //! The owner of all receivers: a planner, and the deliveries that it has submitted.
 
 use super::Member;
-use alert::{Delivery, DeliveryId};
+use alert_types::{Delivery, DeliveryId};
 use alerting::Planner;
 use alerting::planner::{Attempt, Sender};
 use catalog::{Command, OutboxLimits};

@@ -2,7 +2,7 @@
 
 use crate::common::owner::Owner;
 use crate::common::{Member, event};
-use alert::{Delivery, DropReason};
+use alert_types::{Delivery, DropReason};
 use catalog::{Command, OutboxLimits};
 use model::{Event, Level, Name, TagSet, Time};
 use std::collections::BTreeMap;

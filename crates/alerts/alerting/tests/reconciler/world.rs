@@ -3,7 +3,7 @@
 use super::side::{SECOND, Side};
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
-use alert::{Delivery, HandlerSpec};
+use alert_types::{Delivery, HandlerSpec};
 use catalog::received::{self, RECEIVED};
 use catalog::{Command, OutboxLimits, Status};
 use model::{Event, Inhibitor, Level, Name, Purpose, TagSet, Time};

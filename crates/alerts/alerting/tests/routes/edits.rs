@@ -93,7 +93,11 @@ fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_ta
         story.report("a", Critical, pod("first")).until(10).report("a", Ok, pod("changed"));
         if recovery == "refused" {
             let id = story.member.catalog.deliveries().next().unwrap().id;
-            story.apply(Command::GiveUp { id, reason: alert::DropReason::Refused, error: "401".into() });
+            story.apply(Command::GiveUp {
+                id,
+                reason: alert_types::DropReason::Refused,
+                error: "401".into(),
+            });
         } else if recovery == "delivered" {
             story.until(20);
         }

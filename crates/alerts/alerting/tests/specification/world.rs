@@ -3,7 +3,7 @@
 use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
-use alert::{Delivery, DropReason, HandlerSpec, SilenceSpec};
+use alert_types::{Delivery, DropReason, HandlerSpec, SilenceSpec};
 use alerting::Orphan;
 use alerting::log::MemberKey;
 use alerting::planner::Attempt;

@@ -6,7 +6,7 @@ use super::runner::Outcome;
 use super::{LaneStats, Shared, span};
 use crate::destination::Turn;
 use crate::{DeliveryError, Handlers, Retry};
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use model::{Name, Time};
 use parking_lot::Mutex;
 use std::sync::Arc;

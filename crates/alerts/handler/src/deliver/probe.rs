@@ -2,7 +2,7 @@
 
 use super::{Deliverer, runner, wall_clock};
 use crate::{Retry, service_test};
-use alert::{AlertKey, Delivery, HandlerSpec, RECEIVER_PREFIX};
+use alert_types::{AlertKey, Delivery, HandlerSpec, RECEIVER_PREFIX};
 use model::{Event, EventState, Identity, Level, Name, TagSet};
 use routing::{Alert, Notification};
 use std::sync::Arc;

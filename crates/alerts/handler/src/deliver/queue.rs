@@ -4,7 +4,7 @@ use super::failover::Route;
 use super::{Report, Settings, Shared, span, wall_clock};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Error, Handler, Handlers, Retry};
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec};
+use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use limits::Backoff;
 use model::{Name, Time};
 use parking_lot::Mutex;
@@ -389,7 +389,7 @@ impl State {
         // A receiver that refuses one alert, or accepts some recipients, is not down.
         self.failures =
             if error.retryable && error.reached.is_empty() { self.failures.saturating_add(1) } else { 1 };
-        let message = alert::clip(&error.to_string(), ERROR_BYTES_MAX).to_owned();
+        let message = alert_types::clip(&error.to_string(), ERROR_BYTES_MAX).to_owned();
         self.counts.last_error.clone_from(&message);
         if self.cancelled.contains(&id) {
             self.remove(id);

@@ -3,7 +3,7 @@
 use super::Deliverer;
 use super::runner::{self, Outcome};
 use crate::{Cause, DeliveryError, Handlers, Retry};
-use alert::Delivery;
+use alert_types::Delivery;
 use serde::{Deserialize, Serialize};
 use std::pin::Pin;
 use std::sync::Arc;

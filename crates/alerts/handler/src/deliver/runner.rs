@@ -5,7 +5,7 @@ use super::queue::{Job, Step};
 use super::{Shared, failover};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Handler, Retry, fallback};
-use alert::{Delivery, DeliveryId};
+use alert_types::{Delivery, DeliveryId};
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::Arc;

@@ -49,7 +49,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             // Another severity is another alert there, so the previous one must end.
             let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));
             let previous = previous.filter(|previous| firing.as_ref().is_none_or(|one| one.labels != previous.labels));
-            let repeat = alert::repeat_interval(&delivery.handler).ok().flatten();
+            let repeat = alert_types::repeat_interval(&delivery.handler).ok().flatten();
             let lifetime = repeat.map_or(LIFETIME, |repeat| repeat.saturating_mul(RENEWALS).min(LIFETIME));
             let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
             let alerts = ends.into_iter().filter_map(|(alert, ends)| {

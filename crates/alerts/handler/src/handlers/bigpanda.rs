@@ -7,7 +7,7 @@ use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{Request, Web, by_status, clip, seconds, without_empty};
-use alert::notification::UTC_OFFSET;
+use alert_types::notification::UTC_OFFSET;
 use http_client::Tls;
 use model::Level;
 use serde_json::{Value, json};
@@ -112,7 +112,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     event.fields.iter().filter(|(name, _)| is_wanted(name) && **name != *UTC_OFFSET)
                 {
                     let mut json = Vec::new();
-                    alert::json::value(&mut json, value);
+                    alert_types::json::value(&mut json, value);
                     body[property("field", name)] = plain(serde_json::from_slice(&json).unwrap_or_default());
                 }
             }

@@ -8,7 +8,7 @@ use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
 use crate::options::{Options, text, texts};
-use alert::Delivery;
+use alert_types::Delivery;
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};

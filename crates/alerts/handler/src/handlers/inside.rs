@@ -1,15 +1,15 @@
-//! `publish`, `aggregate`, `escalate` and `route`: handlers that pass events on. The `alert` and `catalog` crates carry
+//! `publish`, `aggregate`, `escalate` and `route`: handlers that pass events on. The `alerting` crate carries
 //! them out, so that it happens once however many members there are. Only their options are declared here.
 
 use super::{Attempt, Built, Handler, Kind, Limits, Retry, Services};
 use crate::DeliveryError;
 use crate::options::{Options, duration, text, texts};
-use alert::Delivery;
+use alert_types::Delivery;
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) static PUBLISH: Kind = Kind {
-    name: alert::PUBLISH,
+    name: alert_types::PUBLISH,
     config: "alert.PublishHandlerConfig",
     about: "Publishes the event to other topics.",
     method: None,
@@ -20,7 +20,7 @@ pub(super) static PUBLISH: Kind = Kind {
 };
 
 pub(super) static AGGREGATE: Kind = Kind {
-    name: alert::AGGREGATE,
+    name: alert_types::AGGREGATE,
     config: "alert.AggregateHandlerConfig",
     about: "Groups events and publishes one summary event to another topic.",
     method: None,
@@ -47,7 +47,7 @@ pub(super) static AGGREGATE: Kind = Kind {
 };
 
 pub(super) static ESCALATE: Kind = Kind {
-    name: alert::ESCALATE,
+    name: alert_types::ESCALATE,
     config: "alert.EscalateHandlerConfig",
     about: "Publishes an alert to another topic if it is not acknowledged in time.",
     method: None,
@@ -61,7 +61,7 @@ pub(super) static ESCALATE: Kind = Kind {
 };
 
 pub(super) static ROUTE: Kind = Kind {
-    name: alert::ROUTE,
+    name: alert_types::ROUTE,
     config: "alert.RouteHandlerConfig",
     about: "Gives the topic's alerts to the [routing tree](routing-tree.md).",
     method: None,

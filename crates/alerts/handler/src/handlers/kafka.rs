@@ -12,7 +12,7 @@ use crate::settings::chosen;
 use crate::view::EventView;
 use crate::web::{disabled, unusable};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use cluster::Cluster;
 use partition::Algorithm;
 use rskafka::chrono::DateTime;

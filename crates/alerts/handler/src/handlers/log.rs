@@ -6,7 +6,7 @@ use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, mode, text};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;

@@ -11,7 +11,7 @@ use crate::settings::chosen;
 use crate::template_data::{TemplateData, Text};
 use crate::web::{disabled, unusable};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use connection::{Broker, FAILED};
 use rumqttc::{PublishOptions, QoS, ValidatedTopic};
 use std::sync::Arc;

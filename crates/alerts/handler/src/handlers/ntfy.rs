@@ -56,7 +56,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let mut body = json!({
                 "topic": topic,
                 "title": clip(&format!("{}: {}", state.level, state.id), TITLE_CHARS_MAX),
-                "message": alert::clip(&summary(state, MESSAGE_BYTES_MAX), MESSAGE_BYTES_MAX),
+                "message": alert_types::clip(&summary(state, MESSAGE_BYTES_MAX), MESSAGE_BYTES_MAX),
                 "priority": priority,
                 "tags": [icon],
             });

@@ -10,7 +10,7 @@ use crate::services::pagerduty::{
 use crate::template_data::{TemplateData, Text};
 use crate::web::{Web, by_status, clip, data, rows, short_id, time};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::Tls;
 use model::Level;
 use pipeline::args::{Args, Refused};

@@ -7,7 +7,7 @@ use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
 use crate::view::EventView;
 use crate::{DeliveryError, Endpoint, Error, http};
-use alert::Delivery;
+use alert_types::Delivery;
 use reqwest::Client;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Map, Value};

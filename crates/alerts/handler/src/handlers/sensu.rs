@@ -8,7 +8,7 @@ use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, Request, Web, below, by_status, disabled, without_empty};
 use crate::{Cause, DeliveryError};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::Tls;
 use http_client::reachability::connect_tcp;
 use model::Level;

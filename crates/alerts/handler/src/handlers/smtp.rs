@@ -12,7 +12,7 @@ use crate::service_test::{Start, Target};
 use crate::services::email::{self, Mail};
 use crate::template_data::{TemplateData, Text};
 use crate::web::disabled;
-use alert::Delivery;
+use alert_types::Delivery;
 use model::{Event, Value};
 
 pub(super) static KIND: Kind = Kind {

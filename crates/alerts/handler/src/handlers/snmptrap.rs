@@ -9,7 +9,7 @@ use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, disabled};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use ber::{Oid, Value};
 use pipeline::args::{Args, Refused};
 use serde_json::{Map, Value as Json, json};

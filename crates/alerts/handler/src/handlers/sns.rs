@@ -8,7 +8,7 @@ use crate::options::{Options, map, text};
 use crate::service_test::{Start, Target};
 use crate::services::sns::{self, Publication};
 use crate::web::{LIMITS, disabled};
-use alert::Delivery;
+use alert_types::Delivery;
 use aws::{Aws, Settings};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
 use crate::options::{Options, text};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::reachability::connect_tcp;
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use crate::mail::addresses::split_rendered;
 use crate::mail::{Pool, Security, Server};
 use crate::markup::Markup;
 use crate::services::email::{self, KIND, Mail};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::Versions;
 use lettre::message::header::HeaderName;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use crate::secrets::HIDDEN;
 use crate::transport::TransportSettings;
 use crate::web::{Request, Rules, Web, basic, by_status};
 use crate::{DeliveryError, Retry};
-use alert::Delivery;
+use alert_types::Delivery;
 use http_client::{Connection, Proxy, Tls, Versions};
 use reqwest::Url;
 use reqwest::header::{HeaderName, HeaderValue};

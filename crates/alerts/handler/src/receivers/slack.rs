@@ -8,7 +8,7 @@ use super::settings::Settings;
 use crate::markup::Markup;
 use crate::services::slack::{Action, Attachment, CHARS_MAX, Confirmation, Field, Message, refusal, rules};
 use crate::web::Request;
-use alert::notification::Occasion;
+use alert_types::notification::Occasion;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::markup::Markup;
 use crate::services::sns::{self, Publication};
 use crate::web::{FAILED, LIMITS};
 use crate::{DeliveryError, Error};
-use alert::Delivery;
+use alert_types::Delivery;
 use aws::{Aws, Role};
 use http_client::Tls;
 use parking_lot::Mutex;

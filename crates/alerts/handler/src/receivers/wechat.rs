@@ -52,7 +52,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     service.sender(s, move |group| {
         let mut body = json!(recipients.get(group));
         (body["msgtype"], body["safe"]) = (kind.into(), "0".into());
-        body[kind] = json!({ "content": alert::clip(&content.get(group), CONTENT_BYTES_MAX) });
+        body[kind] = json!({ "content": alert_types::clip(&content.get(group), CONTENT_BYTES_MAX) });
         let target = below(&url, &["message", "send"])?;
         let send =
             move |token: &str| Request::json(format!("{target}?{}", form(&[("access_token", token)])), &body);

@@ -8,7 +8,7 @@ use crate::mail::{Pool, Refused};
 use crate::markup::Markup;
 use crate::web::{FAILED, clip};
 use crate::{Cause, DeliveryError};
-use alert::Delivery;
+use alert_types::Delivery;
 use lettre::Address;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0};
 use lettre::message::{Attachment, Mailbox, Message, MessageBuilder, MultiPart, SinglePart};

@@ -26,5 +26,5 @@ pub(crate) fn markup(is_plain: bool) -> Markup {
 }
 
 pub(crate) fn escaped(markup: Markup, text: &Marked, bytes_max: usize) -> String {
-    alert::clip(&markup.escape(text, bytes_max), bytes_max).to_owned()
+    alert_types::clip(&markup.escape(text, bytes_max), bytes_max).to_owned()
 }

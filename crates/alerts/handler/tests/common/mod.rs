@@ -3,7 +3,7 @@
 pub mod peer;
 pub mod telegram;
 
-use alert::{Delivery, DeliveryId, HandlerSpec};
+use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use handler::{Deliverer, Handlers, Report, Services, Settings};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use serde_json::{Value as Json, json};

@@ -2,7 +2,7 @@
 
 use super::{Case, step, timed_step};
 use crate::names;
-use alert::{Change, Lost, RECEIVER_PREFIX, Role};
+use alert_types::{Change, Lost, RECEIVER_PREFIX, Role};
 use alerting::explain::{Explained, Receiver};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};

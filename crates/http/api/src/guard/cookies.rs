@@ -20,7 +20,7 @@ pub fn set(name: &str, value: &str, path: &str, is_secure: bool) -> String {
 }
 
 pub fn set_session(token: &str, is_secure: bool) -> String {
-    set(SESSION, token, console::url::ROOT, is_secure)
+    set(SESSION, token, console_pages::url::ROOT, is_secure)
 }
 
 pub fn delete_session() -> String {

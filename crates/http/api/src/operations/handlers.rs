@@ -3,7 +3,7 @@
 use super::Actor;
 use crate::error::ApiError;
 use crate::handler_request::{Asked, check_names};
-use alert::{CATCH_UP, Role};
+use alert_types::{CATCH_UP, Role};
 use alerting::record::Origin;
 use engine::Engine;
 use http::Method;
@@ -49,7 +49,7 @@ pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
     // The others cannot catch up.
     let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;
     let catches_up =
-        matches!(handler.role, Role::Route) || matches!(alert::catches_up(&handler.spec), Ok(true));
+        matches!(handler.role, Role::Route) || matches!(alert_types::catches_up(&handler.spec), Ok(true));
     // Another server has sent the imported ones, so the handler misses nothing.
     let matching = catalog.alerting().matching(&topic, handler);
     let alerts = match matching.filter(|(_, alert)| catches_up || alert.origin != Origin::Imported).count() {

@@ -4,8 +4,8 @@
 use super::Actor;
 use crate::error::ApiError;
 use crate::merged_alerts::{find, matchers};
-use alert::SilenceSpec;
-use alert::labels::Matcher;
+use alert_types::SilenceSpec;
+use alert_types::labels::Matcher;
 use alerting::record::Selected;
 use api_types::{Acknowledgement, Resolution};
 use http::Method;

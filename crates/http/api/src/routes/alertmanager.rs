@@ -12,8 +12,8 @@ use crate::merged_alerts::matchers;
 use crate::merged_alerts::{Merged, find, groups_of};
 use crate::query;
 use crate::reply::Reply;
-use alert::RECEIVER_PREFIX;
-use alert::labels::Matcher;
+use alert_types::RECEIVER_PREFIX;
+use alert_types::labels::Matcher;
 use alerting::groups::{Group, GroupName};
 use alerting::{Alert, Alerting, Hold};
 use bytes::Bytes;
@@ -175,14 +175,14 @@ fn is_excluded(call: &Call, name: &str) -> bool {
 
 /// The matchers in the `filter` parameters.
 fn filters(call: &Call) -> Vec<String> {
-    query::all(call.query(), "filter").map(|text| alert::labels::from_alertmanager(&text)).collect()
+    query::all(call.query(), "filter").map(|text| alert_types::labels::from_alertmanager(&text)).collect()
 }
 
 /// The alerts that the parameters of a request ask for, and their bytes.
 fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let receiver = match &*call.param("receiver") {
         "" => None,
-        pattern => matchers(&[alert::labels::write("topic", pattern, true, false)])?.pop(),
+        pattern => matchers(&[alert_types::labels::write("topic", pattern, true, false)])?.pop(),
     };
     let is_receiver = |name: &str| receiver.as_ref().is_none_or(|receiver| receiver.matches_value(name));
     let matchers: Vec<Matcher> = matchers(&filters(call))?;

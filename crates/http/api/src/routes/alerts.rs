@@ -5,7 +5,7 @@ use crate::json::{pretty_list, rfc3339, strings};
 use crate::merged_alerts::{Merged, Retry, find, matchers};
 use crate::query;
 use crate::reply::Reply;
-use alert::Ack;
+use alert_types::Ack;
 use api_types::{Acknowledged, Suppressed};
 use bytes::Bytes;
 use catalog::Catalog;
@@ -85,7 +85,7 @@ pub fn limit(call: &Call) -> Result<usize, Reply> {
 }
 
 /// The number of alerts that a silence would cover now.
-pub fn count(catalog: &Catalog, silence: &alert::Silence) -> usize {
+pub fn count(catalog: &Catalog, silence: &alert_types::Silence) -> usize {
     find(catalog, Level::Info, |labels, _| silence.matches(labels)).len()
 }
 
@@ -126,7 +126,7 @@ impl Shown {
     fn bytes(&self) -> usize {
         // Each has the comment of a silence.
         alert_bytes(&self.state, &self.tags)
-            + self.suppressed.len() * (alert::silence::COMMENT_BYTES_MAX + 500)
+            + self.suppressed.len() * (alert_types::silence::COMMENT_BYTES_MAX + 500)
     }
 
     fn into_alert(self) -> api_types::Alert {
@@ -159,7 +159,7 @@ fn lasts(state: &EventState, now: Time) -> i64 {
 }
 
 /// Deliveries of an alert that were given up.
-pub fn show_lost(lost: &alert::Lost) -> Suppressed {
+pub fn show_lost(lost: &alert_types::Lost) -> Suppressed {
     let handlers = [(&lost.handler, &lost.count)];
     Suppressed { error: Some(lost.error.clone()), ..suppressed(&lost.topic, lost.reason.name(), handlers) }
 }

@@ -4,7 +4,7 @@ use super::alerts::{show_lost, show_tags};
 use crate::call::Call;
 use crate::json::{rfc3339, strings};
 use crate::reply::Reply;
-use alert::{RECEIVER_PREFIX, Role};
+use alert_types::{RECEIVER_PREFIX, Role};
 use alerting::explain::{Explained, Pending, Receiver};
 use alerting::log::Sent;
 use alerting::plan::Reason;

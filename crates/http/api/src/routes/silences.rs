@@ -6,7 +6,7 @@ use crate::json::{link, pretty_list, rfc3339};
 use crate::reply::Reply;
 use crate::silence_request::spec;
 use crate::state::Server;
-use alert::{Silence, SilenceSpec};
+use alert_types::{Silence, SilenceSpec};
 use api_types::BASE;
 use http::StatusCode;
 use model::Time;

@@ -85,7 +85,7 @@ fn series(rows: Vec<Option<Arc<Row>>>) -> impl Iterator<Item = Bytes> + Send + '
     let (begin, end) = if rows.is_empty() { ("{\"series\":null", "}") } else { ("{\"series\":[", "]}") };
     let frame = Frame { begin: begin.into(), separator: ",", end };
     pieces(frame, rows, |out, row| match row {
-        Some(row) => alert::row_json(&row, out),
+        Some(row) => alert_types::row_json(&row, out),
         None => out.extend_from_slice(b"null"),
     })
 }

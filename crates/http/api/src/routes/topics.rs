@@ -9,7 +9,7 @@ use crate::handler_request::specs;
 use crate::json::{link, pretty_list, rfc3339};
 use crate::path;
 use crate::reply::Reply;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use alerting::Topic;
 use api_types::{BASE, Event, Handler, Handlers, Topics};
 use catalog::Catalog;

@@ -43,7 +43,7 @@ pub async fn show(call: Call) -> Reply {
         if number > 0 {
             out.extend_from_slice(b",\n");
         }
-        alert::json::string(&mut out, name);
+        alert_types::json::string(&mut out, name);
         out.extend_from_slice(b": ");
         out.extend_from_slice(&json::compact(&value));
     }

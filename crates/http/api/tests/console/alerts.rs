@@ -3,7 +3,7 @@
 use super::send_form;
 use crate::fixture::Fixture;
 use crate::silences::told;
-use console::url::page;
+use console_pages::url::page;
 use serde_json::json;
 use test_support::http::{Response, Server};
 use test_support::{until, until_async};
@@ -29,7 +29,7 @@ async fn fire(server: &Fixture) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_has_a_chart_and_a_runbook_and_can_be_acknowledged() {
     let server = with_alerts().await;
-    let address = console::alerts::address("disk", "web1");
+    let address = console_pages::alerts::address("disk", "web1");
     let shown = server.get(&address).await;
     for part in ["95.14%", "critical 90%", "href=\"https://wiki.example/disk\"", ">&lt;b&gt;db1<"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
@@ -81,7 +81,7 @@ async fn an_alert_of_a_deleted_task_is_resolved_without_its_namesake() {
     assert_eq!(send_form(&server, "/console/tasks/cpu", &[], &[("do", "delete")]).await.status, 303);
     until("the task to end", || server.engine.catalog().ending().is_empty()).await;
 
-    let shown = server.get(&console::alerts::address("cpu", "same")).await;
+    let shown = server.get(&console_pages::alerts::address("cpu", "same")).await;
     let key = shown.text().split("name=\"alert\" value=\"").nth(1).and_then(|rest| rest.split('"').next());
     let key = key.expect("a form").replace("&quot;", "\"");
     let form = [("alert", &*key), ("do", "resolve")];
@@ -102,7 +102,7 @@ async fn an_alert_on_batches_has_a_chart() {
         204
     );
     server.settle().await;
-    let shown = server.get(&console::alerts::address("t", "a")).await;
+    let shown = server.get(&console_pages::alerts::address("t", "a")).await;
     assert!(shown.text().contains("critical 7") && shown.text().contains("<b>12.5</b>"), "{}", shown.text());
 }
 
@@ -189,7 +189,7 @@ async fn an_alert_names_the_routed_receiver_that_refused_it() {
             .any(|health| health.pending == 2)
     })
     .await;
-    let shown = server.get(&console::alerts::address("disk", "web1")).await;
+    let shown = server.get(&console_pages::alerts::address("disk", "web1")).await;
     for part in [">ops (webhook)<", "CRITICAL is pending.", "404"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }

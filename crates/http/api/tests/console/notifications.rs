@@ -9,7 +9,7 @@ mod tables;
 use super::FORM;
 use crate::fixture::{Fixture, Response};
 use crate::users;
-use console::url::page;
+use console_pages::url::page;
 use gofmt::url::escape;
 use regex::Regex;
 use serde_json::{Value, json};

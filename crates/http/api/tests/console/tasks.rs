@@ -57,7 +57,7 @@ async fn from_data_to_an_alert() {
         ("limit", "90"),
         ("group", "host"),
     ];
-    let page = console::url::page(&["start"], &choice);
+    let page = console_pages::url::page(&["start"], &choice);
     let page = page.replacen("db=telegraf", "db=telegraf&rp=", 1);
     let written = server.get(&page).await;
     let script = script_of(&written);

@@ -4,13 +4,13 @@ use super::fields::{self, Declared};
 use super::{essentials, services};
 use crate::form::Sent;
 use crate::{Asked, Page};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
 use catalog::Task;
-use console::Place;
-use console::receivers::{Field, Input, New, Sort};
-use console::url::Query;
+use console_pages::Place;
+use console_pages::receivers::{Field, Input, New, Sort};
+use console_pages::url::Query;
 use handler::{KINDS, Kind, OptionKind};
 use http::{Method, StatusCode};
 use serde_json::{Map, Value};
@@ -56,8 +56,12 @@ fn all_declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
     }
     let reminds = "Sends reminders at this interval until the alert is acknowledged.";
     let common = [
-        Declared::new(alert::REPEAT_INTERVAL, OptionKind::Duration, reminds),
-        Declared::new(alert::CATCH_UP, OptionKind::Flag, "Also sends the alerts that are already firing."),
+        Declared::new(alert_types::REPEAT_INTERVAL, OptionKind::Duration, reminds),
+        Declared::new(
+            alert_types::CATCH_UP,
+            OptionKind::Flag,
+            "Also sends the alerts that are already firing.",
+        ),
     ];
     let common = common.into_iter().filter(|_| kind.method.is_some());
     kind.options.iter().map(Declared::of_option).chain(common).collect()
@@ -82,7 +86,7 @@ fn form(
         services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
             && services::of_kind(server, kind).is_none()
     };
-    let content = console::receivers::new(&New {
+    let content = console_pages::receivers::new(&New {
         sort,
         kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
         kind: kind.map(|kind| kind.name),
@@ -151,9 +155,9 @@ pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
 async fn add_handler(sent: &Sent, kind: &Kind, options: Map<String, Value>) -> Result<String, ApiError> {
     let [topic, id, matching] = ["topic", "id", "match"].map(|name| sent.form.get(name).trim());
     // The operation's error would name the handler instead, as in Kapacitor.
-    alert::check_topic_name(topic).map_err(ApiError::invalid)?;
+    alert_types::check_topic_name(topic).map_err(ApiError::invalid)?;
     let spec = HandlerSpec { matching: matching.to_owned(), ..HandlerSpec::new(id, kind.name, options) };
     let handler = handler_request::Asked { spec, topic: topic.to_owned(), ignored: Vec::new() };
     sent.actor.create_handler(topic, &handler).await?;
-    Ok(console::receivers::handler_address(topic, id))
+    Ok(console_pages::receivers::handler_address(topic, id))
 }

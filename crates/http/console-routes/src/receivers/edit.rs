@@ -6,13 +6,13 @@ use super::inventory::{Entry, Target};
 use super::services::Service;
 use crate::form::{Sent, changed_meanwhile};
 use crate::{Asked, Page};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
 use config::Change;
-use console::Place;
-use console::receivers::Sort;
-use console::url::Query;
+use console_pages::Place;
+use console_pages::receivers::Sort;
+use console_pages::url::Query;
 use handler::Kind;
 use http::StatusCode;
 use serde_json::Value;
@@ -82,7 +82,7 @@ pub fn show(
         .chain(form.declared.iter().map(|one| one.edited_field(typed, &form.saved)))
         .collect();
     let (address, revision) = (receiver.address.unwrap_or_default(), form.revision());
-    let content = console::receivers::edit(&receiver.name, &address, &revision, &all, why.as_deref());
+    let content = console_pages::receivers::edit(&receiver.name, &address, &revision, &all, why.as_deref());
     Ok(Page::new(Place::Receivers, &receiver.name, content))
 }
 

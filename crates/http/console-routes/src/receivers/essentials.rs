@@ -1,6 +1,6 @@
 //! The common kinds of receiver, and the few fields that each needs.
 
-use console::receivers::Sort;
+use console_pages::receivers::Sort;
 
 pub struct Essentials {
     pub kind: &'static str,

@@ -2,8 +2,8 @@
 
 use crate::firing::plain;
 use crate::form::lines;
-use console::receivers::{Field, Input};
-use console::url::Query;
+use console_pages::receivers::{Field, Input};
+use console_pages::url::Query;
 use handler::{OptionDef, OptionKind};
 use serde_json::{Map, Value};
 

@@ -3,11 +3,11 @@
 use super::services::{self, Service};
 use crate::Asked;
 use crate::firing::plain;
-use alert::{Handler, HandlerSpec, RECEIVER_PREFIX, Role};
+use alert_types::{Handler, HandlerSpec, RECEIVER_PREFIX, Role};
 use alerting::subscription::receiver_topic;
 use api::Server;
 use catalog::{Catalog, Task};
-use console::receivers::{Queue, Receiver, Section, Source, handler_address};
+use console_pages::receivers::{Queue, Receiver, Section, Source, handler_address};
 use http::Method;
 use model::Name;
 use std::collections::BTreeMap;

@@ -6,11 +6,11 @@ use super::fields::{self, Declared};
 use super::services::{self, Service};
 use crate::Asked;
 use crate::form::Sent;
-use alert::role::ROUTE;
-use alert::{CATCH_UP, HandlerSpec};
+use alert_types::role::ROUTE;
+use alert_types::{CATCH_UP, HandlerSpec};
 use api::{ApiError, Server, handler_request};
-use console::receivers::{Field, Sort};
-use console::url::Query;
+use console_pages::receivers::{Field, Sort};
+use console_pages::url::Query;
 use handler::Kind;
 use serde_json::{Map, Value, json};
 

@@ -2,10 +2,10 @@
 //! the form that edits them.
 
 use crate::form::Sent;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use api::{ApiError, Server};
 use config::{Change, Config, Shape, Shown, Table};
-use console::url::page;
+use console_pages::url::page;
 use engine::{Engine, TaskError};
 use handler::{KINDS, Kind};
 use serde_json::{Map, Value, json};

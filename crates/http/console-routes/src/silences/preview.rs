@@ -2,11 +2,11 @@
 
 use crate::firing::{Firing, Found, distinct};
 use crate::search::{as_pattern, text};
-use alert::labels::Matcher;
-use alert::{Silence, SilenceSpec};
+use alert_types::labels::Matcher;
+use alert_types::{Silence, SilenceSpec};
 use api::Server;
 use catalog::Catalog;
-use console::silences::{Matched, Matches, Preview};
+use console_pages::silences::{Matched, Matches, Preview};
 use model::{TagSet, Time};
 use std::cmp::Reverse;
 use xxhash_rust::xxh3::xxh3_64;

@@ -1,11 +1,11 @@
 //! Converts between the times of a silence and the local times in its form.
 
-use alert::SilenceSpec;
-use alert::silence::DAY;
+use alert_types::SilenceSpec;
+use alert_types::silence::DAY;
 use api::json::rfc3339;
 use api::silence_request::{time_zone, timestamp};
 use api_types::NewSilence;
-use console::url::Query;
+use console_pages::url::Query;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use model::Time;

@@ -4,7 +4,7 @@
 use super::cell;
 use api::reply::Reply;
 use catalog::tables::Table;
-use console::url::Query;
+use console_pages::url::Query;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -55,7 +55,7 @@ impl Comparison {
         };
         alerts.truncate(alerts.iter().take_while(within_limit).count());
         for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
-            one.id = format!("{}…", alert::clip(&one.id, ID_BYTES_MAX));
+            one.id = format!("{}…", alert_types::clip(&one.id, ID_BYTES_MAX));
         }
         Ok(Comparison { counts, alerts, ..Comparison::default() })
     }

@@ -2,7 +2,7 @@
 
 use crate::registry::Job;
 use crate::requests::NewReplay;
-use alert::Delivery;
+use alert_types::Delivery;
 use effects::clusters::Clusters;
 use effects::influx::parts::Parts;
 use engine::Engine;

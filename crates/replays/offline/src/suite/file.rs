@@ -6,7 +6,7 @@ use crate::export::Preamble;
 use crate::notation::{Clock, Line, POINTS_MAX, TOO_MANY, expand, fact};
 use crate::table::{self, Columns, Defaults, is_table};
 use crate::{Fact, Places, Script};
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use files::{Document, SyntaxError};
 use jiff::tz::TimeZone;
 use model::{Level, Name, Time, Value};

@@ -8,7 +8,7 @@ use crate::fact::after;
 use crate::input::Source;
 use crate::notation::{Clock, fact};
 use crate::{Columns, Error, Fact, Happened, Prepared, Run, Setup, Watched, What, failures, points, script};
-use alert::Delivery;
+use alert_types::Delivery;
 use line::Precision;
 use model::{Column, Event, Level, Name, TagSet, Time, Value};
 use pipeline::Task;
@@ -365,7 +365,7 @@ fn of_event(event: &Event) -> Fact {
 
 fn of_delivery(delivery: &Delivery) -> Fact {
     let mut fact = of_event(&delivery.event);
-    let receiver = delivery.topic.strip_prefix(alert::RECEIVER_PREFIX);
+    let receiver = delivery.topic.strip_prefix(alert_types::RECEIVER_PREFIX);
     let named = [("to", receiver.unwrap_or(&delivery.handler.kind)), ("topic", &*delivery.topic)];
     fact.values.extend(named.map(|(name, text)| (name.to_owned(), Value::str(text))));
     fact.values.extend(delivery.handler.options.iter().map(|(name, value)| option(name, value)));

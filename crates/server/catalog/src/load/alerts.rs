@@ -3,9 +3,9 @@
 use super::filled;
 use crate::key::Key;
 use crate::{Error, codec};
-use alert::notification::Urgency;
-use alert::silence::Zone;
-use alert::{SilenceSpec, Source};
+use alert_types::notification::Urgency;
+use alert_types::silence::Zone;
+use alert_types::{SilenceSpec, Source};
 use alerting::log::GroupKey;
 use alerting::outbox::Row;
 use alerting::subscription::{Tree, compile_routes};

@@ -3,7 +3,7 @@
 
 use crate::key::Key;
 use crate::{Catalog, Error, codec};
-use alert::{Cause, Change, Lost};
+use alert_types::{Cause, Change, Lost};
 use std::collections::BTreeSet;
 
 const BLOCKS_VERSION: u32 = 4;

@@ -74,7 +74,7 @@ fn topic_name() -> impl Strategy<Value = Name> {
     prop::sample::select(&["main:a:alert2", "main:b:alert3", "not a name"]).prop_map(Name::from)
 }
 
-fn topic() -> impl Strategy<Value = (Name, Vec<alert::HandlerSpec>)> {
+fn topic() -> impl Strategy<Value = (Name, Vec<alert_types::HandlerSpec>)> {
     let handlers = prop::collection::vec(prop::sample::select(&["h1", "h2"]), 0..3);
     (topic_name(), handlers).prop_map(|(topic, ids)| (topic, ids.into_iter().map(handler).collect()))
 }

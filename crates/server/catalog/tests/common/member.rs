@@ -1,6 +1,6 @@
 //! A catalog with its store, and values for its commands. The tests of `alerting` include this file too.
 
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use catalog::{Catalog, Command, Dbrp, OutboxLimits, Outcome, Published, Status, Task, TaskKind};
 use model::{Event, EventState, Identity, Level, Purpose, Row, TagSet, Value};
 use std::collections::BTreeMap;

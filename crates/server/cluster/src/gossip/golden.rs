@@ -14,7 +14,7 @@ fn formats_are_unchanged() {
         samples.postcard::<foca::Member<Identity>>("SWIM update");
         samples.require_types("cluster::gossip", &[]);
 
-        samples.constants("seal constants", "cluster/src/gossip/seal.rs");
+        samples.constants("seal constants", "server/cluster/src/gossip/seal.rs");
         let seal = Seal::new("secret").unwrap();
         samples.readable("sealed datagram", &seal.seal(b"envelope").unwrap(), |datagram| {
             seal.open(&mut datagram.to_vec()) == Ok(&b"envelope"[..])

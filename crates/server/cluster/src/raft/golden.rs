@@ -45,7 +45,7 @@ fn entries() -> [(&'static str, Entry); 3] {
 }
 
 fn records(samples: &mut Samples) {
-    samples.constants("record constants", "raft-log/src/record.rs");
+    samples.constants("record constants", "server/raft-log/src/record.rs");
     // The first byte is the record's kind in the segment log.
     let encode = |entry: &Entry| {
         let parts = record::parts(entry);
@@ -63,7 +63,7 @@ fn records(samples: &mut Samples) {
 }
 
 fn stored_marks(samples: &mut Samples) {
-    samples.constants("mark constants", "cluster/src/raft/marks.rs");
+    samples.constants("mark constants", "server/cluster/src/raft/marks.rs");
     let dir = tempfile::tempdir().unwrap();
     let state = Arc::new(State::open(dir.path()).unwrap());
     let (saved, vote) = (Marks::new(state.clone(), 2), Vote::new_committed(3, 4));
@@ -83,7 +83,7 @@ fn message<T: wire::ToWire + wire::FromWire>(samples: &mut Samples, name: &str, 
 }
 
 fn messages(samples: &mut Samples) {
-    samples.constants("message constants", "cluster/src/raft/wire.rs");
+    samples.constants("message constants", "server/cluster/src/raft/wire.rs");
     let (leader, candidate) = (Vote::new_committed(3, 4), Vote::new(5, 6));
     let (last, commit) = (to_log_id(id(10)), Some(to_log_id(id(8))));
     for (name, prev_log_id, entries, leader_commit) in [

@@ -7,7 +7,7 @@ use test_support::golden;
 #[test]
 fn formats_are_unchanged() {
     golden::check("rpc", |samples| {
-        samples.constants("handshake constants", "cluster/src/rpc/hello.rs");
+        samples.constants("handshake constants", "server/cluster/src/rpc/hello.rs");
         samples.bytes("handshake message", &message(Code::Challenge, b"payload"));
         samples.postcard::<Hello>("hello");
         samples.postcard::<Welcome>("welcome");
@@ -20,9 +20,9 @@ fn formats_are_unchanged() {
             samples.bytes(name, &prove(security.secret().unwrap(), side, b"hello", b"challenge"));
         }
 
-        samples.constants("TLS constants", "cluster/src/rpc/tls.rs");
+        samples.constants("TLS constants", "server/cluster/src/rpc/tls.rs");
         // The bodies of these calls have their samples in `raft` and in the engine.
-        samples.constants("kind of call", "cluster/src/carrier.rs");
+        samples.constants("kind of call", "server/cluster/src/carrier.rs");
         samples.bytes(
             "relay envelope",
             &crate::relay::Envelope { from: 1, to: 2, kind: 3, millis: 4 }.wrap(b"body"),

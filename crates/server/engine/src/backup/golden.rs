@@ -29,7 +29,7 @@ fn formats_are_unchanged() {
     state.write(&batch, false).unwrap();
     let file = backup(&state);
     golden::check("backup", |samples| {
-        samples.constants("backup constants", "engine/src/backup.rs");
+        samples.constants("backup constants", "server/engine/src/backup.rs");
         samples.bytes("backup file", &file);
     });
 

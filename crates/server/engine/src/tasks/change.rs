@@ -292,7 +292,7 @@ pub(super) fn require_script(script: &str) -> Result<(), TaskError> {
 }
 
 fn check_id(id: &str) -> Result<(), TaskError> {
-    let checked = alert::check_new_name(id).and_then(|()| alert::check_task_id(id));
+    let checked = alert_types::check_new_name(id).and_then(|()| alert_types::check_task_id(id));
     checked.map_err(TaskError::invalid)
 }
 

@@ -7,7 +7,7 @@ mod input;
 
 use super::TaskView;
 use crate::engine::Engine;
-use alert::role::Role;
+use alert_types::role::Role;
 use catalog::Catalog;
 use member::samples::{Measurement, Place};
 use model::Name;

@@ -182,7 +182,7 @@ fn check(script: &str, functions: &Functions) -> Result<Checked, TaskError> {
 }
 
 fn check_id(id: &str) -> Result<(), TaskError> {
-    alert::check_new_name(id).map_err(TaskError::invalid)
+    alert_types::check_new_name(id).map_err(TaskError::invalid)
 }
 
 fn cannot_follow(task: &str, error: &TaskError) -> TaskError {

@@ -1,7 +1,7 @@
 //! A task as the API shows it: its definition, status, graph and statistics.
 
 use crate::engine::Engine;
-use alert::{Change, Lost};
+use alert_types::{Change, Lost};
 use catalog::Status;
 use member::host::queries::{GetEndpoint, GetEndpointBytes, GetTaskStats};
 use member::membership::Responses;

@@ -96,7 +96,7 @@ pub fn unfounded() -> Vec<String> {
 fn each_excuse_cites_the_manual() {
     for (page, words) in Excuse::ALL.iter().map(|excuse| excuse.limit()) {
         let text =
-            std::fs::read_to_string(format!("{}/../../docs/manual/{page}", env!("CARGO_MANIFEST_DIR")))
+            std::fs::read_to_string(format!("{}/../../../docs/manual/{page}", env!("CARGO_MANIFEST_DIR")))
                 .unwrap();
         assert!(text.replace('\n', " ").contains(words), "{page} lacks {words:?}");
     }

@@ -4,7 +4,7 @@ use super::coverage::Fault;
 use super::member::name;
 use super::story::{ORDER_TIMEOUT, Story};
 use crate::support::receivers::{TOPIC, alert_script, silence};
-use alert::{HandlerSpec, SilenceSpec};
+use alert_types::{HandlerSpec, SilenceSpec};
 use engine::{Engine, TaskChange, TaskError};
 use futures::future::join_all;
 use std::time::Duration;

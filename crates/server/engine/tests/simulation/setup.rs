@@ -4,7 +4,7 @@
 use super::member::name;
 use super::points;
 use super::story::Story;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use engine::{Engine, NewTask, TaskError};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

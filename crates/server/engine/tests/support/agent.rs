@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-/// An agent of `crates/udf/tests/agent.py`.
+/// An agent of `crates/tasks/udf/tests/agent.py`.
 pub fn function(kind: &str, timeout: Duration) -> udf::Function {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../udf/tests/agent.py");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tasks/udf/tests/agent.py");
     udf::Function {
         prog: "python3".into(),
         args: ["-B", script, kind].map(str::to_owned).into(),

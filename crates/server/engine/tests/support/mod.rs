@@ -213,7 +213,7 @@ pub async fn released(dir: &Path) {
 /// A row as the API prints it.
 pub fn row_text(row: &model::Row) -> String {
     let mut bytes = Vec::new();
-    alert::row_json(row, &mut bytes);
+    alert_types::row_json(row, &mut bytes);
     String::from_utf8(bytes).expect("JSON is UTF-8")
 }
 

@@ -1,6 +1,6 @@
 //! Fake webhook receivers that record the notifications they accept, and handlers of every kind that lead to them.
 
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use catalog::Catalog;
 use model::{Event, EventState, Level, TagSet, Time};
 use parking_lot::Mutex;
@@ -292,10 +292,10 @@ pub fn prometheus_alert(now: Time, start: i64, end: i64) -> Vec<(Arc<Event>, Tim
 }
 
 /// Silences a host for an hour. The host's name is the id.
-pub fn silence(host: &str) -> alert::SilenceSpec {
+pub fn silence(host: &str) -> alert_types::SilenceSpec {
     let start = engine::clock::wall();
     let end = start + 3600 * 1_000_000_000;
-    alert::SilenceSpec {
+    alert_types::SilenceSpec {
         id: host.into(),
         matchers: vec![format!("host={host}")],
         start,

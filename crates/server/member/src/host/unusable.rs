@@ -1,7 +1,7 @@
 //! Finds the services that cannot deliver with this member's configuration, and the handlers that need them.
 
 use super::Host;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use handler::{Service, Unusable};
 use model::Name;
 use status::{ServiceView, problems};

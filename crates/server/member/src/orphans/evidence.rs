@@ -1,6 +1,6 @@
 //! Finds the firing alerts that nothing can report any more. In doubt, an alert has a source.
 
-use alert::{Handler, Role};
+use alert_types::{Handler, Role};
 use alerting::log::MemberKey;
 use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};

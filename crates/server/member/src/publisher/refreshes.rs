@@ -37,7 +37,8 @@ impl Refreshes {
         while let Some(message) = next.take() {
             match message {
                 Published::Events(more) if may_wait(host, &more) && self.exceeds_burst() => {
-                    bytes += more.events.iter().map(|(event, _)| alert::event_bytes(event)).sum::<u64>();
+                    bytes +=
+                        more.events.iter().map(|(event, _)| alert_types::event_bytes(event)).sum::<u64>();
                     queue.push_refreshes(more);
                     if queue.event_count() < EVENTS_MAX && bytes < BYTES_MAX {
                         next = timeout_at(deadline, messages.recv()).await.ok().flatten();

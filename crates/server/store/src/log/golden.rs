@@ -24,7 +24,7 @@ fn formats_are_unchanged() {
 }
 
 fn headers(samples: &mut Samples) {
-    samples.constants("segment constants", "store/src/log/format.rs");
+    samples.constants("segment constants", "server/store/src/log/format.rs");
     samples.example(
         "segment header",
         &(7, SALT),

@@ -2,8 +2,8 @@
 
 use super::{Machine, key};
 use crate::v3::Topic;
-use alert::aggregate::via;
-use alert::{Handler, HandlerSpec, Matching, Role, Source};
+use alert_types::aggregate::via;
+use alert_types::{Handler, HandlerSpec, Matching, Role, Source};
 use model::{Event, Level, Name, Purpose, Time};
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Checks, defines and deletes the handlers of topics.
 
 use super::{Machine, Terms};
-use alert::{Handler, HandlerSpec, check_topic_name};
+use alert_types::{Handler, HandlerSpec, check_topic_name};
 use catalog::Rejection;
 use model::Name;
 use std::collections::BTreeSet;

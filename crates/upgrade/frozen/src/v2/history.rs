@@ -2,8 +2,8 @@
 
 use super::decide::Decision;
 use super::{Machine, REJOINING, key};
-use alert::history::MESSAGE_BYTES_MAX;
-use alert::{Cause, Change, Lost, clip};
+use alert_types::history::MESSAGE_BYTES_MAX;
+use alert_types::{Cause, Change, Lost, clip};
 use catalog::Dropped;
 use model::{Event, Name, Purpose};
 

@@ -2,7 +2,7 @@
 
 use super::{Machine, Terms};
 use crate::v3::Timers;
-use alert::{DeliveryId, DropReason, HandlerSpec, NO_SHARD};
+use alert_types::{DeliveryId, DropReason, HandlerSpec, NO_SHARD};
 use alerting::outbox::New;
 use model::{Event, Identity, Level, Name};
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use super::publish::deliveries;
 use super::{Machine, Terms, key};
-use alert::Delivery;
+use alert_types::Delivery;
 use alerting::outbox::New;
 use catalog::Rejection;
 use model::{Event, Level, Name};
@@ -16,7 +16,7 @@ impl Machine<'_> {
         comment: &str,
         terms: Terms,
     ) -> Result<(), Rejection> {
-        alert::ack::check(author, comment)?;
+        alert_types::ack::check(author, comment)?;
         let mut recoveries: BTreeMap<&Name, Event> = BTreeMap::new();
         for (topic, id, level) in alerts {
             let Some(state) = self.firing(topic, id).filter(|state| state.level == *level) else { continue };
@@ -26,7 +26,8 @@ impl Machine<'_> {
         }
         let events = self.identified(recoveries.into_values());
         let queued = self.publish(&events, terms).into_iter().filter_map(|id| self.outbox.delivery(id.0));
-        let queued: Vec<Delivery> = queued.filter(|delivery| !alert::waits(&delivery.handler.kind)).collect();
+        let queued: Vec<Delivery> =
+            queued.filter(|delivery| !alert_types::waits(&delivery.handler.kind)).collect();
         let mut made = Vec::new();
         for event in events {
             let mut new = self.resolve_in_closed_topics(&event);

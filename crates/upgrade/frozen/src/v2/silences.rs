@@ -5,7 +5,7 @@ use super::publish::deliveries;
 use super::records::Suppressed;
 use super::{ALERTS_PER_COMMAND, Machine, REJOINING, Terms, key};
 use crate::v3::Topic;
-use alert::{Ack, AlertKey, Labels, Silence, SilenceSpec, SilenceState};
+use alert_types::{Ack, AlertKey, Labels, Silence, SilenceSpec, SilenceState};
 use alerting::outbox::New;
 use catalog::Rejection;
 use model::{Event, EventState, Level, Name, TagSet, Time};
@@ -46,7 +46,7 @@ impl Machine<'_> {
     pub(super) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<(), Rejection> {
         let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert::Error::Silence("the silence has already expired".into()).into());
+            return Err(alert_types::Error::Silence("the silence has already expired".into()).into());
         }
         self.topics.silences.prune(now, &silence);
         self.topics.silences.has_room(&silence)?;
@@ -72,7 +72,7 @@ impl Machine<'_> {
         comment: &str,
         now: Time,
     ) -> Result<(), Rejection> {
-        alert::ack::check(author, comment)?;
+        alert_types::ack::check(author, comment)?;
         let acks: usize = self.topics.iter().map(|(_, topic)| topic.acks().count()).sum();
         if acks + alerts.len() > ACKS_MAX {
             return Err(alerting::Error::TooManyAcks(ACKS_MAX).into());

@@ -2,7 +2,7 @@
 
 use super::Machine;
 use crate::v3::Topic;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use catalog::{Command, Rejection, Status, Task};
 use model::{Level, Name, Time};
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use super::{Machine, key};
 use crate::v3::Topic;
-use alert::{Handler, HandlerSpec};
+use alert_types::{Handler, HandlerSpec};
 use model::{EventState, Level, Name};
 
 impl Machine<'_> {

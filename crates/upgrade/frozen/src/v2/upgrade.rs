@@ -2,7 +2,7 @@
 
 use super::{Machine, REJOINING};
 use crate::v3::{Unsettled, Wake};
-use alert::{Handler, Role};
+use alert_types::{Handler, Role};
 use catalog::retired::Sent;
 use model::{EventState, Level, Name, Time};
 use std::mem::take;

@@ -3,7 +3,7 @@
 use super::{ALERTS_PER_COMMAND, Machine, Terms, key};
 use crate::v3::Timers;
 use crate::v3::Topic;
-use alert::{Aggregate, Delivery, Escalate, Labels, Matching, Role};
+use alert_types::{Aggregate, Delivery, Escalate, Labels, Matching, Role};
 use alerting::outbox::New;
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 

@@ -56,7 +56,7 @@ impl Machine<'_> {
             self.route_offered(topic, event, offer, now);
             for (handler, verdict) in offer.handlers.iter().filter(|_| *level_before != event.state.level) {
                 // An alert is escalated only if it matches for the whole time.
-                if *handler.kind == *alert::ESCALATE
+                if *handler.kind == *alert_types::ESCALATE
                     && matches!(verdict, Verdict::NoMatch | Verdict::MatchFailed(_))
                 {
                     self.outbox.end_escalation(topic, &handler.id, &id);
@@ -94,7 +94,7 @@ impl Machine<'_> {
         // Deliveries that were dropped at once are gone from the outbox. Those that wait for an aggregate are
         // not handed out either.
         let deliveries = queued.ids.iter().filter_map(|id| self.outbox.delivery(id.0));
-        published.deliveries.extend(deliveries.filter(|made| !alert::waits(&made.handler.kind)));
+        published.deliveries.extend(deliveries.filter(|made| !alert_types::waits(&made.handler.kind)));
     }
 
     /// Marks what an event has changed, for the store.

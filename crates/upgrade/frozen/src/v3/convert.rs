@@ -3,9 +3,9 @@
 
 use super::dispatcher::group_id;
 use super::{Machine, Timers, Topic, Wake, rows};
-use alert::incident::Incident;
-use alert::notification::Urgency;
-use alert::{AlertKey, ESCALATE, NO_SHARD, RECEIVER_PREFIX, Role};
+use alert_types::incident::Incident;
+use alert_types::notification::Urgency;
+use alert_types::{AlertKey, ESCALATE, NO_SHARD, RECEIVER_PREFIX, Role};
 use alerting::log::{self, Has, Listed, Listing, LogEntry, MemberKey, fingerprint};
 use alerting::record::Origin;
 use alerting::rejoin::Unconfirmed;

@@ -306,6 +306,6 @@ pub fn current_event(topics: &Topics, name: &Name, recent: Arc<Event>) -> Arc<Ev
         None => {}
     }
     let tags = topic.tags(id).unwrap_or(&recent.tags).clone();
-    let other = if is_recent { Event::clone(&recent) } else { alert::without_data(&recent) };
+    let other = if is_recent { Event::clone(&recent) } else { alert_types::without_data(&recent) };
     Arc::new(Event { state, tags, purpose: Purpose::Alert, ..other })
 }

@@ -57,7 +57,11 @@ impl Machine<'_> {
         }
         // The cluster makes the events of tasks again, from the points.
         let is_whole = event.identity.shard == NO_SHARD && event.via.is_empty();
-        let event = if is_whole { alert::proposable(event) } else { Arc::new(alert::without_data(event)) };
+        let event = if is_whole {
+            alert_types::proposable(event)
+        } else {
+            Arc::new(alert_types::without_data(event))
+        };
         let id: Name = event.state.id.as_str().into();
         self.dirty.insert(Key::Journal(topic.clone(), id.clone()));
         self.journal.alerts.insert((topic.clone(), id), (self.applied, event));

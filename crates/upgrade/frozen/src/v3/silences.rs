@@ -9,7 +9,7 @@ impl Machine<'_> {
     pub(crate) fn put_silence(&mut self, spec: &SilenceSpec, now: Time) -> Result<Outcome, Rejection> {
         let silence = Silence::of_version_3(spec.clone())?;
         if spec.state(now) == SilenceState::Expired {
-            return Err(alert::Error::Silence(
+            return Err(alert_types::Error::Silence(
                 "the silence has already expired: set a later end time".into(),
             )
             .into());

@@ -1,8 +1,8 @@
 //! The events that an `aggregate` handler makes of those that waited.
 
 use super::*;
-use alert::aggregate::summary_event;
-use alert::{Aggregate, Matching};
+use alert_types::aggregate::summary_event;
+use alert_types::{Aggregate, Matching};
 use std::cmp::Reverse;
 
 pub fn summarize<'a>(

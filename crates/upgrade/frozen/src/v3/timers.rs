@@ -28,7 +28,7 @@ impl Timers for Outbox {
     /// The timer of an `escalate` handler for an alert. There is at most one.
     fn escalation(&self, topic: &Name, handler: &Name, id: &str) -> Option<Delivery> {
         self.windows.get(&(topic.clone(), handler.clone()))?;
-        self.pending(topic, handler, id).find(|one| *one.handler.kind == *alert::ESCALATE)
+        self.pending(topic, handler, id).find(|one| *one.handler.kind == *alert_types::ESCALATE)
     }
 
     fn is_escalating(&self, topic: &Name, handler: &Name, id: &str) -> bool {

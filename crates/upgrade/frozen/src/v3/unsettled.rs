@@ -123,7 +123,7 @@ impl UnsettledAlerts {
         if let Some(event) = &mut unsettled.event
             && self.bytes + event_bytes(event) > EVENTS_BYTES_MAX
         {
-            *event = Arc::new(alert::without_data(event));
+            *event = Arc::new(alert_types::without_data(event));
         }
         self.changed.insert((topic.clone(), id.clone()));
         self.load(topic, id, unsettled);

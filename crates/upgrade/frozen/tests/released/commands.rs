@@ -3,7 +3,7 @@
 
 pub mod v4;
 
-use alert::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
+use alert_types::{DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use catalog::retired::{Heard, Merged, Sent};
 use catalog::{Command, OutboxLimits, Status, Task, TaskKind, TaskPatch, received};
 use model::{Event, EventState, Identity, Inhibitor, Level, Name, Purpose, TagSet, Time};
@@ -169,8 +169,11 @@ impl Draw {
     }
 
     fn merged(&mut self) -> Merged {
-        let identity =
-            Identity { shard: self.pick(&[0, alert::NO_SHARD]), index: self.near() as u64, sequence: 0 };
+        let identity = Identity {
+            shard: self.pick(&[0, alert_types::NO_SHARD]),
+            index: self.near() as u64,
+            sequence: 0,
+        };
         let sent = self.some(|draw| Sent::assumed(draw.handler_id(), draw.level(), draw.near()));
         Merged {
             topic: self.topic(),

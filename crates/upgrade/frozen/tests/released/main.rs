@@ -109,7 +109,7 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
 fn expected_reports(mut catalog: Catalog) -> Vec<Report> {
     let outbox = &catalog.alerting().outbox;
     let queued = outbox.deliveries.keys().filter_map(|id| outbox.delivery(*id));
-    let timers: Vec<_> = queued.filter(|delivery| *delivery.handler.kind == *alert::ESCALATE).collect();
+    let timers: Vec<_> = queued.filter(|delivery| *delivery.handler.kind == *alert_types::ESCALATE).collect();
 
     let log = &mut catalog.alerting_mut().log;
     for timer in timers {

@@ -5,7 +5,7 @@ use crate::call::Call;
 use crate::fields::instant;
 use crate::go_json::member;
 use crate::reply::{Content, Reply};
-use alert::notification::UTC_OFFSET;
+use alert_types::notification::UTC_OFFSET;
 use http::StatusCode;
 use jiff::fmt::temporal::Pieces;
 use model::{Event, EventState, Level, Name, TagSet, Time, Value as Field};

@@ -7,7 +7,7 @@ use crate::handler_request::{Asked, check_names, read, specs};
 use crate::json_patch::Patch;
 use crate::operations::firing_notice;
 use crate::reply::Reply;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use engine::Engine;
 use serde_json::json;
 

@@ -129,7 +129,7 @@ impl Setup {
 
     /// Begins a sign-on. Returns its cookie, its callback, and valid claims.
     async fn begin(&self, back: &str) -> (String, String, Value) {
-        let response = self.server.get(&console::url::page(&["login", "sso"], &[("back", back)])).await;
+        let response = self.server.get(&console_pages::url::page(&["login", "sso"], &[("back", back)])).await;
         let (_, query) = response.header("Location").and_then(|url| url.split_once('?')).expect("a redirect");
         let param = |name| query::get(query, name).expect(name).into_owned();
         assert_eq!(param("code_challenge_method"), "S256");

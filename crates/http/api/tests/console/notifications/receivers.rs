@@ -122,8 +122,10 @@ async fn a_receiver_of_the_routing_tree_is_tested() {
     shows(&list, &["2 receivers", "ops/euwebhookrouting tree", "It has no integrations"]);
     shows(&server.get("/console/receivers?receiver=blackhole").await, &["1 receiver"]);
 
-    let address =
-        console::url::page(&["receivers", "handler"], &[("topic", "receiver ops/eu"), ("id", "webhook0")]);
+    let address = console_pages::url::page(
+        &["receivers", "handler"],
+        &[("topic", "receiver ops/eu"), ("id", "webhook0")],
+    );
     let tested = Form::new(&address, &[("do", "test")]).submit(&server).await;
     shows(&tested, &["was delivered"]);
     let body = receiver.requests()[0].json();

@@ -2,7 +2,7 @@
 
 use super::{call, shows, text};
 use crate::fixture::Fixture;
-use console::url::page;
+use console_pages::url::page;
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,9 +2,9 @@
 
 use super::{Form, call, fire, shows, text};
 use crate::fixture::Fixture;
-use alert::SilenceSpec;
+use alert_types::SilenceSpec;
 use catalog::Catalog;
-use console::url::page;
+use console_pages::url::page;
 use serde_json::json;
 
 fn specs(server: &Fixture) -> Vec<SilenceSpec> {
@@ -133,6 +133,6 @@ async fn a_silence_is_edited_and_ended() {
     let ended = Form::new("/console/end-silence", &[("id", &first.id)]).save(&server).await;
     shows(&ended, &["0 active, 0 scheduled, 1 expired", "Silence again"]);
     shows(&form.submit(&server).await, &["The silence has ended since you opened it"]);
-    assert_eq!(specs(&server)[0].state(engine::clock::wall()), alert::SilenceState::Expired);
+    assert_eq!(specs(&server)[0].state(engine::clock::wall()), alert_types::SilenceState::Expired);
     assert_eq!(server.get("/console/silences/unknown").await.status, 404);
 }

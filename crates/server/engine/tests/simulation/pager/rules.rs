@@ -2,7 +2,7 @@
 
 use super::TICK;
 use crate::support::receivers::handler;
-use alert::HandlerSpec;
+use alert_types::HandlerSpec;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use test_support::chance::Chance;

@@ -9,7 +9,7 @@ use crate::simulation::member::Client;
 use crate::simulation::points;
 use crate::simulation::writers::{Clients, write_lines};
 use crate::support::receivers::silence;
-use alert::SilenceSpec;
+use alert_types::SilenceSpec;
 use alerting::record::Selected;
 use engine::{Engine, TaskChange, TaskError};
 use parking_lot::Mutex;

@@ -4,9 +4,9 @@
 //! The digests depend on each draw, so this file must keep generating the same commands.
 
 use super::{Draw, TASKS};
-use alert::incident::{Acknowledgement, Incident};
-use alert::silence::Zone;
-use alert::{Delivery, DeliveryId, DropReason, HandlerSpec, SilenceSpec};
+use alert_types::incident::{Acknowledgement, Incident};
+use alert_types::silence::Zone;
+use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec, SilenceSpec};
 use alerting::log::{Failure, GroupKey, Has, Listed, Listing, LogEntry, MemberKey, Sent, fingerprint};
 use alerting::record::Selected;
 use alerting::rejoin::Report;
