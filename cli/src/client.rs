@@ -99,10 +99,11 @@ impl Client {
             .user_agent("KapacitorClient")
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .timeout(limit);
-        let builder = match candidates.iter().all(|url| url.scheme() == "http") {
+        let builder = if candidates.iter().all(|url| url.scheme() == "http") {
             // Plain HTTP must also work on a machine that has no certificates.
-            true => builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([]),
-            false => builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?),
+            builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([])
+        } else {
+            builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?)
         };
         let http = builder.build().map_err(|error| ClientError::Tls(causes(&error)))?;
         Ok(Self { http, candidates, base: OnceLock::new(), limit })
@@ -139,7 +140,8 @@ impl Client {
     pub fn items(&self, list: &str, pattern: &str, more: &[(&str, &str)]) -> Result<Vec<Value>, ClientError> {
         let mut all = Vec::new();
         loop {
-            let (offset, limit) = (all.len().to_string(), PAGE.to_string());
+            let offset = all.len().to_string();
+            let limit = PAGE.to_string();
             let query = [("pattern", pattern), ("offset", &offset), ("limit", &limit)];
             let page = self.array(&format!("{BASE}/{list}"), list, &[&query, more].concat())?;
             let count = page.len();

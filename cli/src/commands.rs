@@ -237,9 +237,10 @@ fn find(name: &str) -> Option<&'static Command> {
 }
 
 fn unknown(name: &str) -> String {
-    match MISSING.contains(&name) {
-        true => format!("{name} is not available in this version of Farad"),
-        false => format!("Unknown command {name}"),
+    if MISSING.contains(&name) {
+        format!("{name} is not available in this version of Farad")
+    } else {
+        format!("Unknown command {name}")
     }
 }
 

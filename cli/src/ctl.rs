@@ -163,7 +163,8 @@ fn run(
     };
     let given = given(command, &main.rest[words..])?;
     main.merge(given.flags.clone());
-    let (timeout, tls) = (duration(&main, "timeout", TIMEOUT)?, tls(&main, surroundings)?);
+    let timeout = duration(&main, "timeout", TIMEOUT)?;
+    let tls = tls(&main, surroundings)?;
     let url = Some(main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
     let client = Client::with_limit(&server_url(url.unwrap_or(DEFAULT_URL)), &tls, timeout)?;
     let mut session = Session { client, tls, out, err, surroundings, json: main.on("json"), timeout };
@@ -251,7 +252,9 @@ fn family(word: &str) -> String {
 
 fn usage() -> String {
     let mut text = "Usage: kapacitorctl [options] command [arguments]\n\nCommands:\n\n".to_owned();
-    COMMANDS.iter().for_each(|command| text.push_str(&command.line()));
+    for command in COMMANDS.iter() {
+        text.push_str(&command.line());
+    }
     text.push_str(&format!("\nOptions:\n\n{}", flags::list(MAIN_FLAGS)));
     text
 }

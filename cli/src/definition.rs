@@ -108,10 +108,12 @@ impl Definition {
 
     /// Takes secrets out of the text where the server hides them. Returns true if there were any: only the server can compare them.
     pub fn hide_secrets(&mut self, on_server: &Definition) -> bool {
-        let (mut request, on_server) =
-            (Value::Object(self.request.clone()), on_server.request.clone().into());
+        let mut request = Value::Object(self.request.clone());
+        let on_server = on_server.request.clone().into();
         hide(&mut request, &on_server);
-        self.shown.iter_mut().for_each(|shown| hide(shown, &on_server));
+        for shown in self.shown.iter_mut() {
+            hide(shown, &on_server);
+        }
         let Value::Object(request) = request else { return false };
         self.text = text(self.kind, &request);
         request != self.request
@@ -197,7 +199,9 @@ fn text(kind: Kind, request: &Map<String, Value>) -> String {
         Kind::Task => {
             let mut task = request.clone();
             if let Some(Value::Object(vars)) = task.get_mut("vars") {
-                vars.values_mut().for_each(|var| *var = plain(var));
+                for var in vars.values_mut() {
+                    *var = plain(var);
+                }
             }
             yaml(&["template-id", "script", "dbrps", "vars"], &task)
         }

@@ -27,7 +27,8 @@ use serde_json::{Value, json};
 /// Serves a client until it ends the session or closes the connection. Returns false if it leaves without `shutdown`.
 pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::Result<bool> {
     let mut connection = Connection::new(input, output);
-    let (mut documents, mut phase) = (Documents::default(), Phase::New);
+    let mut documents = Documents::default();
+    let mut phase = Phase::New;
     loop {
         // While changes wait, the diagnostics of an older text are of no use.
         if !connection.read_ahead()? {

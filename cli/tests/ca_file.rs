@@ -95,7 +95,8 @@ fn a_named_certificate_still_expires() {
     let mut params = rcgen::CertificateParams::new(["localhost".to_owned()]).expect("a name");
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     params.not_after = rcgen::date_time_ymd(2020, 1, 1);
-    let (key, cert) = (rcgen::KeyPair::generate().expect("a key"), directory.path().join("expired.pem"));
+    let key = rcgen::KeyPair::generate().expect("a key");
+    let cert = directory.path().join("expired.pem");
     std::fs::write(&cert, params.self_signed(&key).expect("a certificate").pem()).expect("written");
     std::fs::write(cert.with_extension("key"), key.serialize_pem()).expect("written");
     check(&serve(&cert), &cert, Some("expired"));

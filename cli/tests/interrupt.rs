@@ -16,7 +16,8 @@ fn an_interrupted_run_says_what_it_has_done() {
         command.arg("run").arg(&script).arg("-");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut run = command.spawn().expect("it starts");
-        let (mut input, output) = (run.stdin.take().expect("a pipe"), run.stdout.take().expect("a pipe"));
+        let mut input = run.stdin.take().expect("a pipe");
+        let output = run.stdout.take().expect("a pipe");
         input.write_all(b"m v=1 1700000000000000000\n").expect("it reads");
         let mut alert = String::new();
         BufReader::new(output).read_line(&mut alert).expect("text");

@@ -30,7 +30,8 @@ fn a_session_of_an_editor() {
         env!("CARGO_BIN_EXE_kapacitor"),
     ]);
     let ended = python.output().expect("python3");
-    let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
+    let out = String::from_utf8_lossy(&ended.stdout);
+    let errors = String::from_utf8_lossy(&ended.stderr);
     if errors.contains("ModuleNotFoundError") {
         let text = "pygls is missing; sh tools/ci/prerequisites.sh test installs it";
         return test_support::skip(text);

@@ -22,7 +22,8 @@ struct Terminal {
 
 impl Terminal {
     fn start(mut command: Command) -> Terminal {
-        let (mut keyboard, mut screen) = (0, 0);
+        let mut keyboard = 0;
+        let mut screen = 0;
         // SAFETY: both numbers outlive the call, and the pointers may be null.
         let opened = unsafe { libc::openpty(&mut keyboard, &mut screen, null_mut(), null_mut(), null_mut()) };
         assert_eq!(opened, 0, "{}", io::Error::last_os_error());
@@ -39,7 +40,8 @@ impl Terminal {
         unsafe { command.pre_exec(owns_terminal) };
         let program = command.spawn().expect("the program starts");
         let shown = Arc::new(Mutex::new(String::new()));
-        let (mut reader, text) = (keyboard.try_clone().expect("the terminal again"), shown.clone());
+        let mut reader = keyboard.try_clone().expect("the terminal again");
+        let text = shown.clone();
         let reader = thread::spawn(move || {
             let mut buffer = [0; 4096];
             // A terminal without programs ends with an error.

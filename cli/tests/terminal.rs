@@ -10,7 +10,8 @@ use std::ptr::null_mut;
 /// The two ends of a terminal with so many columns: the screen, and what programs write to.
 fn terminal(columns: u16) -> (File, OwnedFd) {
     let size = libc::winsize { ws_row: 24, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 };
-    let (mut screen, mut program) = (0, 0);
+    let mut screen = 0;
+    let mut program = 0;
     // SAFETY: both numbers outlive the call, and the pointers that may be null are.
     let opened = unsafe { libc::openpty(&mut screen, &mut program, null_mut(), null_mut(), &size) };
     assert_eq!(opened, 0, "{}", std::io::Error::last_os_error());
@@ -102,7 +103,8 @@ const FINISHED: (u16, &str) = (200, r#"{"id": "r1", "status": "finished"}"#);
 
 #[test]
 fn the_progress_is_one_line_that_goes_away() {
-    let (begin, half) = (" ".repeat(40), format!("{}{}", "#".repeat(20), " ".repeat(20)));
+    let begin = " ".repeat(40);
+    let half = format!("{}{}", "#".repeat(20), " ".repeat(20));
     let (seen, left) = record(80, "xterm", FINISHED);
     let why = "member m2 does not answer";
     assert_eq!(seen[0], ["r1".to_owned(), format!("  0% [{begin}]  ")]);

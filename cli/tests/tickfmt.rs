@@ -11,7 +11,8 @@ const BROKEN: &str = "stream\n    |from(\n";
 /// Runs with the text as standard input; returns exit code, output and error.
 fn run(args: &[&str], stdin: &str) -> (i32, String, String) {
     let args: Vec<String> = args.iter().map(|&arg| arg.to_owned()).collect();
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let mut input = || Ok::<_, io::Error>(stdin.to_owned());
     let code = cli::tickfmt(&args, false, &mut input, &mut out, &mut err);
     (code, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())
@@ -54,7 +55,8 @@ fn files_in_place() {
 fn links_and_permissions_stay() {
     use std::os::unix::fs::{PermissionsExt, symlink};
     let dir = tempfile::tempdir().unwrap();
-    let (path, link) = (dir.path().join("a.tick"), dir.path().join("b.tick"));
+    let path = dir.path().join("a.tick");
+    let link = dir.path().join("b.tick");
     fs::write(&path, UGLY).unwrap();
     fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
     symlink(&path, &link).unwrap();
@@ -67,7 +69,8 @@ fn links_and_permissions_stay() {
 #[test]
 fn a_broken_file_does_not_stop_the_others() {
     let dir = tempfile::tempdir().unwrap();
-    let (broken, good) = (dir.path().join("a.tick"), dir.path().join("b.tick"));
+    let broken = dir.path().join("a.tick");
+    let good = dir.path().join("b.tick");
     fs::write(&broken, BROKEN).unwrap();
     fs::write(&good, UGLY).unwrap();
     let missing = dir.path().join("c.tick");

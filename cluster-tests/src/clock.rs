@@ -16,8 +16,9 @@ pub struct Clock {
 impl Clock {
     /// Compiles the library into `folder`. Skips the scenario where there is no C compiler.
     pub fn build(folder: &Path) -> Outcome<Clock> {
-        let (source, library, file) =
-            (folder.join("offset.c"), folder.join("offset.so"), folder.join("offset.bytes"));
+        let source = folder.join("offset.c");
+        let library = folder.join("offset.so");
+        let file = folder.join("offset.bytes");
         std::fs::write(&source, SOURCE).trying("write the clock's source")?;
         let compiled =
             Command::new("cc").args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).arg(&source).output();

@@ -42,7 +42,8 @@ impl Disk {
     /// Writes until nothing more fits, and returns the number of megabytes.
     pub fn fill(&self) -> Outcome<usize> {
         let mut file = std::fs::File::create(&self.filler).trying("create the file that fills the disk")?;
-        let (chunk, mut bytes) = (vec![0xa5; 64 << 10], 0);
+        let chunk = vec![0xa5; 64 << 10];
+        let mut bytes = 0;
         loop {
             match file.write(&chunk) {
                 Ok(written) => bytes += written,

@@ -125,7 +125,8 @@ impl Drop for Feeder {
 
 impl Shared {
     fn run(&self) {
-        let (mut number, mut shunned) = (0, Shunned::default());
+        let mut number = 0;
+        let mut shunned = Shunned::default();
         while !self.stop.load(Relaxed) && self.write(number, &mut shunned) {
             number += 1;
             std::thread::sleep(PACE);
@@ -134,7 +135,8 @@ impl Shared {
 
     /// Writes a body until it is acknowledged. Returns false when nobody takes it for very long.
     fn write(&self, number: u64, shunned: &mut Shunned) -> bool {
-        let (body, key) = (points::body(number), format!("load-{number}"));
+        let body = points::body(number);
+        let key = format!("load-{number}");
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen&precision=s");
         let begun = Instant::now();
         for attempt in 0_u64.. {

@@ -43,7 +43,8 @@ impl Figures {
     pub fn to_json(&self) -> Value {
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let mark = |mark: &Mark| {
-            let (gap, goal) = (milliseconds(mark.gap), mark.goal.map(milliseconds));
+            let gap = milliseconds(mark.gap);
+            let goal = mark.goal.map(milliseconds);
             json!({"what": mark.what, "gap": gap, "goal": goal})
         };
         json!({

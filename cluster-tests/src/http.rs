@@ -116,15 +116,17 @@ fn announce(
     );
     stream.write_all(head.as_bytes()).map_err(|error| error.to_string())?;
     let line = read_headers(&mut stream).map_err(|error| error.to_string())?;
-    match line.starts_with("HTTP/1.1 100") {
-        true => Ok(stream),
-        false => Err(format!("refused: {}", line.lines().next().unwrap_or_default())),
+    if line.starts_with("HTTP/1.1 100") {
+        Ok(stream)
+    } else {
+        Err(format!("refused: {}", line.lines().next().unwrap_or_default()))
     }
 }
 
 /// Reads a response up to its body.
 fn read_headers(stream: &mut TcpStream) -> std::io::Result<String> {
-    let (mut headers, mut byte) = (Vec::new(), [0]);
+    let mut headers = Vec::new();
+    let mut byte = [0];
     while !headers.ends_with(b"\r\n\r\n") && headers.len() < 4096 {
         if stream.read(&mut byte)? == 0 {
             return Err(std::io::Error::other("the connection ended before the response"));

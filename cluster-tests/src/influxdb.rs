@@ -16,7 +16,8 @@ pub struct InfluxDb(Child);
 
 impl InfluxDb {
     pub fn start(folder: &Path) -> Outcome<InfluxDb> {
-        let (config, dir) = (folder.join("influxdb.conf"), folder.join("influxdb").display().to_string());
+        let config = folder.join("influxdb.conf");
+        let dir = folder.join("influxdb").display().to_string();
         let text = format!(
             "reporting-disabled = true\n[meta]\ndir = \"{dir}/meta\"\n[data]\ndir = \"{dir}/data\"\n\
              wal-dir = \"{dir}/wal\"\n[monitor]\nstore-enabled = false\n[http]\nlog-enabled = false\n"

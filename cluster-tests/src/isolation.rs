@@ -64,9 +64,10 @@ pub fn prepare() -> Outcome {
 
 /// Skips a scenario that needs its own namespaces where there are none.
 pub fn require_inside(what: &str) -> Outcome {
-    match inside() {
-        true => Ok(()),
-        false => Err(Failure::Skipped(format!("{what} needs namespaces, which unshare cannot make here"))),
+    if inside() {
+        Ok(())
+    } else {
+        Err(Failure::Skipped(format!("{what} needs namespaces, which unshare cannot make here")))
     }
 }
 

@@ -47,7 +47,8 @@ impl Network {
 
     /// One member can no longer call another one's `port`, nor send it datagrams; the other way works.
     pub fn deafen(&self, caller: Ipv4Addr, called: SocketAddr) -> Outcome {
-        let (ip, port) = (called.ip(), called.port());
+        let ip = called.ip();
+        let port = called.port();
         let rule = format!("add rule ip farad arriving ip saddr {caller} ip daddr {ip}");
         self.run(&format!("{rule} tcp dport {port} drop\n{rule} meta l4proto udp drop\n"))
     }
@@ -65,9 +66,10 @@ impl Network {
             input.write_all(rules.as_bytes()).trying("tell nft its rules")?;
         }
         let output = child.wait_with_output().trying("wait for nft")?;
-        match output.status.success() {
-            true => Ok(()),
-            false => Err(Failure::broken(String::from_utf8_lossy(&output.stderr).trim().to_owned())),
+        if output.status.success() {
+            Ok(())
+        } else {
+            Err(Failure::broken(String::from_utf8_lossy(&output.stderr).trim().to_owned()))
         }
     }
 }

@@ -19,7 +19,9 @@ const CALM: u64 = 60;
 pub fn body(number: u64) -> String {
     let mut lines = String::with_capacity(64 * HOSTS as usize);
     for host in 0..HOSTS {
-        let (time, seq, value) = (START + number, number * HOSTS + host, value(number, host));
+        let time = START + number;
+        let seq = number * HOSTS + host;
+        let value = value(number, host);
         // Writing to a string cannot fail.
         let _ = writeln!(lines, "cpu,host=h{host} value={value:.2},seq={seq}i {time}");
     }

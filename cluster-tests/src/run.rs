@@ -283,7 +283,8 @@ fn settle(cluster: &Cluster, receiver: &Receiver, reference: &Reference) -> Outc
         let deliveries = receiver.deliveries();
         if oracle::missing(reference, &deliveries).is_empty() { Ok(()) } else { Err("some".to_owned()) }
     });
-    let (mut count, mut since) = (receiver.count(), Instant::now());
+    let mut count = receiver.count();
+    let mut since = Instant::now();
     wait::until("deliveries to end", LATE, || {
         let now = receiver.count();
         if now != count {

@@ -51,7 +51,9 @@ pub fn main(scenarios: &[Scenario]) -> ExitCode {
     let options = Options::read(&arguments);
     let matching: Vec<&Scenario> = scenarios.iter().filter(|scenario| options.matches(scenario)).collect();
     if options.list {
-        matching.iter().for_each(|scenario| say(&format!("{}: test", scenario.name)));
+        for scenario in matching.iter() {
+            say(&format!("{}: test", scenario.name));
+        }
         say(&format!("\n{} tests, 0 benchmarks", matching.len()));
         return ExitCode::SUCCESS;
     }

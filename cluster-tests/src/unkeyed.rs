@@ -125,7 +125,8 @@ impl Drop for Writers {
 impl Shared {
     fn run(&self, writer: usize, interval_millis: u64) {
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen&precision=ms");
-        let (mut generation, mut shunned) = (0, Shunned::default());
+        let mut generation = 0;
+        let mut shunned = Shunned::default();
         let mut agent = http::Agent::default();
         while !self.stop.load(Relaxed) {
             let turn = self.wait_for_turn(interval_millis);
@@ -135,7 +136,9 @@ impl Shared {
                 std::array::from_fn(|at| format!("host=w{writer}-{generation}-{at}"));
             let body: String = series.iter().map(|tags| format!("unkeyed,{tags} v=1 {time}\n")).collect();
             let written = agent.write(target, &path, &body, RESPONSE_TIMEOUT);
-            series.iter().for_each(|tags| lock(&self.ledger).record(tags, &written));
+            for tags in series.iter() {
+                lock(&self.ledger).record(tags, &written);
+            }
             match written {
                 Written::Acknowledged => {}
                 Written::Untaken(_) => shunned.shun(target, AVOID_FOR),

@@ -42,7 +42,9 @@ pub fn read(stats: &Value) -> Usage {
         ("memory_stats", &stats["memory_stats"]),
         ("memory_stats", &stats["memory_stats"]["stats"]),
     ] {
-        numbers(object).for_each(|(name, value)| usage.set(&format!("{prefix}_{name}"), None, value));
+        for (name, value) in numbers(object) {
+            usage.set(&format!("{prefix}_{name}"), None, value);
+        }
     }
     networks(&mut usage, &stats["networks"]);
     devices(&mut usage, &stats["blkio_stats"]);

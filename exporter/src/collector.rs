@@ -77,12 +77,16 @@ impl Collector {
 
     /// Fails if Docker does not list the containers, or tells of none of them.
     pub async fn collect(&mut self) -> Result<Snapshot, String> {
-        let (begun, time) = (Instant::now(), SystemTime::now());
+        let begun = Instant::now();
+        let time = SystemTime::now();
         let ids = self.ids().await?;
         let asked = ids.len();
         let reads = ids.into_iter().map(|id| read(self.source.clone(), id));
         let mut reads = futures::stream::iter(reads).buffer_unordered(PARALLEL_MAX);
-        let (mut containers, mut gone, mut complete, mut first) = (Vec::new(), HashSet::new(), 0, None);
+        let mut containers = Vec::new();
+        let mut gone = HashSet::new();
+        let mut complete = 0;
+        let mut first = None;
         while let Ok(Some((id, result))) = timeout_at(begun + LIMIT, reads.next()).await {
             match result {
                 Ok((container, problem)) => {
@@ -153,7 +157,8 @@ impl Source {
         let (usage, problem) = match &self.pseudo_files {
             _ if !container::is_running(&facts) => (Usage::default(), None),
             Some(_) => {
-                let (this, of) = (self.clone(), id.to_owned());
+                let this = self.clone();
+                let of = id.to_owned();
                 let pid = facts["State"]["Pid"].as_u64().unwrap_or(0);
                 // With the host's network, the counters would be the host's.
                 let own_network = facts["HostConfig"]["NetworkMode"] != "host";

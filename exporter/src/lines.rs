@@ -77,7 +77,8 @@ fn tags(container: &Container, host: &str, (measurement, part): Point<'_>) -> St
         part,
     ];
     let labels = container.labels.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    let (mut tags, mut names) = (String::new(), HashSet::new());
+    let mut tags = String::new();
+    let mut names = HashSet::new();
     // No tag can be empty, or come twice.
     for (name, text) in who.into_iter().chain(labels).filter(|(_, text)| !text.is_empty()) {
         let name = escaped(name);

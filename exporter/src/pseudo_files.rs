@@ -31,7 +31,8 @@ type Files = BTreeMap<String, String>;
 impl PseudoFiles {
     /// Reads the usage of the container whose first process is `pid`. The second value says what could not be read.
     pub fn read(&self, id: &str, pid: u64, own_network: bool) -> (Usage, Option<String>) {
-        let (mut usage, mut problem) = (Usage::default(), None);
+        let mut usage = Usage::default();
+        let mut problem = None;
         let process = self.proc.join(pid.to_string());
         if own_network {
             match read(&process.join("net/dev")) {
@@ -49,7 +50,9 @@ impl PseudoFiles {
         for (group, root) in self.hierarchies() {
             let Some(files) = folder(&root, &paths, group, id).map(|folder| files(&folder)) else { continue };
             found = true;
-            files.iter().for_each(|(name, text)| values(&mut usage, group, name, text));
+            for (name, text) in files.iter() {
+                values(&mut usage, group, name, text);
+            }
             devices_v1(&mut usage, &files);
             devices_v2(&mut usage, files.get("io.stat").map_or("", String::as_str));
         }

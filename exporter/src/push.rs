@@ -61,7 +61,8 @@ pub async fn run(push: Push, cache: Arc<Cache>, counters: Arc<Counters>) -> Resu
 async fn fill(queue: &Queue, push: &Push, cache: &Cache) {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let process = uuid::Uuid::new_v4();
-    let (mut previous, mut number) = (None, 0_u64);
+    let mut previous = None;
+    let mut number = 0_u64;
     let mut ticks = interval(push.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -133,7 +134,8 @@ impl Queue {
 
 /// Writes one batch after the other, to the next member after each failure.
 async fn send(queue: &Queue, urls: &[Url], client: &Client) {
-    let (mut members, mut backoff) = (urls.iter().cycle(), limits::Backoff::new(RETRY_MIN, RETRY_MAX));
+    let mut members = urls.iter().cycle();
+    let mut backoff = limits::Backoff::new(RETRY_MIN, RETRY_MAX);
     let Some(mut url) = members.next() else { return };
     let mut failing = false;
     loop {
@@ -168,7 +170,8 @@ async fn write(client: &Client, url: &Url, batch: &Batch) -> Result<(), Failure>
     let answer = request.send().await;
     let answer = answer
         .map_err(|error| Failure::Retry(format!("{host}: {}", http_client::root_cause(&error)), None))?;
-    let (status, retry_after) = (answer.status(), http_client::retry_after(&answer));
+    let status = answer.status();
+    let retry_after = http_client::retry_after(&answer);
     if status.is_success() {
         return Ok(());
     }

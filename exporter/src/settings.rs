@@ -172,8 +172,8 @@ fn docker(environment: Environment<'_>) -> Result<DockerAddress, String> {
 
 fn push(environment: Environment<'_>) -> Result<Option<Push>, String> {
     let bases = list(&value(environment, "PUSH_URL"));
-    let (database, policy) =
-        (value(environment, "PUSH_DATABASE"), value(environment, "PUSH_RETENTION_POLICY"));
+    let database = value(environment, "PUSH_DATABASE");
+    let policy = value(environment, "PUSH_RETENTION_POLICY");
     let endpoint = |base: &String| {
         let url =
             Url::parse(base).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());

@@ -108,7 +108,9 @@ impl Usage {
     pub fn complete(&mut self, memory_max: Option<u64>) {
         for (new, factor, old) in V2 {
             if let Some(value) = self.get(new) {
-                old.iter().for_each(|old| self.set(old, None, value.saturating_mul(*factor)));
+                for old in old.iter() {
+                    self.set(old, None, value.saturating_mul(*factor));
+                }
             }
         }
         for (family, of_files, of_api) in TYPED {

@@ -30,7 +30,8 @@ impl Router for OneLane {
 /// Parses a write in chunks and keeps its valid lines. Returns a description of each point, and the error.
 pub fn parse_write(body: &[u8], chunk_bytes: usize) -> (Vec<String>, Option<line::Error>) {
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
-    let (mut index, mut builder) = (SeriesIndex::default(), Builder::new());
+    let mut index = SeriesIndex::default();
+    let mut builder = Builder::new();
     let mut router = OneLane { origin, series: Vec::new() };
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     parser.keep_valid_lines();

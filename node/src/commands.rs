@@ -213,7 +213,8 @@ fn is_about_unavailable_file(error: &str) -> bool {
 
 fn restore(flags: &Parsed) -> Result<(), String> {
     let loaded = load(flags, false).map_err(|error| format!("restore: parse config: {error}"))?;
-    let (file, dir) = (&flags.rest[0], &loaded.config.data_dir);
+    let file = &flags.rest[0];
+    let dir = &loaded.config.data_dir;
     let shards = crate::options::shards(&loaded.config).map_err(|error| format!("restore: {error}"))?;
     run::restore(Path::new(file), Path::new(dir), shards).map_err(|error| format!("restore: {error}"))?;
     println(&format!("Restored the backup into {dir}. Start the server now.\n"));

@@ -129,7 +129,8 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
     }
     let mut own = config.clone();
     own.cluster.enabled = false;
-    let (server, disabled) = (server.clone(), disabled.to_owned());
+    let server = server.clone();
+    let disabled = disabled.to_owned();
     let options = move |data_dir: &DataDir| {
         let mut own = own.clone();
         own.replay.dir = data_dir.path().join("replay").display().to_string();
@@ -138,7 +139,9 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
         options.configure = Configure::new(move |config, server| {
             let mut config = config.clone();
             // What this member receives comes through the member itself.
-            config.influxdb.iter_mut().for_each(|table| table.disable_subscriptions = true);
+            for table in config.influxdb.iter_mut() {
+                table.disable_subscriptions = true;
+            }
             let scalers = Scalers::refusing("this member has no quorum: others may scale at the same time");
             Ok(Configured { scalers, ..configure.call(&config, server)? })
         });
@@ -167,7 +170,8 @@ fn exposed_handlers(bind: &str, disabled: &BTreeSet<String>) -> Vec<String> {
 
 /// The certificate of the API; `None` to speak HTTP.
 pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
-    let (http, tls) = (&config.http, &config.tls);
+    let http = &config.http;
+    let tls = &config.tls;
     let settings = api::TlsSettings {
         port: "the API",
         names: ["[http] https-certificate", "[http] https-private-key"],
@@ -181,7 +185,8 @@ pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
 }
 
 pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
-    let (table, tls) = (&config.opentsdb, &config.tls);
+    let table = &config.opentsdb;
+    let tls = &config.tls;
     let settings = api::TlsSettings {
         port: "the port of OpenTSDB",
         names: ["[opentsdb] certificate"; 2],
@@ -195,7 +200,8 @@ pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
 }
 
 pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
-    let (http, auth) = (&config.http, &config.auth);
+    let http = &config.http;
+    let auth = &config.auth;
     let oidc = auth::OidcSettings {
         issuer: auth.oidc_issuer.clone(),
         client_id: auth.oidc_client_id.clone(),
@@ -283,7 +289,8 @@ fn deadman(config: &Config) -> pipeline::nodes::deadman::Settings {
 
 /// `None` for a standalone server.
 fn cluster(config: &Config) -> Result<Option<ClusterOptions>, String> {
-    let (table, rpc) = (&config.cluster, &config.rpc);
+    let table = &config.cluster;
+    let rpc = &config.rpc;
     if !table.enabled {
         return Ok(None);
     }

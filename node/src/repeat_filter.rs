@@ -36,7 +36,8 @@ mod tests {
 
     #[test]
     fn lines_repeat_each_on_its_own() {
-        let (filter, start) = (RepeatFilter::default(), Instant::now());
+        let filter = RepeatFilter::default();
+        let start = Instant::now();
         assert_eq!(filter.due("a", start), Some(0));
         assert_eq!(filter.due("b", start), Some(0));
         assert_eq!(filter.due("a", start), None);
@@ -45,7 +46,8 @@ mod tests {
 
     #[test]
     fn memory_is_bounded() {
-        let (filter, start) = (RepeatFilter::default(), Instant::now());
+        let filter = RepeatFilter::default();
+        let start = Instant::now();
         let all = |now| (0..LINES_MAX * 2).filter(|n| filter.due(&n.to_string(), now).is_some()).count();
         assert_eq!((all(start), all(start)), (LINES_MAX * 2, LINES_MAX));
         assert_eq!(all(start + Duration::from_secs(3600)), LINES_MAX * 2);

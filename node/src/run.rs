@@ -115,7 +115,8 @@ async fn serve(
     let load_dir = config.load.enabled.then(|| Arc::new(LoadDir::new(config.load.dir.clone().into())));
     let loaded = load_dir.clone();
     let has_certificates = config.cluster.enabled && config.rpc.tls_enabled;
-    let (tls, auth) = (options::tls(config)?, options::auth(config)?);
+    let tls = options::tls(config)?;
+    let auth = options::auth(config)?;
     let of_api = tls.clone();
     let reload = move || match reloaded.get().and_then(Weak::upgrade) {
         Some(jobs) => {
@@ -160,7 +161,8 @@ async fn serve(
         // A member of a cluster may have to wait for others, which may want to see it answer.
         let _ = tokio::time::timeout(LOAD_WAIT, loaded).await;
     }
-    let (opentsdb, opentelemetry) = (&config.opentsdb, &config.opentelemetry);
+    let opentsdb = &config.opentsdb;
+    let opentelemetry = &config.opentelemetry;
     let settings = api::Settings {
         version: VERSION.to_owned(),
         log_enabled: config.http.log_enabled,
@@ -194,7 +196,8 @@ async fn serve(
     watchdog::start(&engine, config.farad.self_alert_delay);
     if !config.farad.heartbeat_url.is_empty() {
         let heartbeat = Heartbeat::new(&config.farad.heartbeat_url, config.farad.heartbeat_interval)?;
-        let (backend, gated) = (backend.clone(), engine.clone());
+        let backend = backend.clone();
+        let gated = engine.clone();
         engine
             .host
             .spawn(heartbeat.run(move || backend.accepts_writes(), move || gated.withholds_heartbeat()));

@@ -16,9 +16,10 @@ fn variable(name: &str) -> Option<String> {
 pub fn all(config: &Config) -> Result<Scalers, String> {
     let mut scalers = Scalers::default();
     for table in config.kubernetes.iter().filter(|table| table.enabled) {
-        let kubernetes = match table.in_cluster {
-            true => Kubernetes::in_cluster(Path::new(SERVICE_ACCOUNT), &variable),
-            false => Kubernetes::new(&table.api_servers, table.token.clone(), table.ca_path.clone()),
+        let kubernetes = if table.in_cluster {
+            Kubernetes::in_cluster(Path::new(SERVICE_ACCOUNT), &variable)
+        } else {
+            Kubernetes::new(&table.api_servers, table.token.clone(), table.ca_path.clone())
         };
         scalers.add(Platform::Kubernetes, table.id.clone(), Scaler::Kubernetes(kubernetes));
     }

@@ -15,7 +15,8 @@ impl Stops {
         reload: impl Fn() + Send + 'static,
         stopping: impl FnOnce() + Send + 'static,
     ) -> std::io::Result<Stops> {
-        let (stops, mut first) = (Stops::take()?, Stops::take()?);
+        let stops = Stops::take()?;
+        let mut first = Stops::take()?;
         let mut hangup = signal(SignalKind::hangup())?;
         tokio::spawn(async move {
             while hangup.recv().await.is_some() {
@@ -30,7 +31,8 @@ impl Stops {
     }
 
     fn take() -> std::io::Result<Stops> {
-        let (interrupt, terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let interrupt = signal(SignalKind::interrupt())?;
+        let terminate = signal(SignalKind::terminate())?;
         Ok(Stops { interrupt, terminate })
     }
 

@@ -47,7 +47,8 @@ fn no_request_harms_the_server() {
     python.args(["--suppress-health-check", "all", "--warnings", "off", "--checks"]);
     python.arg("not_a_server_error,content_type_conformance,response_schema_conformance");
     let ended = python.output().expect("python3");
-    let (out, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
+    let out = String::from_utf8_lossy(&ended.stdout);
+    let errors = String::from_utf8_lossy(&ended.stderr);
     if errors.contains("ModuleNotFoundError") {
         let text = "schemathesis is missing; sh tools/ci/prerequisites.sh test installs it";
         return test_support::skip(text);

@@ -56,7 +56,8 @@ fn tables_and_recurring_silences_make_the_round_trip() {
 
 #[test]
 fn the_load_directory_defines_and_deletes_them_and_reads_secrets() {
-    let (site, receiver) = (Site::new(), Server::start(|_| Response::status(200)));
+    let site = Site::new();
+    let receiver = Server::start(|_| Response::status(200));
     let files =
         [site.save("load/tables/thresholds.csv", TABLE), site.save("load/silences/sunday.yaml", SILENCE)];
     site.save("load/tasks/t.tick", "dbrp \"db\".\"rp\"\nstream|from()|alert().crit(lambda: TRUE).topic('t')");
@@ -80,7 +81,9 @@ fn the_load_directory_defines_and_deletes_them_and_reads_secrets() {
     let response = server.request("POST", "/kapacitor/v1/alerts/topics/other/handlers", request).body;
     assert!(response.contains("is ignored") && !response.contains("headers"), "{response}");
 
-    files.iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    for file in files.iter() {
+        std::fs::remove_file(file).unwrap();
+    }
     assert!(reload().contains("\"deleted\": 2"));
     assert_eq!(site.kapacitor(&["table", "list"]), "");
     assert!(!site.kapacitor(&["silence", "list"]).contains("pending"));
@@ -137,7 +140,8 @@ fn test_and_run_take_the_file_of_a_task_with_its_table() {
     let task = r#"{template-id: threshold, dbrps: [{db: db, rp: rp}], vars: {measurement: {type: string, value: cpu},
         value: {type: lambda, value: '"v"'}, warn: {type: float, value: 1}, crit: {type: float, value: 2},
         row: {type: string, value: cpu}, pending: {type: duration, value: 0s}}}"#;
-    let (task, points) = (site.save("tasks/busy.yaml", task), "cpu,host=db1 v=90 1\ncpu,host=web v=90 1\n");
+    let task = site.save("tasks/busy.yaml", task);
+    let points = "cpu,host=db1 v=90 1\ncpu,host=web v=90 1\n";
     let printed = site.kapacitor(&["run", &task, &site.save("points.lp", points)]);
     assert!(
         printed.ends_with("WARNING busy host=web is 90 (warning at 80)\n") && printed.lines().count() == 1,

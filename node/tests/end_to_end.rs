@@ -286,7 +286,8 @@ fn programs_do_not_see_the_settings_of_the_server() {
         ("TOKEN_OF_THE_SCRIPT", "kept"),
     ];
     let server = site.start_in(&given, &[]);
-    let (tick, told) = (site.path("exec.tick"), site.path("environment"));
+    let tick = site.path("exec.tick");
+    let told = site.path("environment");
     let script = format!(
         "stream|from().measurement('cpu')|alert().crit(lambda: TRUE).exec('/bin/sh', '-c', '/usr/bin/env > {}')",
         told.display()

@@ -187,7 +187,8 @@ fn what_cannot_be_opened_stops_the_start() {
 #[test]
 fn folders_of_types_may_hold_other_things() {
     let site = Site::new();
-    let (folder, port) = (site.path("collectd"), free_port());
+    let folder = site.path("collectd");
+    let port = free_port();
     std::fs::create_dir_all(folder.join("java")).expect("a folder");
     std::fs::write(folder.join("java/api.jar"), b"PK\x03\x04\xff").expect("written");
     std::fs::write(folder.join("README"), "All about types\n").expect("written");
@@ -253,7 +254,8 @@ LoadPlugin network
 
 /// A certificate for localhost with its key in one file.
 fn certificate(site: &Site) -> Option<std::path::PathBuf> {
-    let (key, both) = (site.path("key.pem"), site.path("both.pem"));
+    let key = site.path("key.pem");
+    let both = site.path("both.pem");
     let mut openssl = Command::new("openssl");
     openssl.args("req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=localhost -keyout".split(' '));
     let made = openssl.arg(&key).arg("-out").arg(&both).output();
@@ -282,7 +284,8 @@ fn opentsdb_over_tls() {
     client.args(["s_client", "-quiet", "-connect", &address]).stdin(Stdio::piped());
     let client = client.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut client = Running(client.expect("openssl"));
-    let (input, output) = (client.0.stdin.as_mut(), client.0.stdout.as_mut());
+    let input = client.0.stdin.as_mut();
+    let output = client.0.stdout.as_mut();
     input.expect("its input").write_all(b"version\nput by.telnet 1356998400 6 host=a\n").expect("sent");
     let mut answer = [0; 19];
     output.expect("its output").read_exact(&mut answer).expect("an answer");
@@ -312,7 +315,8 @@ fn opentelemetry_itself() {
     python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/metrics_sender.py"));
     let ended = python.arg(format!("127.0.0.1:{port}")).env("PYTHONPATH", packages).output();
     let ended = ended.expect("python3");
-    let (answers, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
+    let answers = String::from_utf8_lossy(&ended.stdout);
+    let errors = String::from_utf8_lossy(&ended.stderr);
     if errors.contains("ModuleNotFoundError") {
         return skip(
             "OpenTelemetry's SDK for Python is missing; sh tools/ci/prerequisites.sh test installs it",
@@ -403,7 +407,8 @@ fn serve_metrics(metrics: String) -> u16 {
 #[test]
 fn scraped_targets() {
     let site = Site::new();
-    let (port, down) = (site.port(), free_port());
+    let port = site.port();
+    let down = free_port();
     let label = "x".repeat(70_000);
     let odd = serve_metrics(format!(
         "\u{feff}good{{job=\"batch\"}} 1\r\nlong{{label=\"{label}\"}} 1\nendless +Inf\nlast 1\n"

@@ -112,7 +112,8 @@ fn a_retired_host_is_forgotten_through_any_member_and_others_stay_watched() {
 
 #[test]
 fn the_node_exporter_set_works_on_the_real_exporter() {
-    let (site, target) = (Site::new(), format!("127.0.0.1:{}", free_port()));
+    let site = Site::new();
+    let target = format!("127.0.0.1:{}", free_port());
     let collectors = ["disable-defaults", "cpu", "meminfo", "filesystem", "filesystem.fs-types-exclude=^$"];
     let mut arguments: Vec<String> = collectors.iter().map(|name| format!("--collector.{name}")).collect();
     arguments.push(format!("--web.listen-address={target}"));

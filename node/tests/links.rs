@@ -41,7 +41,9 @@ fn is_markdown(path: &Path) -> bool {
 
 /// The page with fenced and indented code blocks blanked out, so that line numbers are preserved.
 fn prose(page: &str) -> String {
-    let (mut text, mut fence, mut in_paragraph) = (String::new(), 0, false);
+    let mut text = String::new();
+    let mut fence = 0;
+    let mut in_paragraph = false;
     for line in page.lines() {
         let backticks = line.trim_start().bytes().take_while(|&byte| byte == b'`').count();
         if fence > 0 {
@@ -66,7 +68,8 @@ fn anchors(page: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     for heading in HEADING.captures_iter(&prose(page)) {
         let slug = OMITTED.replace_all(heading[1].trim(), "").to_lowercase().replace(' ', "-");
-        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        let mut anchor = slug.clone();
+        let mut repeats = 0;
         while !anchors.insert(anchor) {
             repeats += 1;
             anchor = format!("{slug}-{repeats}");
@@ -81,7 +84,8 @@ fn links(page: &str) -> Vec<(usize, String)> {
     static LINK: LazyLock<Regex> =
         LazyLock::new(|| regex(r"``.*?``|`[^`]*`|\]\(([^)\s]+)[^)]*\)|(?m)^\[[^\]^]+\]: +(\S+)"));
     static ABSOLUTE: LazyLock<Regex> = LazyLock::new(|| regex("^[a-z]+:"));
-    let (mut links, mut first_line) = (Vec::new(), 1);
+    let mut links = Vec::new();
+    let mut first_line = 1;
     // An unmatched backtick must not hide links in later paragraphs.
     for paragraph in prose(page).split_inclusive("\n\n") {
         let targets = LINK.captures_iter(paragraph).filter_map(|found| found.get(1).or(found.get(2)));

@@ -114,7 +114,8 @@ fn a_template_leaves_the_checks_of_its_variables_to_its_tasks() {
 fn a_batch_template_without_defaults_is_loaded_and_imported() {
     let script = "var q string\nvar e duration\nbatch|query(q).period(e).every(e).groupBy(time(e))";
     let site = Site::new();
-    let (dir, database) = (site.path("load"), site.path("kapacitor.db"));
+    let dir = site.path("load");
+    let database = site.path("kapacitor.db");
     fs::create_dir_all(dir.join("templates")).unwrap();
     fs::write(dir.join("templates/loaded.tick"), script).unwrap();
     let stored = ("/templates/data/imported".to_owned(), value(template("imported", script)));
@@ -151,8 +152,8 @@ fn tasks_keep_their_database_when_the_template_no_longer_names_it() {
 fn a_point_counts_once_in_a_task_that_names_its_database_twice() {
     let site = Site::new();
     let server = site.start();
-    let (dbrp, script) =
-        (json!({"db": "db", "rp": "rp"}), "stream|from()|stateCount(lambda: TRUE)|httpOut('out')");
+    let dbrp = json!({"db": "db", "rp": "rp"});
+    let script = "stream|from()|stateCount(lambda: TRUE)|httpOut('out')";
     let task = json!({"id": "t", "status": "enabled", "dbrps": [dbrp, dbrp], "script": script});
     assert!(post(&server, "tasks", task).0 < 300);
     server.write("db", "rp", "m v=10 1\nm v=20 2");
@@ -301,7 +302,8 @@ const MENTIONS: [(&str, &str, &str); 20] = [
 
 #[test]
 fn scripts_and_sideload_files_can_mention_people_but_points_cannot() {
-    let (site, slack) = (Site::new(), http::Server::start(|_| http::Response::status(200)));
+    let site = Site::new();
+    let slack = http::Server::start(|_| http::Response::status(200));
     site.configure(&format!("[[slack]]\nenabled = true\ndefault = true\nurl = '{}'\n", slack.url()));
     fs::create_dir(site.path("owners")).unwrap();
     fs::write(site.path("owners/all.yml"), "owner: <@U1>\nmuted: yes\ncountry: NO\n").unwrap();

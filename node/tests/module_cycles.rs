@@ -53,7 +53,8 @@ fn skipped_len(code: &str) -> Option<usize> {
 
 /// The words and punctuation of a source file, without tests, comments and literals.
 fn tokens(text: &str) -> Vec<String> {
-    let (mut code, mut lines) = (String::new(), text.lines());
+    let mut code = String::new();
+    let mut lines = text.lines();
     while let Some(line) = lines.next() {
         if line.trim() == "#[cfg(test)]" {
             skip_item(line, &mut lines);
@@ -61,7 +62,8 @@ fn tokens(text: &str) -> Vec<String> {
             code.extend([line, "\n"]);
         }
     }
-    let (mut tokens, mut rest) = (Vec::new(), code.trim_start());
+    let mut tokens = Vec::new();
+    let mut rest = code.trim_start();
     while let Some(first) = rest.chars().next() {
         let len = skipped_len(rest).unwrap_or_else(|| {
             rest = rest.strip_prefix("r#").unwrap_or(rest);
@@ -106,7 +108,8 @@ fn use_tree(tokens: &mut &[String], mut path: Segments) -> Vec<(String, Segments
 fn load(name: &[String], source: &dyn Fn(&str) -> String, modules: &mut Modules) {
     let file = if name.is_empty() { "lib.rs".to_owned() } else { format!("{}.rs", name.join("/")) };
     let tokens = tokens(&source(&file));
-    let (mut module, mut rest) = (Module { file, ..Module::default() }, &tokens[..]);
+    let mut module = Module { file, ..Module::default() };
+    let mut rest = &tokens[..];
     while let [first, second, tail @ ..] = rest {
         let is_use = first == "use";
         if first == "mod" && tail.first().is_some_and(|end| end == ";") {

@@ -22,7 +22,8 @@ fn alerts_of_kapacitor_go_on() {
     for new in [false, true] {
         let site = Site::new();
         let server = site.start();
-        let (database, log) = (site.path("kapacitor.db"), site.path("alerts.log"));
+        let database = site.path("kapacitor.db");
+        let log = site.path("alerts.log");
         let bytes = writer::example(new, 2, log.to_str().expect("a text"));
         fs::write(&database, &bytes).expect("written");
         let import = || kapacitorctl(&site, &["import", database.to_str().expect("a text")]);
@@ -91,7 +92,9 @@ fn a_backup_becomes_another_server() {
         let points: Vec<String> = hosts.iter().map(|host| format!("m,host={host} v=1 {time}")).collect();
         server.write("d", "r", &points.join("\n"));
     };
-    (1..4).for_each(|time| write(&server, time));
+    for time in 1..4 {
+        write(&server, time);
+    }
     let backup = site.path("farad.backup");
     site.kapacitor(&["backup", backup.to_str().expect("a text")]);
     write(&server, 4);

@@ -38,7 +38,8 @@ fn assert_png(file: Option<Request>) {
 
 #[test]
 fn a_notification_has_a_working_link_and_a_chart() {
-    let (site, receiver) = (Site::new(), Server::start(|_| Response::new(200, &[], "{}")));
+    let site = Site::new();
+    let receiver = Server::start(|_| Response::new(200, &[], "{}"));
     site.configure(&CONFIGURATION.replace("URL", &receiver.url()));
     let server = site.start_in(&[("KAPACITOR_FARAD_CHART_HANDLERS", "telegram,discord")], &[]);
     let save = |name: &str, text: &str| {
@@ -58,7 +59,8 @@ fn a_notification_has_a_working_link_and_a_chart() {
             receiver.requests().into_iter().find(|one| one.target() == target).ok_or_else(|| site.log())
         })
     };
-    let (photo, discord) = (received("/botkey/sendPhoto"), received("/discord"));
+    let photo = received("/botkey/sendPhoto");
+    let discord = received("/discord");
     assert_png(photo.part("photo"));
     assert_png(discord.part("files[0]"));
     let caption = photo.part("caption").expect("a caption").text().to_owned();

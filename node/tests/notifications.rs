@@ -27,7 +27,8 @@ fn each_receiver_gets_the_message_in_its_own_form() {
     let site = Site::new();
     site.configure(&format!("[[slack]]\nenabled = true\nurl = \"{url}/slack\"\nchannel = \"#all\"\n"));
     let server = site.start_in(&[("TZ", "IST-5:30")], &[]);
-    let (script, log) = (site.path("t.tick"), site.path("alerts.log"));
+    let script = site.path("t.tick");
+    let log = site.path("alerts.log");
     std::fs::write(&script, SCRIPT.replace("URL", &url).replace("LOG", &log.display().to_string()))
         .expect("written");
     site.kapacitor(&["define", "t", "-tick", &script.display().to_string()]);

@@ -23,7 +23,8 @@ fn came(received: &Received, path: &str) {
 
 #[test]
 fn running_tasks_use_what_is_set() {
-    let ((before, _), (now, received)) = (receiver::http(), receiver::http());
+    let (before, _) = receiver::http();
+    let (now, received) = receiver::http();
     let site = Site::new();
     let endpoint =
         |name: &str| format!("[[httppost]]\nendpoint = {name:?}\nurl = \"http://{before}/{name}\"\n");

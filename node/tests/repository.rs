@@ -234,7 +234,8 @@ fn every_node_has_a_case_file() {
         name.starts_with(stem) || stem.starts_with(name) || stem.starts_with("influxql")
     };
     let missing = pipeline::nodes::all().filter(|kind| {
-        let (name, call) = (kind.name.to_lowercase(), format!("|{}(", kind.name));
+        let name = kind.name.to_lowercase();
+        let call = format!("|{}(", kind.name);
         !cases.iter().any(|(stem, text)| tells_of(stem, &name) && text.contains(&call))
     });
     let missing: Vec<String> = missing

@@ -86,7 +86,8 @@ fn apply_omits_only_the_warning_about_a_tree_that_it_creates() {
 
 #[test]
 fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
-    let (site, receiver) = (Site::new(), Server::start(|_| Response::status(200)));
+    let site = Site::new();
+    let receiver = Server::start(|_| Response::status(200));
     site.save("load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));
     site.save("load/handlers/tree.yaml", "{id: tree, topic: alerts, kind: route}");
     site.configure(&format!("[load]\nenabled = true\ndir = {:?}\n", site.path("load")));
@@ -127,6 +128,7 @@ fn a_rule_test_names_the_routed_receiver() {
         let text = format!("script: a.tick\nhandlers: tree.yaml\nroutes: tree.yml\ntests: [{test}]\n");
         site.try_kapacitor(&["test", &site.save("a_test.yaml", &text)])
     };
-    let (right, wrong) = (passes("db"), passes("rest"));
+    let right = passes("db");
+    let wrong = passes("rest");
     assert!(right.success && !wrong.success, "{right:?} {wrong:?}");
 }

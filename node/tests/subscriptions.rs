@@ -89,7 +89,8 @@ fn kapacitor() -> http::Server {
 #[test]
 fn a_copied_address_leaves_the_input_of_the_first_server_unchanged() {
     let Some(influxd) = influxd_with_database() else { return };
-    let (original, copy) = (Site::new(), Site::new());
+    let original = Site::new();
+    let copy = Site::new();
     let first = subscriber(&original, "first", &influxd, original.port());
     let second = subscriber(&copy, "second", &influxd, original.port());
     assert_eq!(names(&influxd), ["kapacitor-first"]);
@@ -115,7 +116,8 @@ fn a_copied_address_leaves_the_input_of_the_first_server_unchanged() {
 #[test]
 fn every_synchronization_removes_the_own_subscription_to_a_kapacitor() {
     let Some(influxd) = influxd_with_database() else { return };
-    let (kapacitor, site) = (kapacitor(), Site::new());
+    let kapacitor = kapacitor();
+    let site = Site::new();
     let port = kapacitor.address().port();
     create_subscription(&influxd, "kapacitor-old", port);
     let server = subscriber(&site, "new", &influxd, port);
@@ -127,7 +129,8 @@ fn every_synchronization_removes_the_own_subscription_to_a_kapacitor() {
 #[test]
 fn a_copied_data_directory_leaves_the_subscription_of_its_kapacitor_alone() {
     let Some(influxd) = influxd_with_database() else { return };
-    let (kapacitor, site) = (kapacitor(), Site::new());
+    let kapacitor = kapacitor();
+    let site = Site::new();
     create_subscription(&influxd, "kapacitor-old", kapacitor.address().port());
     let before = influxd.rows("SHOW SUBSCRIPTIONS");
     for port in [kapacitor.address().port(), site.port()] {
@@ -200,7 +203,9 @@ fn points_reach_members_whose_hostnames_do_not_resolve() {
         std::fs::remove_dir_all(site.data()).expect("removed");
         // The third member shares the address of the second, as behind a load balancer.
         let http_port = if number == 2 { sites[1].port() } else { 0 };
-        let (own, rpc, url) = (&gossip[number], free_port(), &influxd.url);
+        let own = &gossip[number];
+        let rpc = free_port();
+        let url = &influxd.url;
         site.configure(&format!(
             "[cluster]\nenabled = true\nbind-address = '{own}'\npeers = {gossip:?}\nbootstrap-expect = 3\nshards = 2\n\
              shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n[rpc]\nbind-address = '127.0.0.1:{rpc}'\n\
@@ -208,7 +213,8 @@ fn points_reach_members_whose_hostnames_do_not_resolve() {
              subscriptions-sync-interval = '1h'\n[influxdb.subscriptions]\ndb = ['autogen']\n"
         ));
         // A member advertises its hostname only if its bind address has no host.
-        let (hostname, bind) = (format!("member-{number}.invalid"), format!(":{}", site.port()));
+        let hostname = format!("member-{number}.invalid");
+        let bind = format!(":{}", site.port());
         let environment = [("KAPACITOR_HOSTNAME", &*hostname), ("KAPACITOR_HTTP_BIND_ADDRESS", &*bind)];
         site.start_in(&environment, &["-disable-handlers", "exec,log,sideload"])
     };

@@ -30,7 +30,9 @@ fn walk(facts: &mut Facts, prefix: &str, path: &str, value: &Value) {
         Value::Number(_) => " number",
         Value::String(_) => " string",
         Value::Array(items) => {
-            items.iter().for_each(|item| walk(facts, prefix, &format!("{path}[]"), item));
+            for item in items.iter() {
+                walk(facts, prefix, &format!("{path}[]"), item);
+            }
             " array"
         }
         Value::Object(members) => {

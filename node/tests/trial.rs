@@ -162,7 +162,8 @@ fn receives(receiver: &http::Server, expected: &[(&str, &str)]) {
 
 #[test]
 fn a_live_server_ignores_the_flag() {
-    let (site, receiver) = (Site::new(), http::Server::start(|_| Response::status(200)));
+    let site = Site::new();
+    let receiver = http::Server::start(|_| Response::status(200));
     let server = site.start();
     define(&server, "t", &threshold(&receiver.url(), "m", 5));
     server.terminate();
@@ -175,10 +176,11 @@ fn a_live_server_ignores_the_flag() {
 
 #[test]
 fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_misses() {
-    let (old_site, sites) = (Site::new(), Site::cluster("[farad]\ntrial = true\n", ""));
+    let old_site = Site::new();
+    let sites = Site::cluster("[farad]\ntrial = true\n", "");
     let receiver = http::Server::start(|_| Response::status(200));
-    let (old, members) =
-        (old_site.start(), [0, 1, 2].map(|at| sites[at].start_with(&["-hostname", &format!("m{at}")])));
+    let old = old_site.start();
+    let members = [0, 1, 2].map(|at| sites[at].start_with(&["-hostname", &format!("m{at}")]));
     for (server, planted) in [(&old, 5), (&members[0], 50)] {
         define(server, "same", &threshold(&receiver.url(), "m", 5));
         define(server, "planted", &threshold(&receiver.url(), "p", planted));
@@ -233,7 +235,8 @@ fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_m
 
 #[test]
 fn an_imported_alert_recovers_only_on_evidence() {
-    let (site, receiver) = (Site::new(), http::Server::start(|_| Response::status(200)));
+    let site = Site::new();
+    let receiver = http::Server::start(|_| Response::status(200));
     let server = site.start();
     let tasks = [
         (
@@ -256,9 +259,9 @@ fn an_imported_alert_recovers_only_on_evidence() {
         define(&server, name, &format!("stream|from().measurement('m').groupBy('host')|{nodes}{alert}"));
     }
     let write = |server: &Server, times: std::ops::Range<u32>, bad: u32| {
-        times.for_each(|time| {
+        for time in times {
             server.write("db", "rp", &format!("m,host=bad v={bad} {time}\nm,host=good v=1 {time}"))
-        });
+        }
     };
     write(&server, 100..108, 9);
     receives(&receiver, &[("count good", "OK"), ("duration good", "OK")]);

@@ -66,7 +66,8 @@ fn enable_task(server: &Server, id: &str, script: &str) {
 fn monitored(configuration: &str) -> (Site, Server, Receiver) {
     let site = Site::new();
     site.configure(configuration);
-    let (server, operator) = (site.start(), Receiver::start(200));
+    let server = site.start();
+    let operator = Receiver::start(200);
     operator.attach(&server, "farad", "operator");
     (site, server, operator)
 }
@@ -94,7 +95,8 @@ fn failing_tasks_fire_and_are_resolved() {
 #[test]
 fn receivers_that_fail_or_refuse_fire_and_are_resolved() {
     let (_site, server, operator) = monitored(FAST);
-    let (unavailable, refusing) = (Receiver::start(503), Receiver::start(404));
+    let unavailable = Receiver::start(503);
+    let refusing = Receiver::start(404);
     unavailable.attach(&server, "cpu", "unavailable");
     refusing.attach(&server, "farad", "refusing");
     enable_task(&server, "cpu", "stream|from()|alert().crit(lambda: TRUE).topic('cpu')");
@@ -188,7 +190,8 @@ fn the_heartbeat_is_sent_only_while_writes_are_accepted_and_its_url_is_not_logge
     assert!(!topics.contains("farad") && !site.log().contains("s3cret"), "{topics}\n{}", site.log());
 
     // A member that waits for its cluster accepts no writes.
-    let (waiting, silent) = (Site::new(), Receiver::start(200));
+    let waiting = Site::new();
+    let silent = Receiver::start(200);
     waiting.configure(&format!(
         "{}[cluster]\nenabled = true\nbootstrap-expect = 3\nbind-address = '127.0.0.1:{}'\n\
          shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n[rpc]\nbind-address = '127.0.0.1:{}'\n",

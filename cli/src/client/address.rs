@@ -8,7 +8,8 @@ pub fn split(list: &str) -> Vec<&str> {
     let is_separator = |at: &usize| {
         ["http://", "https://"].iter().any(|scheme| list[at + 1..].trim_start().starts_with(scheme))
     };
-    let (mut urls, mut start) = (Vec::new(), 0);
+    let mut urls = Vec::new();
+    let mut start = 0;
     for at in list.match_indices(',').map(|(at, _)| at).filter(is_separator) {
         urls.push(list[start..at].trim());
         start = at + 1;
@@ -36,12 +37,13 @@ pub(super) fn candidates(list: &str) -> Result<Vec<Url>, ClientError> {
 
 fn parse(text: &str) -> Result<Url, ClientError> {
     let mut url = Url::parse(text).map_err(|error| {
-        ClientError::Url(match text.contains('@') {
+        ClientError::Url(if text.contains('@') {
             // It may be the password that makes it unreadable.
-            true => format!(
+            format!(
                 "cannot use the URL: {error}; write %2F, %3A, %23 and %40 for /, :, # and @ in a password"
-            ),
-            false => format!("cannot use {text:?} as a URL: {error}; write it as http://host:port"),
+            )
+        } else {
+            format!("cannot use {text:?} as a URL: {error}; write it as http://host:port")
         })
     })?;
     if !matches!(url.scheme(), "http" | "https") {

@@ -34,7 +34,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let done = if given.on("undo") { "not acknowledged any more" } else { "acknowledged" };
     for matchers in selections(&given)? {
-        let (author, comment) = (author(session, &given), given.text("comment").to_owned());
+        let author = author(session, &given);
+        let comment = given.text("comment").to_owned();
         let request = Acknowledgement { matchers, author, comment, undo: given.on("undo") };
         for alert in session.client.acknowledge(&request)?.alerts {
             writeln!(session.out, "{done}: {} {}", alert.level, alert.id)?;

@@ -93,7 +93,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let found = session.client.alerts(&query)?;
     let id = 1 + widest(2, found.alerts.iter().map(|alert| alert.id.as_str()));
     let duration = 1 + widest(8, found.alerts.iter().map(|alert| alert.duration.as_str()));
-    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    let out = &mut session.out;
+    let zone = &session.surroundings.zone;
     writeln!(
         out,
         "{:<id$}{:<9}{:<23}{:<duration$}{:<13}Message",
@@ -130,7 +131,8 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     }
     let found = session.client.alert_history(&query)?;
     let id = 1 + widest(2, found.changes.iter().map(|change| change.id.as_str()));
-    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    let out = &mut session.out;
+    let zone = &session.surroundings.zone;
     writeln!(out, "{:<23}{:<id$}{:<9}{:<9}Message", "Date", "ID", "Before", "Level")?;
     for change in &found.changes {
         let date = go::rfc822_in(&change.time, zone);

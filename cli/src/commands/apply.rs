@@ -138,7 +138,8 @@ pub(super) fn apply(
 
 /// The files that `-f` names.
 fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure> {
-    let (mut files, mut ignored) = (Vec::new(), Vec::new());
+    let mut files = Vec::new();
+    let mut ignored = Vec::new();
     for path in given.all("f") {
         let found = files::read(path, session.surroundings, &mut ignored);
         files.extend(found.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?);
@@ -154,7 +155,8 @@ fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure>
 
 /// Reads all files. One mistake is enough to change nothing.
 fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Failure> {
-    let (mut definitions, mut wrong): (Vec<Definition>, usize) = (Vec::new(), 0);
+    let mut definitions: Vec<Definition> = Vec::new();
+    let mut wrong: usize = 0;
     for file in files {
         let mut warnings = Vec::new();
         let read = Definition::read(file, &mut warnings).and_then(|new| {
@@ -286,7 +288,8 @@ fn unmanaged(pattern: &str, in_files: &BTreeSet<What>, given: &Parsed) -> Option
 
 /// Has the server check all that is new before anything is changed.
 fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
-    let (mut new, mut definitions) = (Vec::new(), json!({}));
+    let mut new = Vec::new();
+    let mut definitions = json!({});
     for (definition, request) in changes.iter().filter_map(Change::request) {
         let list = &mut definitions[format!("{}s", change::name(definition.kind))];
         match list.as_array_mut() {
@@ -325,7 +328,8 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
 /// Makes all changes that the server accepts. One may need another: a template has a new variable, and its tasks set it.
 fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failure> {
     loop {
-        let (before, mut refused) = (changes.len(), Vec::new());
+        let before = changes.len();
+        let mut refused = Vec::new();
         for change in changes {
             match change.make(&session.client) {
                 Ok(reloaded) => {

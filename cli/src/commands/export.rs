@@ -61,7 +61,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
 /// The texts of all files by path, and how many definitions have none.
 fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failure> {
-    let (mut files, mut left_out) = (Map::new(), 0);
+    let mut files = Map::new();
+    let mut left_out = 0;
     for pattern in
         ["templates/*", "tasks/*", "handlers/*/*", "tasks/*.flux", "routes/*", "tables/*", "silences/*"]
     {

@@ -155,7 +155,8 @@ fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         let task = session.client.json(&path(id), &[])?;
         return print(session, json!([task]));
     }
-    let (limit, user) = (limit(given, "limit", 500)?, first(given, &["user-id", "n"]));
+    let limit = limit(given, "limit", 500)?;
+    let user = first(given, &["user-id", "n"]);
     let query = [("limit", &*limit), ("user", user)];
     let query: Vec<(&str, &str)> = query.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     let tasks = session.client.array(&format!("{BASE}{FLUX_TASKS}"), "tasks", &query)?;

@@ -55,7 +55,8 @@ pub(super) fn run(
 }
 
 fn poll(session: &mut Session<'_>, mut job: Job, response: &mut Value) -> Result<Job, Failure> {
-    let (mut backoff, mut warned) = (POLL, false);
+    let mut backoff = POLL;
+    let mut warned = false;
     while job.status == "running" {
         if !job.error.is_empty() && !warned {
             warned = true;
@@ -111,7 +112,8 @@ pub(super) fn duration(text: &str) -> Result<Duration, Failure> {
         let unit = UNITS.iter().find(|(unit, _)| text[digits..].starts_with(unit))?;
         Some((number.checked_mul(unit.1)?, digits + unit.0.len()))
     };
-    let (mut nanos, mut rest) = (0_u64, text);
+    let mut nanos = 0_u64;
+    let mut rest = text;
     let wrong = || {
         let text = tick::quote(text);
         Failure::Arguments(format!("invalid duration {text}: write numbers with units, as 60s, 1h30m or 2d"))
@@ -132,7 +134,8 @@ pub(super) fn text(time: Result<Timestamp, jiff::Error>) -> Result<String, Failu
 /// A size as Kapacitor prints it, such as `1.4 kB`.
 pub(super) fn bytes(size: u64) -> String {
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-    let (mut value, mut unit) = (size as f64, 0);
+    let mut value = size as f64;
+    let mut unit = 0;
     while value >= 1000.0 && unit < UNITS.len() - 1 {
         value /= 1000.0;
         unit += 1;

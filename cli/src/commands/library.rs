@@ -70,7 +70,8 @@ fn template(name: &str) -> Result<File, Failure> {
 }
 
 fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<(), Failure> {
-    let (mut files, mut templates) = (Vec::new(), BTreeSet::from_iter(names.iter().copied()));
+    let mut files = Vec::new();
+    let mut templates = BTreeSet::from_iter(names.iter().copied());
     for set in SETS {
         if templates.remove(set.name) {
             templates.extend(set.templates());

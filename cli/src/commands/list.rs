@@ -133,10 +133,12 @@ fn recordings(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failur
         recordings.extend(session.client.recordings(pattern, &["type", "size", "date", "status"])?);
     }
     let id = 1 + widest(2, recordings.iter().map(|recording| recording.id.as_str()));
-    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    let out = &mut session.out;
+    let zone = &session.surroundings.zone;
     writeln!(out, "{:<id$}{:<8}{:<10}{:<10}{:<23}", "ID", "Type", "Status", "Size", "Date")?;
     for one in &recordings {
-        let (size, date) = (jobs::bytes(one.size), go::rfc822_in(&one.date, zone));
+        let size = jobs::bytes(one.size);
+        let date = go::rfc822_in(&one.date, zone);
         writeln!(out, "{:<id$}{:<8}{:<10}{size:<10}{date:<23}", one.id, one.r#type, one.status)?;
     }
     Ok(())
@@ -151,7 +153,8 @@ fn replays(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> 
     let id = 1 + widest(2, replays.iter().map(|replay| replay.id.as_str()));
     let task = 1 + widest(4, replays.iter().map(|replay| replay.task.as_str()));
     let recording = 1 + widest(9, replays.iter().map(|replay| replay.recording.as_str()));
-    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    let out = &mut session.out;
+    let zone = &session.surroundings.zone;
     writeln!(
         out,
         "{:<id$}{:<task$}{:<recording$}{:<9}{:<8}{:<23}",

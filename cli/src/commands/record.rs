@@ -84,8 +84,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 }
 
 fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
-    let (id, task) = (given.text("recording-id").to_owned(), needed(given, "task")?);
-    let (duration, past) = (given.text("duration"), given.text("past").to_owned());
+    let id = given.text("recording-id").to_owned();
+    let task = needed(given, "task")?;
+    let duration = given.text("duration");
+    let past = given.text("past").to_owned();
     let stop = match (duration, past.as_str()) {
         ("", "") => return Err(Failure::Arguments("must set one of -duration or -past".to_owned())),
         (duration, "") => jobs::text(session.surroundings.now.checked_add(jobs::duration(duration)?))?,
@@ -100,7 +102,8 @@ fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 }
 
 fn batch(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
-    let (id, task) = (given.text("recording-id").to_owned(), needed(given, "task")?);
+    let id = given.text("recording-id").to_owned();
+    let task = needed(given, "task")?;
     let (start, stop) = range(session, given)?;
     let request = BatchRecording { id, task, start, stop };
     jobs::run(session, "recordings/batch", &request, given.on("no-wait")).map(drop)

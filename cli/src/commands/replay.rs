@@ -104,7 +104,8 @@ pub(super) fn replay(
 fn show(session: &mut Session<'_>, effects: &Effects, executed: bool) -> Result<(), Failure> {
     let err = &mut session.err;
     for effect in effects.list.iter().take(SHOWN_MAX) {
-        let (time, to) = (go::rfc822_in(&effect.time, &session.surroundings.zone), effect.to.join(", "));
+        let time = go::rfc822_in(&effect.time, &session.surroundings.zone);
+        let to = effect.to.join(", ");
         let to = if to.is_empty() { to } else { format!(" -> {to}") };
         writeln!(err, "{time:<22}{:<10}{:<9}{}{to}", effect.kind, effect.level, effect.text)?;
     }
@@ -123,12 +124,13 @@ fn show(session: &mut Session<'_>, effects: &Effects, executed: bool) -> Result<
     let counts: Vec<String> =
         effects.counts.0.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     let counts = counts.join(", ");
-    match executed {
-        true => writeln!(err, "The task sent: {counts}.")?,
-        false => writeln!(
+    if executed {
+        writeln!(err, "The task sent: {counts}.")?;
+    } else {
+        writeln!(
             err,
             "The task would have sent: {counts}. Only log files were written; -execute sends everything."
-        )?,
+        )?;
     }
     Ok(())
 }

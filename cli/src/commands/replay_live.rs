@@ -49,14 +49,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     };
     let given = only_flags(flags, args)?;
-    let (id, task) = (given.text("replay-id").to_owned(), needed(&given, "task")?);
-    let (recording_time, clock, execute) = (given.on("rec-time"), clock(&given), given.on("execute"));
+    let id = given.text("replay-id").to_owned();
+    let task = needed(&given, "task")?;
+    let recording_time = given.on("rec-time");
+    let clock = clock(&given);
+    let execute = given.on("execute");
     if kind == "batch" {
         let (start, stop) = range(session, &given)?;
         let request = BatchReplay { id, task, start, stop, recording_time, clock, execute };
         replay(session, "replays/batch", &request, given.on("no-wait"))
     } else {
-        let (query, cluster) = (needed(&given, "query")?, given.text("cluster").to_owned());
+        let query = needed(&given, "query")?;
+        let cluster = given.text("cluster").to_owned();
         let request = QueryReplay { id, task, query, cluster, recording_time, clock, execute };
         replay(session, "replays/query", &request, given.on("no-wait"))
     }

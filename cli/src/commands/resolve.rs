@@ -44,7 +44,8 @@ const FLAGS: &[Flag] = &[
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     for matchers in selections(&given)? {
-        let (author, comment) = (author(session, &given), given.text("comment").to_owned());
+        let author = author(session, &given);
+        let comment = given.text("comment").to_owned();
         let request = Resolution { matchers, author, comment, forget: given.on("forget"), undo: false };
         let resolved = session.client.resolve(&request)?.alerts;
         if resolved.is_empty() {

@@ -42,7 +42,8 @@ const FLAGS: &[Flag] = &[
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let words: Vec<&str> = given.rest.iter().map(String::as_str).collect();
-    let (has_file, is_dry_run) = (!given.text("file").is_empty(), given.on("dry-run"));
+    let has_file = !given.text("file").is_empty();
+    let is_dry_run = given.on("dry-run");
     match words[..] {
         ["apply", path] if !has_file => apply(session, path, is_dry_run),
         ["test", ref labels @ ..] if !is_dry_run => test(session, &given, labels),

@@ -114,7 +114,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             "Must specify files with points, or - for standard input.".to_owned(),
         ));
     }
-    let (script, precision) = (script(session, path, &given)?, precision(&given)?);
+    let script = script(session, path, &given)?;
+    let precision = precision(&given)?;
     let columns = Columns {
         measurement: given.text("measurement").to_owned(),
         tags: given.all("tag").map(str::to_owned).collect(),
@@ -165,7 +166,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     });
     let mut printer = printer.into_inner();
     printer.flush();
-    let (points, alerts, results, failed) = (printer.points, printer.alerts, printer.results, printer.failed);
+    let points = printer.points;
+    let alerts = printer.alerts;
+    let results = printer.results;
+    let failed = printer.failed;
     if let Some(error) = failed {
         return Err(error.into());
     }
@@ -174,7 +178,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         played => (played.map_err(|error| failure(session, error))?, ""),
     };
     for (node, count, why) in failures(&prepared.task) {
-        let (name, why) = (&prepared.task.names[node], escape(&why, Lines::One));
+        let name = &prepared.task.names[node];
+        let why = escape(&why, Lines::One);
         writeln!(session.err, "{name} could not use {}: {why}", offline::points(count))?;
     }
     if let Some(doubt) = doubt {
@@ -182,9 +187,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     }
     let seconds = begun.elapsed().as_secs_f64();
     // Shorter runs say nothing about the speed.
-    let speed = match seconds >= 1.0 {
-        true => format!(" in {seconds:.1} s, {:.2} million a second", points as f64 / seconds / 1e6),
-        false => String::new(),
+    let speed = if seconds >= 1.0 {
+        format!(" in {seconds:.1} s, {:.2} million a second", points as f64 / seconds / 1e6)
+    } else {
+        String::new()
     };
     writeln!(
         session.err,
@@ -289,7 +295,8 @@ impl Listener for Shown<'_, '_> {
     fn busy(&mut self, clock: model::Time) {
         let mut printer = self.printer.borrow_mut();
         printer.flush();
-        let (clock, busiest) = (time(clock), busiest(self.text, &self.prepared.task));
+        let clock = time(clock);
+        let busiest = busiest(self.text, &self.prepared.task);
         // It is only for people who wait.
         let _ = writeln!(
             printer.err,

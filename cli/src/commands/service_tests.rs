@@ -37,7 +37,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             results.push((test.name, result));
         }
     }
-    let (all, failed) = (results.len(), results.iter().filter(|(_, result)| !result.success).count());
+    let all = results.len();
+    let failed = results.iter().filter(|(_, result)| !result.success).count();
     if session.json {
         let rows = results
             .iter()

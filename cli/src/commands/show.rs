@@ -62,7 +62,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     }
     for (node, errors) in &task.node_errors.0 {
         for error in errors {
-            let (points, at) = (error.points, go::rfc822(&error.at));
+            let points = error.points;
+            let at = go::rfc822(&error.at);
             writeln!(out, "{node:<20}{points:<10}{at:<26}{}", reason(error))?;
         }
     }
@@ -71,7 +72,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         writeln!(out, "{:<26}{:<20}Alert and reason", "Date", "Handler")?;
     }
     for lost in &task.lost_alerts {
-        let (date, why) = (go::rfc822(&lost.time), &lost.error);
+        let date = go::rfc822(&lost.time);
+        let why = &lost.error;
         writeln!(out, "{date:<26}{:<20}{}: {}: {why}", lost.handler, lost.id, lost.reason)?;
     }
     for warning in &task.warnings {

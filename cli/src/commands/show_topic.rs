@@ -45,7 +45,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
 /// The topic with its handlers and events, as the API has them.
 fn print(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
-    let (client, path) = (&session.client, topic_path(id));
+    let client = &session.client;
+    let path = topic_path(id);
     let topic = client.json(&path, &[])?;
     let handlers = client.array(&format!("{path}/handlers"), "handlers", &[])?;
     let events = client.array(&format!("{path}/events"), "events", &[])?;

@@ -82,7 +82,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return session.print(&json!(made));
     }
     let zone = &session.surroundings.zone;
-    let (start, end) = (go::rfc822_in(&made.start, zone), go::rfc822_in(&made.end, zone));
+    let start = go::rfc822_in(&made.start, zone);
+    let end = go::rfc822_in(&made.end, zone);
     let when = if made.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };
     let again = if made.every.is_empty() { String::new() } else { format!(", again every {}", made.every) };
     writeln!(
@@ -103,14 +104,16 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
     let id = 1 + widest(2, silences.iter().map(|one| one.id.as_str()));
     let author = 1 + widest(6, silences.iter().map(|one| one.author.as_str()));
     let every = 1 + widest(5, silences.iter().map(|one| one.every.as_str()));
-    let (out, zone) = (&mut session.out, &session.surroundings.zone);
+    let out = &mut session.out;
+    let zone = &session.surroundings.zone;
     writeln!(
         out,
         "{:<id$}{:<8}{:<21}{:<21}{:<every$}{:<author$}Matchers",
         "ID", "State", "Start", "End", "Every", "Author"
     )?;
     for one in &silences {
-        let (start, end) = (go::rfc822_in(&one.start, zone), go::rfc822_in(&one.end, zone));
+        let start = go::rfc822_in(&one.start, zone);
+        let end = go::rfc822_in(&one.end, zone);
         write!(out, "{:<id$}{:<8}{start:<21}{end:<21}{:<every$}", one.id, one.state, one.every)?;
         writeln!(out, "{:<author$}{}", one.author, one.matchers.join(" "))?;
         if !one.comment.is_empty() {

@@ -114,7 +114,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         session.out.flush()?;
         writeln!(session.err, "Waiting for a change. Ctrl-C exits.")?;
-        let (before, now) = (tests.state(), SystemTime::now());
+        let before = tests.state();
+        let now = SystemTime::now();
         let changed_meanwhile =
             before.iter().any(|(_, changed)| changed.is_some_and(|at| (begun..now).contains(&at)));
         while !changed_meanwhile && tests.state() == before {
@@ -127,7 +128,9 @@ impl Tests<'_> {
     fn run(&mut self, session: &mut Session<'_>) -> Result<(), Failure> {
         let found = find(&self.paths).map_err(|why| Failure::Mistake(why, Vec::new()))?;
         self.files.clone_from(&found);
-        let (mut results, mut coverage, mut mistakes) = (Vec::new(), Coverage::default(), 0);
+        let mut results = Vec::new();
+        let mut coverage = Coverage::default();
+        let mut mistakes = 0;
         for path in &found {
             match self.run_file(session, path, &mut coverage) {
                 Ok(outcomes) if outcomes.is_empty() => {}
@@ -209,14 +212,15 @@ impl Tests<'_> {
         }
         for outcome in &outcomes {
             let name = escape(&outcome.name, Lines::One);
-            match outcome.passed() {
-                true => writeln!(session.out, "  ok    {name}")?,
-                false => write!(
+            if outcome.passed() {
+                writeln!(session.out, "  ok    {name}")?;
+            } else {
+                write!(
                     session.out,
                     "  FAIL  {name} (line {})\n{}",
                     outcome.row,
                     escape(&outcome.explain(), Lines::Many)
-                )?,
+                )?;
             }
             for warning in &outcome.warnings {
                 writeln!(session.out, "        warning: {}", escape(warning, Lines::One))?;

@@ -65,7 +65,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let fails = |severity: Severity, is_strict_kind: bool| {
         severity == Severity::Error || parsed.on("pedantic") || (parsed.on("strict") && is_strict_kind)
     };
-    let (mut has_mistake, mut rows) = (false, Vec::new());
+    let mut has_mistake = false;
+    let mut rows = Vec::new();
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
             if is_definition(&name) {
@@ -74,23 +75,25 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                     definitions::findings(&name, &text, is_named)
                 {
                     has_mistake |= fails(severity, is_strict);
-                    match session.json {
-                        true => rows.push(file_row(&name, severity, &message)),
-                        false => writeln!(
+                    if session.json {
+                        rows.push(file_row(&name, severity, &message))
+                    } else {
+                        writeln!(
                             session.out,
                             "{name}: {}: {}",
                             title(severity).0,
                             escape(&message, Lines::One)
-                        )?,
+                        )?
                     }
                 }
                 continue;
             }
             for found in ide::diagnostics(&text) {
                 has_mistake |= fails(found.severity, found.code <= STRICT_CODE_MAX);
-                match session.json {
-                    true => rows.push(row(&name, &text, &found)),
-                    false => write(session, &name, &text, found)?,
+                if session.json {
+                    rows.push(row(&name, &text, &found))
+                } else {
+                    write(session, &name, &text, found)?
                 }
             }
         }

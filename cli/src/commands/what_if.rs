@@ -118,7 +118,9 @@ fn print(session: &mut Session<'_>, compared: &[Compared], zone: &TimeZone) -> R
     });
     let rows: Vec<[String; 4]> = std::iter::once(head).chain(rows).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
-    let (change, old, new) = (width(0), width(1), width(2));
+    let change = width(0);
+    let old = width(1);
+    let new = width(2);
     for row in &rows {
         writeln!(session.out, "{:<change$}  {:<old$}  {:<new$}  {}", row[0], row[1], row[2], row[3])?;
     }
@@ -154,6 +156,7 @@ fn in_json(compared: &Compared) -> Value {
             })
         })
     };
-    let (old, new) = (episode(&compared.old), episode(&compared.new));
+    let old = episode(&compared.old);
+    let new = episode(&compared.new);
     json!({"id": compared.id, "change": compared.difference.name(), "old": old, "new": new})
 }

@@ -36,7 +36,8 @@ const FLAGS: &[Flag] = &[
 ];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
-    let (given, zone) = (flags::parse_anywhere(FLAGS, args)?, &session.surroundings.zone);
+    let given = flags::parse_anywhere(FLAGS, args)?;
+    let zone = &session.surroundings.zone;
     let Some((task, matchers)) = given.rest.split_first().filter(|(task, _)| !task.contains('=')) else {
         return Err(Failure::Arguments("Must specify a task ID".to_owned()));
     };

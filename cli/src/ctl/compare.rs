@@ -65,16 +65,20 @@ const PAGE: usize = 10_000;
 fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let old = predecessor::connect(session, given.only("the URL of Kapacitor")?)?;
     let option = |name, seconds| duration(&given.flags, name, Duration::from_secs(seconds));
-    let (length, every) = (option("for", 600)?, option("every", 5)?);
-    let (tolerance, warm_up) = (option("tolerance", 30)?, option("warm-up", 900)?);
+    let length = option("for", 600)?;
+    let every = option("every", 5)?;
+    let tolerance = option("tolerance", 30)?;
+    let warm_up = option("warm-up", 900)?;
     let running: ComparedTasks = decode(session.client.json(&format!("{BASE}/trial/tasks"), &[])?)?;
     let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
     let tasks = running.tasks.into_iter().map(|one| task(one, tolerance, warm_up));
     let mut tally = Tally::new(tasks.collect(), enabled.map(|task| task.id).collect());
 
-    let (begun, interrupted) = (Instant::now(), crate::interrupt::interrupted());
+    let begun = Instant::now();
+    let interrupted = crate::interrupt::interrupted();
     observe(&mut tally, [&old, &session.client], Duration::ZERO)?;
-    let (mut reported, mut failure) = (None::<Instant>, None);
+    let mut reported = None::<Instant>;
+    let mut failure = None;
     while begun.elapsed() < length && !interrupted.load(Relaxed) {
         if reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
             session.progress(&report::progress(&tally.results(), begun.elapsed(), length));

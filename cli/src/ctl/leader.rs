@@ -38,7 +38,8 @@ pub(super) const TRANSFER: Command = Command {
 };
 
 fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
-    let (from, to) = (given.flags.text("from"), given.flags.text("to"));
+    let from = given.flags.text("from");
+    let to = given.flags.text("to");
     let group = match given.rest.as_slice() {
         [] if !from.is_empty() => "all",
         _ => given.only("the group (control, shard-N, shards or all)")?,
@@ -72,10 +73,8 @@ fn leaders(cluster: &Cluster) -> String {
     for member in &cluster.members {
         let led =
             cluster.shards.iter().filter(|shard| shard.group.leader.as_ref() == Some(&member.id)).count();
-        let control = match cluster.control.leader.as_ref() == Some(&member.id) {
-            true => "the control group and ",
-            false => "",
-        };
+        let control =
+            if cluster.control.leader.as_ref() == Some(&member.id) { "the control group and " } else { "" };
         text.push_str(&format!("{} leads {control}{}\n", cluster.name(&member.id), count(led, "shard")));
     }
     text

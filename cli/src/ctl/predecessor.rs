@@ -63,11 +63,12 @@ mod tests {
     #[test]
     fn an_id_with_a_slash_is_found_in_the_list() {
         let _ = rustls::crypto::ring::default_provider().install_default();
-        let server = Server::start(|request| match request.target().ends_with("/t/events") {
-            true => {
+        let server = Server::start(|request| {
+            if request.target().ends_with("/t/events") {
                 Response::new(200, &[], json!({"events": [{"id": "cpu/a"}, {"id": "cpu/b"}]}).to_string())
+            } else {
+                Response::status(404)
             }
-            false => Response::status(404),
         });
         let client = Client::new(&server.url(), &Default::default()).unwrap();
         let mut events = LastEvents::new(&client);

@@ -54,7 +54,8 @@ fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failur
     if shards.is_empty() {
         return Err(Failure::Usage("the number of the shard is missing".to_owned()));
     }
-    let (confirm, mut responses) = (given.flags.on("yes"), Vec::new());
+    let confirm = given.flags.on("yes");
+    let mut responses = Vec::new();
     for shard in shards {
         let request = LostShard { shard: Some(shard), confirm };
         let response = session.client.order(&format!("{BASE}/shards/recover"), &request)?;

@@ -83,7 +83,8 @@ pub fn server_url(list: &str) -> String {
 fn with_user_part(text: &str) -> String {
     let Ok(mut url) = Url::parse(text) else { return text.to_owned() };
     let of = |name: &str| url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned());
-    let (user, password) = (of("u"), of("p"));
+    let user = of("u");
+    let password = of("p");
     if let Some(user) = user {
         let _ = url.set_username(&user);
     }

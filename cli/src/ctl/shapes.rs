@@ -99,7 +99,8 @@ impl Cluster {
 
 /// The members that gain (`+`) or lose (`-`) a replica of a shard.
 pub fn moves(shard: &ShardView) -> Vec<(char, &String)> {
-    let (wanted, voters) = (&shard.wanted, &shard.group.voters);
+    let wanted = &shard.wanted;
+    let voters = &shard.group.voters;
     let gain = wanted.iter().filter(|id| !voters.contains(id)).map(|id| ('+', id));
     let lose = voters.iter().filter(|id| !wanted.is_empty() && !wanted.contains(id)).map(|id| ('-', id));
     gain.chain(lose).collect()

@@ -59,7 +59,8 @@ fn screen(cluster: &Cluster) -> String {
 fn shard_shortage(cluster: &Cluster) -> Option<String> {
     let is_worker =
         |member: &&Member| member.status == "alive" && !member.roles.iter().any(|role| role == "witness");
-    let (members, shards) = (cluster.members.iter().filter(is_worker).count(), cluster.shards.len());
+    let members = cluster.members.iter().filter(is_worker).count();
+    let shards = cluster.shards.len();
     (1..members).contains(&shards).then(|| format!(
 "Only {shards} of {members} members can run tasks. To use all, restore a backup into a new cluster with [cluster] shards = {members}.\n"))
 }
@@ -75,9 +76,10 @@ fn cluster_version(version: &ClusterVersion) -> String {
             MemberVersion { name, reachable, .. } => (!reachable).then(|| format!("{name} to return")),
         };
         let obstacles: Vec<String> = version.members.iter().filter_map(obstacle).collect();
-        let _ = match obstacles.is_empty() {
-            true => write!(text, ", rising to {next}"),
-            false => write!(text, "; version {next} waits for {}", obstacles.join(", ")),
+        let _ = if obstacles.is_empty() {
+            write!(text, ", rising to {next}")
+        } else {
+            write!(text, "; version {next} waits for {}", obstacles.join(", "))
         };
     }
     text

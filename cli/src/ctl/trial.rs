@@ -102,11 +102,13 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         }
         (false, false) => {}
     }
-    let (is_url, mut topics) = (|source: &String| source.contains("://"), Vec::new());
+    let is_url = |source: &String| source.contains("://");
+    let mut topics = Vec::new();
     for source in &given.rest {
-        let found = match is_url(source) {
-            true => predecessor::firing(&predecessor::connect(session, source)?, |_| true)?,
-            false => stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?,
+        let found = if is_url(source) {
+            predecessor::firing(&predecessor::connect(session, source)?, |_| true)?
+        } else {
+            stored(source).map_err(|why| Failure::Failed(format!("cannot read {source}: {why}")))?
         };
         for (topic, events) in found {
             topics.push(ForeignTopic { topic, events: events.iter().filter_map(firing_event).collect() });

@@ -136,7 +136,8 @@ fn changes(given: &Given) -> UserChange {
 
 /// Passwords are no arguments: all users of the machine can read those.
 fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, Failure> {
-    let (file, surroundings) = (given.flags.text("password-file"), session.surroundings);
+    let file = given.flags.text("password-file");
+    let surroundings = session.surroundings;
     let failed = |error| Failure::Failed(format!("cannot read the password: {error}"));
     let text = if !file.is_empty() {
         files::read_given(file)

@@ -42,7 +42,8 @@ pub fn read(
 /// A file whose directory says what it defines. `None` if a load directory has no such file.
 pub fn by_directory(path: &str, text: &str) -> Option<File> {
     let whole = path::absolute(path).ok()?;
-    let (directory, name) = (whole.parent()?.file_name()?, whole.file_name()?);
+    let directory = whole.parent()?.file_name()?;
+    let name = whole.file_name()?;
     let file = File::new(&format!("{}/{}", directory.display(), name.display()), text.to_owned())?;
     Some(File { path: path.to_owned(), ..file })
 }

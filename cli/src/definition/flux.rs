@@ -31,7 +31,8 @@ fn path(task: &Value) -> String {
 
 /// The names of all tasks, each once. A server may have none.
 pub fn names(client: &Client) -> Result<Vec<String>, ClientError> {
-    let (mut names, mut after) = (Vec::new(), String::new());
+    let mut names = Vec::new();
+    let mut after = String::new();
     loop {
         let query = [("after", after.as_str())];
         let tasks = match client.flux_tasks(if after.is_empty() { &[] } else { &query }) {

@@ -55,7 +55,9 @@ fn path(kind: Kind, id: &str) -> Option<String> {
 
 fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition {
     let text = |name: &str| shown.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let (script, template, error) = (text("script"), text("template-id"), text("error"));
+    let script = text("script");
+    let template = text("template-id");
+    let error = text("error");
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
     if tick::parse(&script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
         // The script says them itself.
@@ -106,12 +108,14 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
     };
     Ok(match *parts {
         ["tables", names] => {
-            let (names, all) = (glob(names)?, listed(client, "tables", "tables")?);
+            let names = glob(names)?;
+            let all = listed(client, "tables", "tables")?;
             let all = all.iter().filter_map(Value::as_str).filter(|name| names.matches(name));
             all.map(|name| (Kind::Table, name.to_owned())).collect()
         }
         ["silences", ids] => {
-            let (ids, all) = (glob(ids)?, listed(client, "alerts/silences", "silences")?);
+            let ids = glob(ids)?;
+            let all = listed(client, "alerts/silences", "silences")?;
             let recurring = all.iter().filter(|silence| silence.get("every").is_some());
             let all = recurring.filter_map(|silence| silence["id"].as_str()).filter(|id| ids.matches(id));
             all.map(|id| (Kind::Silence, id.to_owned())).collect()

@@ -25,7 +25,8 @@ pub fn of_server(id: &str, mut shown: Map<String, Value>) -> Option<Map<String, 
     }
     // Earlier releases show only the next window.
     let first = |name: &str| time(&shown, &format!("first-{name}")).or_else(|_| time(&shown, name)).ok();
-    let (start, end) = (first("start")?, first("end")?);
+    let start = first("start")?;
+    let end = first("end")?;
     shown.retain(|name, _| KEYS.contains(&name.as_str()));
     shown.insert("duration".to_owned(), json!(format_influx(end.checked_sub(start)?)));
     let spec = SilenceSpec { start, end, ..spec(id, &shown).ok()? };

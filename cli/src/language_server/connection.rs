@@ -127,7 +127,8 @@ impl<'o> Connection<'o> {
 /// Reads the content of a message. Returns `None` at the end of the input.
 fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
     let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
-    let (mut length, mut line) = (None, String::new());
+    let mut length = None;
+    let mut line = String::new();
     let mut head = input.by_ref().take(HEAD_BYTES_MAX);
     loop {
         line.clear();
@@ -154,9 +155,10 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
     }
     let mut content = Vec::new();
     input.take(length).read_to_end(&mut content)?;
-    match content.len() as u64 == length {
-        true => Ok(Some(content)),
-        false => Err(wrong("the input ends within a message".to_owned())),
+    if content.len() as u64 == length {
+        Ok(Some(content))
+    } else {
+        Err(wrong("the input ends within a message".to_owned()))
     }
 }
 

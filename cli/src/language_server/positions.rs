@@ -7,7 +7,8 @@ use tick::ast::Span;
 pub fn offset(text: &str, position: Position) -> usize {
     let before: usize = text.split_inclusive('\n').take(position.line as usize).map(str::len).sum();
     let line = text[before..].split('\n').next().unwrap_or_default().trim_end_matches('\r');
-    let (mut units, mut bytes) = (0, 0);
+    let mut units = 0;
+    let mut bytes = 0;
     for char in line.chars() {
         if units >= position.character as usize {
             break;

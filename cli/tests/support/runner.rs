@@ -53,7 +53,8 @@ impl Program {
     /// Exit code, standard output, standard error.
     pub fn run(&self, args: &[&str], surroundings: &Surroundings) -> (i32, String, String) {
         let args: Vec<String> = args.iter().map(|&arg| arg.to_owned()).collect();
-        let (mut out, mut err) = (Vec::new(), Vec::new());
+        let mut out = Vec::new();
+        let mut err = Vec::new();
         let code = (self.main)(&args, surroundings, &mut out, &mut err);
         (code, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())
     }

@@ -156,9 +156,10 @@ impl Judge {
     }
 
     fn wrong(&mut self, key: &EventKey, how: &str) {
-        match self.excuse(key) {
-            true => self.verdict.excused += 1,
-            false => self.verdict.problems.push(format!("{} {how}", name(key))),
+        if self.excuse(key) {
+            self.verdict.excused += 1;
+        } else {
+            self.verdict.problems.push(format!("{} {how}", name(key)))
         }
     }
 
@@ -187,7 +188,8 @@ impl Judge {
 
     /// Within an id the first deliveries come in the order of time: no OK before its CRITICAL.
     fn order(&mut self, deliveries: &[Delivery]) {
-        let (mut known, mut last) = (BTreeSet::new(), BTreeMap::new());
+        let mut known = BTreeSet::new();
+        let mut last = BTreeMap::new();
         for delivery in deliveries {
             let key = key(delivery);
             let (task, id, time, _) = key.clone();

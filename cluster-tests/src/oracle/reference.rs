@@ -65,7 +65,8 @@ pub fn define_one(cluster: &Cluster, request: &Value) -> Outcome {
     match answer.status {
         200 => Ok(()),
         status => {
-            let (id, body) = (&request["id"], answer.body);
+            let id = &request["id"];
+            let body = answer.body;
             Err(Failure::broken(format!("task {id} was refused: {status} {body}")))
         }
     }
@@ -110,8 +111,9 @@ fn counted(cluster: &mut Cluster, bodies: u64) -> Outcome<Totals> {
         let totals = Totals::ask(member)?;
         totals.reach(&expected).map(|()| totals)
     })?;
-    match totals == expected {
-        true => Ok(totals),
-        false => Err(Failure::broken(format!("the reference counts {totals:?} for {bodies} bodies"))),
+    if totals == expected {
+        Ok(totals)
+    } else {
+        Err(Failure::broken(format!("the reference counts {totals:?} for {bodies} bodies")))
     }
 }

@@ -37,9 +37,8 @@ impl Options {
 
     /// Whether the scenario is listed and reported, either with its result or as ignored.
     pub fn matches(&self, scenario: &Scenario) -> bool {
-        let matches = |pattern: &String| match self.exact {
-            true => scenario.name == pattern,
-            false => scenario.name.contains(pattern.as_str()),
+        let matches = |pattern: &String| {
+            if self.exact { scenario.name == pattern } else { scenario.name.contains(pattern.as_str()) }
         };
         (scenario.on_request || !self.only_ignored)
             && (self.filters.is_empty() || self.filters.iter().any(matches))

@@ -126,9 +126,10 @@ fn data_stays_beside_other_files(shell: &Shell<'_>) -> Outcome {
     let notes = std::fs::read_to_string(shell.path("notes.txt")).trying("read the file again")?;
     let owner = |name| std::fs::metadata(shell.path(name)).trying("look for a file").map(|file| file.uid());
     let owners = (owner(".")?, owner("server.id")?);
-    match notes == "mine" && owners.0 == owners.1 {
-        true => Ok(()),
-        false => Err(Failure::broken(format!("the folder is not as it was: {notes}, {owners:?}"))),
+    if notes == "mine" && owners.0 == owners.1 {
+        Ok(())
+    } else {
+        Err(Failure::broken(format!("the folder is not as it was: {notes}, {owners:?}")))
     }
 }
 
@@ -195,9 +196,10 @@ fn client(shell: &Shell<'_>) -> Outcome {
     std::fs::write(shell.path("client"), CLIENT).trying("write a command")?;
     let shown = shell.run("script -qec \"$(cat client)\" /dev/null <typed")?;
     let tasks = std::fs::read_to_string(shell.path("tasks")).trying("read the list of tasks")?;
-    match tasks.contains("cpu stream    enabled") {
-        true => Ok(()),
-        false => Err(Failure::broken(format!("{shown}\n{tasks}"))),
+    if tasks.contains("cpu stream    enabled") {
+        Ok(())
+    } else {
+        Err(Failure::broken(format!("{shown}\n{tasks}")))
     }
 }
 

@@ -109,9 +109,10 @@ fn compile() -> Outcome {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command.arg("build").args(PACKAGES.iter().flat_map(|package| ["-p", package]));
-    match command.status().trying("run cargo build")?.success() {
-        true => Ok(()),
-        false => Err(Failure::broken("cargo build did not make the image's binaries")),
+    if command.status().trying("run cargo build")?.success() {
+        Ok(())
+    } else {
+        Err(Failure::broken("cargo build did not make the image's binaries"))
     }
 }
 

@@ -61,11 +61,10 @@ fn attempt(test: fn(&Engine) -> Outcome) -> Outcome {
     test(&engine)?;
     drop(engine);
     let after = engine::network()?;
-    match !ours || before == after {
-        true => Ok(()),
-        false => {
-            Err(Failure::broken(format!("the engine left the network changed:\n{before}\n---\n{after}")))
-        }
+    if !ours || before == after {
+        Ok(())
+    } else {
+        Err(Failure::broken(format!("the engine left the network changed:\n{before}\n---\n{after}")))
     }
 }
 

@@ -105,7 +105,8 @@ impl Deployment<'_> {
         if anonymous.status != 401 {
             return Err(Failure::broken("the API needs no password"));
         }
-        let (acknowledged, is_done) = (AtomicU64::new(0), AtomicBool::new(false));
+        let acknowledged = AtomicU64::new(0);
+        let is_done = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let feeder = scope.spawn(|| self.feed(&acknowledged, &is_done));
             let disturbed = self.disturb(&acknowledged);

@@ -82,8 +82,9 @@ fn counted(run: &Run, wanted: u64) -> Outcome {
         let all = counts.len() as u64 == COUNT && counts.iter().all(|count| *count >= wanted);
         if all { Ok(counts) } else { Err(format!("{counts:?} of {wanted}")) }
     })?;
-    match counts.iter().all(|count| *count == wanted) {
-        true => Ok(()),
-        false => Err(Failure::broken(format!("each wrote {wanted} points, counted are {counts:?}"))),
+    if counts.iter().all(|count| *count == wanted) {
+        Ok(())
+    } else {
+        Err(Failure::broken(format!("each wrote {wanted} points, counted are {counts:?}")))
     }
 }

@@ -133,7 +133,8 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     run.aim(vec![members[0]]);
     let side = Side { to: members[1], points: 0 };
     let mut side = side.level(&run, 1)?;
-    let (one, two) = (run.cluster.member(0)?.ip(), run.cluster.member(1)?.ip());
+    let one = run.cluster.member(0)?.ip();
+    let two = run.cluster.member(1)?.ip();
     run.crash("the members do not reach each other", Some(IN_TIME), |_| network.cut(one, two))?;
     let begun = Instant::now();
     side = side.level(&run, 99)?;

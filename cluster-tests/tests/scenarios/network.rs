@@ -20,7 +20,8 @@ pub fn rules(stage: &Stage) -> Outcome {
     let sockets = (0..3).map(|index| UdpSocket::bind((plan.ip(index), 9090))).collect::<Result<Vec<_>, _>>();
     let sockets = sockets.trying("bind three addresses")?;
     let arrives = |from: usize, to: usize| -> Outcome<bool> {
-        let (sender, receiver) = (&sockets[from], &sockets[to]);
+        let sender = &sockets[from];
+        let receiver = &sockets[to];
         receiver.set_read_timeout(Some(Duration::from_millis(200))).trying("set a limit")?;
         sender.send_to(b"x", (plan.ip(to), 9090)).trying("send a datagram")?;
         Ok(receiver.recv(&mut [0; 8]).is_ok())
@@ -45,7 +46,8 @@ pub fn leader(stage: &Stage) -> Outcome {
     let network = Network::open()?;
     let mut run = Run::start(stage, 3)?;
     let who = run.cluster.control_leader()?;
-    let (name, ip) = (run.cluster.member(who)?.name(), run.cluster.member(who)?.ip());
+    let name = run.cluster.member(who)?.name();
+    let ip = run.cluster.member(who)?.ip();
     run.crash(&format!("the control group's leader, {name}, is cut off"), None, |cluster| {
         others(cluster.running(), who).try_for_each(|other| network.cut(ip, cluster.member(other)?.ip()))
     })?;
@@ -81,7 +83,8 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     let mut run = Run::start(stage, 3)?;
     let leader = run.cluster.control_leader()?;
     let [one, two] = choose(leader, &Vec::from_iter(others(run.cluster.running(), leader)));
-    let (one, two) = (run.cluster.member(one)?.ip(), run.cluster.member(two)?.ip());
+    let one = run.cluster.member(one)?.ip();
+    let two = run.cluster.member(two)?.ip();
     run.crash(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
     for target in run.cluster.targets() {
         run.aim(vec![target]);
@@ -90,7 +93,8 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     run.aim(run.cluster.targets());
     wait::until("every member to be healthy, and to name the link", MISSED, || {
         run.cluster.running_members().try_for_each(|member| {
-            let (health, status) = (member.json("/health")?, member.json("/kapacitor/v1/cluster")?);
+            let health = member.json("/health")?;
+            let status = member.json("/kapacitor/v1/cluster")?;
             let is_named = status["problems"].to_string().contains("relays their traffic");
             if health["status"] == "pass" && is_named {
                 Ok(())
@@ -109,7 +113,8 @@ pub fn one_way(stage: &Stage) -> Outcome {
     let network = Network::open()?;
     let mut run = Run::start(stage, 3)?;
     let who = run.cluster.control_leader()?;
-    let (name, ip) = (run.cluster.member(who)?.name(), run.cluster.member(who)?.ip());
+    let name = run.cluster.member(who)?.name();
+    let ip = run.cluster.member(who)?.ip();
     run.crash(&format!("the control group's leader, {name}, cannot call anybody"), None, |cluster| {
         others(cluster.running(), who).try_for_each(|other| network.deafen(ip, cluster.member(other)?.rpc()))
     })?;

@@ -38,8 +38,8 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     }
     let runs = runs(&run);
     let seconds: Vec<i64> = runs.values().copied().collect();
-    let (first, last) =
-        (seconds.iter().min().copied().unwrap_or(0), seconds.iter().max().copied().unwrap_or(0));
+    let first = seconds.iter().min().copied().unwrap_or(0);
+    let last = seconds.iter().max().copied().unwrap_or(0);
     if last - first + 1 != seconds.len() as i64 {
         return Err(Failure::broken(format!(
             "one run a second from {first} to {last} should make as many events, but these came: {runs:?}"

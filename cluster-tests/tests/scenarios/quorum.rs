@@ -44,9 +44,10 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
         let problems = member.json("/kapacitor/v1/cluster")?["problems"].to_string();
         let status = problems.contains("1 of 3 voters is available, 2 are needed");
         let named = names.iter().all(|name| health.body.contains(name) && problems.contains(name));
-        match health.status == 503 && status && named {
-            true => Ok(()),
-            false => Err(format!("{} {} {problems}", health.status, health.body)),
+        if health.status == 503 && status && named {
+            Ok(())
+        } else {
+            Err(format!("{} {} {problems}", health.status, health.body))
         }
     })?;
     stage.timeline.step("/health is 503, and it names the quorum");

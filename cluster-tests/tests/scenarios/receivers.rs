@@ -61,7 +61,8 @@ impl Receivers {
     /// Gives each host a random level, through a random member.
     pub fn change(&mut self, run: &Run, random: &mut Random) -> Outcome {
         self.writes += 1;
-        let (mut lines, time) = (String::new(), self.writes * 1_000_000_000);
+        let mut lines = String::new();
+        let time = self.writes * 1_000_000_000;
         for (host, value) in self.values.iter_mut().enumerate() {
             *value = random.below(LEVELS.len() as u64) as usize;
             lines += &format!("routed,dc=d{},host=h{host} v={value}i {time}\n", host / GROUP_SIZE);

@@ -84,8 +84,5 @@ fn heard(run: &Run, host: &str, level: &str) -> Result<(), String> {
     let deliveries = run.receiver.deliveries();
     let came = deliveries.iter().filter(|delivery| delivery.task == SILENCE.id);
     let mut levels = came.filter(|delivery| delivery.event["id"] == host).map(|d| d.event["level"].clone());
-    match levels.any(|found| found == level) {
-        true => Ok(()),
-        false => Err(format!("no {level} of {host} yet")),
-    }
+    if levels.any(|found| found == level) { Ok(()) } else { Err(format!("no {level} of {host} yet")) }
 }

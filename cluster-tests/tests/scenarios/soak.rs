@@ -60,10 +60,12 @@ pub fn soak(stage: &Stage) -> Outcome {
     }
     let plan = Plan { alone: seed % 2 == 1, ..stage.plan(3) };
     let isolates = plan.alone;
-    let (mut random, mut run) = (Random::new(seed), Run::with(stage, Cluster::prepare(plan))?);
+    let mut random = Random::new(seed);
+    let mut run = Run::with(stage, Cluster::prepare(plan))?;
     let sums = Sums::start(&run)?;
     // A generator of its own, so that a seed's faults do not depend on the levels.
-    let (mut receivers, mut levels) = (Receivers::start(&run)?, Random::new(!seed));
+    let mut receivers = Receivers::start(&run)?;
+    let mut levels = Random::new(!seed);
     let begun = Instant::now();
     for round in 0.. {
         if begun.elapsed() > time {
@@ -117,9 +119,10 @@ pub fn soak(stage: &Stage) -> Outcome {
 fn bounded(run: &Run) -> Outcome<String> {
     let taken: Vec<(u64, u64)> = run.cluster.running_members().map(Member::megabytes).collect();
     let told = format!("the members take {taken:?} MB of memory and disk");
-    match taken.iter().all(|(memory, disk)| *memory <= MEGABYTES_MAX.0 && *disk <= MEGABYTES_MAX.1) {
-        true => Ok(told),
-        false => Err(Failure::broken(format!("{told}; {MEGABYTES_MAX:?} is allowed"))),
+    if taken.iter().all(|(memory, disk)| *memory <= MEGABYTES_MAX.0 && *disk <= MEGABYTES_MAX.1) {
+        Ok(told)
+    } else {
+        Err(Failure::broken(format!("{told}; {MEGABYTES_MAX:?} is allowed")))
     }
 }
 

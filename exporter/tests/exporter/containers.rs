@@ -66,7 +66,8 @@ fn build(engine: &Engine, base: &str) -> Outcome {
         RUNTIME,
         ".",
     ])?;
-    let (runtime, folder) = (format!("RUNTIME={RUNTIME}"), context.path("").display().to_string());
+    let runtime = format!("RUNTIME={RUNTIME}");
+    let folder = context.path("").display().to_string();
     docker(&["-f", "deploy/docker/prebuilt.Dockerfile", "--build-arg", &runtime, "-t", IMAGE, &folder])?;
     Ok(())
 }

@@ -66,9 +66,9 @@ fn many_clients_share_one_collection() {
     let exporter = folder.start(&docker, &[]);
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..20).map(|_| scope.spawn(|| exporter.metrics())).collect();
-        clients
-            .into_iter()
-            .for_each(|client| assert!(client.join().expect("an answer").contains(&memory("a", 1))));
+        for client in clients {
+            assert!(client.join().expect("an answer").contains(&memory("a", 1)));
+        }
     });
     // The list, the container and its statistics.
     assert_eq!(docker.requests().len(), 3);
@@ -105,7 +105,8 @@ fn a_container_that_hangs_costs_only_its_own_statistics() {
 #[test]
 fn an_engine_that_hangs_is_an_error_and_comes_back() {
     let hangs = Arc::new(AtomicBool::new(true));
-    let (asked, inner) = (hangs.clone(), engine(list(&["a"]), |_| usage(1)));
+    let asked = hangs.clone();
+    let inner = engine(list(&["a"]), |_| usage(1));
     let docker = Fake::new(move |request| if asked.load(SeqCst) { None } else { inner.answer(request) });
     let folder = Folder::new();
     let exporter = folder.start(&docker, &[]);

@@ -4,7 +4,9 @@ use std::collections::HashSet;
 
 /// Panics unless each family stands together, after its type, and no series comes twice.
 pub fn check(text: &str) {
-    let (mut families, mut series, mut current) = (HashSet::new(), HashSet::new(), "");
+    let mut families = HashSet::new();
+    let mut series = HashSet::new();
+    let mut current = "";
     for line in text.lines() {
         let name = match line.strip_prefix("# ") {
             Some(comment) => comment.split(' ').nth(1).expect(line),
@@ -27,7 +29,8 @@ pub fn check(text: &str) {
 /// Returns the name before the labels, which are `name="text"` with the text escaped.
 fn check_labels<'a>(key: &'a str, line: &str) -> &'a str {
     let Some((name, labels)) = key.split_once('{') else { return key };
-    let (mut rest, mut names) = (labels.strip_suffix('}').expect(line), HashSet::new());
+    let mut rest = labels.strip_suffix('}').expect(line);
+    let mut names = HashSet::new();
     while !rest.is_empty() {
         let (label, text) = rest.split_once("=\"").expect(line);
         assert!(names.insert(label), "the label {label} comes twice: {line}");

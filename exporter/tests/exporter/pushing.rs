@@ -88,7 +88,8 @@ fn what_is_refused_is_given_up_and_told() {
 
 #[test]
 fn the_next_member_takes_what_one_does_not() {
-    let (first, second) = (farad(&[(500, "")]), farad(&[(204, "")]));
+    let first = farad(&[(500, "")]);
+    let second = farad(&[(204, "")]);
     let folder = Folder::new();
     let urls = format!("http://127.0.0.1:1,http://{},http://{}", first.behind_port(), second.behind_port());
     let _exporter = start(&folder, &urls);
@@ -123,7 +124,8 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
         };
         Some((200, response))
     });
-    let (farad, folder) = (farad(&[(204, "")]), Folder::new());
+    let farad = farad(&[(204, "")]);
+    let folder = Folder::new();
     let url = format!("http://{}", farad.behind_port());
     let _exporter = folder.start(&docker, &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
     let lines = requests(&farad, 1).remove(0).body;

@@ -70,7 +70,8 @@ fn types(path: &Path) -> io::Result<Types> {
         types.add(&files::read_text(path, TYPES_BYTES_MAX)?);
         return Ok(types);
     }
-    let (mut paths, mut room) = (Vec::new(), TYPES_BYTES_MAX);
+    let mut paths = Vec::new();
+    let mut room = TYPES_BYTES_MAX;
     add_files(std::fs::read_dir(path)?, &mut paths)?;
     paths.sort();
     for path in paths {

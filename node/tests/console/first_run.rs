@@ -20,8 +20,8 @@ fn write_fleet(server: &Server, minutes: u64) {
     for age in (0..minutes).rev() {
         let mut lines = String::new();
         for (number, host) in (0..).zip(HOSTS) {
-            let (tags, time) =
-                (format!("dc={},env=prod,host={host}", ["eu", "us"][number as usize % 2]), now - age * 60);
+            let tags = format!("dc={},env=prod,host={host}", ["eu", "us"][number as usize % 2]);
+            let time = now - age * 60;
             let busy = match host {
                 "api1" if age < 30 => 99.0,
                 "api2" | "api3" if age < 25 => 93.5 + number as f64,
@@ -48,7 +48,8 @@ fn write_fleet(server: &Server, minutes: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn three_actions_lead_from_an_empty_server_to_a_notification() -> Result {
     let Some(driver) = start_driver() else { return Ok(()) };
-    let (site, slack) = (Site::new(), http::Server::start(|_| Response::new(200, &[], "ok")));
+    let site = Site::new();
+    let slack = http::Server::start(|_| Response::new(200, &[], "ok"));
     let server = site.start();
     let browser = Browser::start(&driver, &site).await;
     browser.resize(LAPTOP).await?;

@@ -105,7 +105,8 @@ fn accepts(site: &Site, session: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_link_survives_single_sign_on_and_the_session_spans_the_cluster() -> Result {
-    let (sites, provider_port) = ([Site::new(), Site::new(), Site::new()], free_port());
+    let sites = [Site::new(), Site::new(), Site::new()];
+    let provider_port = free_port();
     let Some(driver) = start_driver() else { return Ok(()) };
     let Some(_provider) = start_provider(provider_port, &sites[0]) else { return Ok(()) };
     let servers = start_cluster(&sites, provider_port);
@@ -162,8 +163,8 @@ async fn a_notification_link_survives_single_sign_on_and_the_session_spans_the_c
 
 #[test]
 fn single_sign_on_that_cannot_work_prevents_the_start() {
-    let (site, proxy) =
-        (Site::new(), "[auth]\nproxy-addresses = '127.0.0.1'\nproxy-user-header = 'X-User'\n");
+    let site = Site::new();
+    let proxy = "[auth]\nproxy-addresses = '127.0.0.1'\nproxy-user-header = 'X-User'\n";
     for (settings, error) in [
         (format!("{proxy}[auth.groups]\nsre = ['on_call']"), "needs [http] auth-enabled = true"),
         (format!("auth-enabled = true\n{proxy}"), "needs [auth.groups]"),

@@ -61,7 +61,8 @@ async fn the_silence_form_previews_while_typing_and_uses_the_local_zone() -> Res
     browser.sees("main .summary", "1 expired").await;
 
     // A silence from the API is edited in local time, and keeps the moments that it had.
-    let (start, end) = ("2090-01-01T20:00:30Z", "2090-01-01T22:00:00Z");
+    let start = "2090-01-01T20:00:30Z";
+    let end = "2090-01-01T22:00:00Z";
     call(
         &server,
         "POST",
@@ -81,7 +82,8 @@ async fn the_silence_form_previews_while_typing_and_uses_the_local_zone() -> Res
 async fn receivers_routes_and_tables_are_used_with_their_forms() -> Result {
     let Some(driver) = start_driver() else { return Ok(()) };
     let site = Site::new();
-    let (server, receiver) = (site.start(), http::Server::start(|_| Response::status(200)));
+    let server = site.start();
+    let receiver = http::Server::start(|_| Response::status(200));
     let browser = Browser::start(&driver, &site).await;
 
     browser.open("/console/receivers").await?;

@@ -97,14 +97,18 @@ async fn a_task_is_watched_and_changed() -> Result {
         "id": "cpu", "dbrps": [{"db": "telegraf", "rp": "autogen"}], "script": CPU, "status": "enabled",
     });
     assert_eq!(server.request("POST", "/kapacitor/v1/tasks", &task.to_string()).status, 200);
-    (0..30).for_each(|second| write_points(&server, second));
+    for second in 0..30 {
+        write_points(&server, second);
+    }
 
     // The results of a node appear on the open page.
     browser.open("/console/tasks/cpu").await?;
     browser.sees(".graph text", "eval2").await;
     browser.click(".graph a", "eval2").await?;
     browser.sees("td", "host=web").await;
-    (30..60).for_each(|second| write_points(&server, second));
+    for second in 30..60 {
+        write_points(&server, second);
+    }
     browser.sees("p", "The last 100 points").await;
     browser.sees("td", "host=web4").await;
     browser.sees(".charts figcaption", "share").await;

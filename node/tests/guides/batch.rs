@@ -31,7 +31,8 @@ fn a_batch_task_is_recorded_and_replayed() {
     let points: String = (0..20).map(|minute| point(minute * 60)).collect();
     influxd.post("/write?db=telegraf&precision=s", &points);
 
-    let (tick, log) = (site.path("batch.tick"), site.path("batch_alerts.log"));
+    let tick = site.path("batch.tick");
+    let log = site.path("batch_alerts.log");
     let folder = log.parent().expect("a folder").display().to_string();
     std::fs::write(&tick, SCRIPT.replace("$DIR", &folder)).expect("written");
     let tick = tick.display().to_string();

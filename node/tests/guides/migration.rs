@@ -128,8 +128,9 @@ fn the_commands_of_the_migration_guide_print_what_it_says() {
     let has_client = test_support::has_program("influxdb-client", "influx", &["-version"]);
     let Some(influxd) = Influxd::start().filter(|_| has_client) else { return };
     influxd.rows("CREATE DATABASE telegraf");
-    let (old_site, new_site, receiver) =
-        (Site::new(), Site::new(), http::Server::start(|_| Response::status(200)));
+    let old_site = Site::new();
+    let new_site = Site::new();
+    let receiver = http::Server::start(|_| Response::status(200));
     let old = subscriber(&old_site, OLD_ID, &influxd, "");
     for id in TASKS {
         old_site.kapacitor(&[

@@ -36,7 +36,9 @@ pub fn guide(name: &str) {
     let first = blocks.first().filter(|block| block.words[0] == "conf");
     let fixture = Fixture::open(first.map_or("", |block| &block.text));
     let steps = blocks.iter().filter(|block| block.words[0] != "conf");
-    steps.for_each(|block| fixture.step(block));
+    for block in steps {
+        fixture.step(block);
+    }
     let Fixture { site, server, http, tcp } = fixture;
     server.terminate();
     // The last block about a file or a receiver must still hold after the stop.
@@ -58,7 +60,8 @@ pub fn guide(name: &str) {
 impl Fixture {
     /// Starts a server with `more` at the end of its configuration.
     pub fn open(more: &str) -> Fixture {
-        let (http, tcp) = (receiver::http(), receiver::tcp());
+        let http = receiver::http();
+        let tcp = receiver::tcp();
         let site = Site::new();
         let folder = site.path("").display().to_string();
         site.configure(&more.replace("$HTTP", &format!("http://{}", http.0)).replace("$DIR", &folder));

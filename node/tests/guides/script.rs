@@ -55,7 +55,8 @@ pub fn blocks_of(path: &Path) -> Vec<Block> {
 
 /// Compares `text` with `pattern`, in which `…` stands for anything within a line.
 pub fn fits(pattern: &str, text: &str) -> bool {
-    let (patterns, lines): (Vec<&str>, Vec<&str>) = (pattern.lines().collect(), text.lines().collect());
+    let patterns: Vec<&str> = pattern.lines().collect();
+    let lines: Vec<&str> = text.lines().collect();
     patterns.len() == lines.len()
         && patterns.iter().zip(&lines).all(|(pattern, line)| line_fits(pattern, line))
 }

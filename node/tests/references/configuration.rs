@@ -11,10 +11,7 @@ fn description(field: &Field) -> String {
 }
 
 fn heading(section: &Section) -> String {
-    match section.is_list {
-        true => format!("`[[{}]]`", section.path),
-        false => format!("`[{}]`", section.path),
-    }
+    if section.is_list { format!("`[[{}]]`", section.path) } else { format!("`[{}]`", section.path) }
 }
 
 fn row(section: &Section, key: &Key) -> [String; 5] {

@@ -27,7 +27,8 @@ impl Draw {
     }
 
     fn matcher(&mut self) -> String {
-        let (name, operator) = (self.pick(&NAMES), self.pick(&["=", " = ", "!=", "=~", "!~"]));
+        let name = self.pick(&NAMES);
+        let operator = self.pick(&["=", " = ", "!=", "=~", "!~"]);
         let value = self.pick(if operator.contains('~') { &PATTERNS } else { &VALUES });
         let is_bare = !value.contains(',') && !value.is_empty() && self.below(2) == 0;
         if is_bare { format!("{name}{operator}{value}") } else { format!("{name}{operator}{value:?}") }
@@ -59,7 +60,8 @@ fn generated_trees_route_as_with_amtool() {
     if !test_support::has_program(PACKAGE, "amtool", &["--version"]) {
         return;
     }
-    let (site, mut draw) = (Site::new(), Draw(1));
+    let site = Site::new();
+    let mut draw = Draw(1);
     for _ in 0..std::env::var("FARAD_TREES").map_or(100, |count| count.parse().expect("a number")) {
         let receivers: Value = (0..10).map(|number| json!({ "name": format!("r{number}") })).collect();
         let tree = json!({ "route": { "receiver": "r0", "routes": draw.routes(0) }, "receivers": receivers });
@@ -144,8 +146,11 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
             .map(|(labels, value)| format!("broken{{{labels}}} {value}\n"));
         Response::new(200, &[("Content-Type", "text/plain; version=0.0.4")], lines.collect::<String>())
     });
-    let (site, port, prometheus_port) = (Site::new(), free_port(), free_port());
-    let (_server, tree) = (site.start(), site.save("tree.yml", &TREE.replace("URL", &receiver.url())));
+    let site = Site::new();
+    let port = free_port();
+    let prometheus_port = free_port();
+    let _server = site.start();
+    let tree = site.save("tree.yml", &TREE.replace("URL", &receiver.url()));
     site.kapacitor(&["routes", "apply", &tree]);
     let Some(_alertmanager) = start_alertmanager(&site, &tree, port) else { return };
     let targets = [port, site.port()].map(|port| format!("127.0.0.1:{port}"));
@@ -189,7 +194,8 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
 
 #[test]
 fn the_alertmanager_handler_fires_changes_and_ends_an_alert() {
-    let (site, port) = (Site::new(), free_port());
+    let site = Site::new();
+    let port = free_port();
     let file = site.save("am.yml", "{route: {receiver: a}, receivers: [{name: a}]}");
     let Some(_alertmanager) = start_alertmanager(&site, &file, port) else { return };
     let url = format!("http://127.0.0.1:{port}");

@@ -27,7 +27,8 @@ receivers:
 
 #[test]
 fn each_integration_gets_its_own_format() {
-    let (site, receiver) = (Site::new(), Server::start(|_| Response::new(200, &[], "{}")));
+    let site = Site::new();
+    let receiver = Server::start(|_| Response::new(200, &[], "{}"));
     let server = site.start();
     site.save("token", "s3cret\n");
     site.save("own.tmpl", r#"{{ define "own" }}<!here> {{ .CommonAnnotations.summary }}{{ end }}"#);

@@ -91,7 +91,8 @@ impl Site {
 
     /// Writes the configuration, with `more` at the end.
     pub fn configure(&self, more: &str) {
-        let (data, port) = (self.data(), self.port);
+        let data = self.data();
+        let port = self.port;
         let text = format!(
             "hostname = \"localhost\"\ndata_dir = {data:?}\n[http]\nbind-address = \"127.0.0.1:{port}\"\nshutdown-timeout = \"1s\"\n{more}"
         );
@@ -169,7 +170,8 @@ impl Site {
 
     /// Writes a script of the cases, with its alerts in a file of this folder. Returns the paths of both.
     pub fn script(&self, name: &str) -> (PathBuf, PathBuf) {
-        let (tick, alerts) = (self.path(&format!("{name}.tick")), self.path(&format!("{name}.alerts")));
+        let tick = self.path(&format!("{name}.tick"));
+        let alerts = self.path(&format!("{name}.alerts"));
         let text = case(&format!("{name}.tick")).replace("/tmp/alerts.log", &alerts.display().to_string());
         std::fs::write(&tick, text).expect("written");
         (tick, alerts)

@@ -18,7 +18,8 @@ impl Operation<'_> {
 
     /// Whether a request belongs to this operation. `path` has no query.
     pub fn matches(&self, method: &str, path: &str) -> bool {
-        let (wanted, given) = (self.path.split('/'), path.split('/'));
+        let wanted = self.path.split('/');
+        let given = path.split('/');
         method == self.method
             && wanted.clone().count() == given.clone().count()
             && wanted.zip(given).all(|(wanted, given)| wanted == given || wanted.starts_with('{'))

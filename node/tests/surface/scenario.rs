@@ -52,9 +52,13 @@ pub fn observed() -> &'static Observed {
 /// A member that waits for `members` to bootstrap a cluster. It acts as its own InfluxDB, which rejects all queries.
 fn start(members: u32) -> (Site, Server) {
     let site = Site::new();
-    let (load, replay, api) = (site.path("load"), site.path("replay"), site.port());
+    let load = site.path("load");
+    let replay = site.path("replay");
+    let api = site.port();
     std::fs::create_dir(&load).expect("a directory");
-    let (gossip, rpc, udp) = (free_port(), free_port(), free_port());
+    let gossip = free_port();
+    let rpc = free_port();
+    let udp = free_port();
     site.configure(&format!(
         "[cluster]\nenabled = true\nbind-address = '127.0.0.1:{gossip}'\nbootstrap-expect = {members}\nshards = 2\n\
          shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n\
@@ -83,7 +87,8 @@ fn steps(scenario: &str) -> Vec<Step<'_>> {
 }
 
 fn run() -> Observed {
-    let ((site, server), (waiting, _waiting_server)) = (start(1), start(3));
+    let (site, server) = start(1);
+    let (waiting, _waiting_server) = start(3);
     let openapi = server.request("GET", "/kapacitor/v1/openapi.json", "").body;
     let openapi: Value = serde_json::from_str(&openapi).expect("the OpenAPI description");
     let operations = operations(&openapi);

@@ -14,7 +14,8 @@ pub fn functions() -> Functions {
         let options = options.iter().map(|(name, types)| ((*name).to_owned(), types.to_vec()));
         Ok(Info { wants, provides, options: options.collect() })
     };
-    let (stream, batch) = (EdgeKind::Stream, EdgeKind::Batch);
+    let stream = EdgeKind::Stream;
+    let batch = EdgeKind::Batch;
     let every: &[Kind] = &[Kind::Int, Kind::Duration];
     Functions::from([
         ("count".into(), function(batch, batch, &[])),
@@ -94,7 +95,9 @@ fn line(data: &Data) -> String {
     let tags = |tags: &TagSet| tags.iter().map(|(key, value)| format!(" {key}={value}")).collect::<String>();
     match data {
         Data::Begin(begin) => {
-            let (name, group, size) = (&begin.name, &begin.group, begin.size);
+            let name = &begin.name;
+            let group = &begin.group;
+            let size = begin.size;
             format!("begin {name} group {group:?} size {size}{}", tags(&begin.tags))
         }
         Data::Point(point) => {
@@ -117,13 +120,19 @@ fn line(data: &Data) -> String {
 pub fn answer(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
     let answered: Answered = serde_json::from_slice(body).map_err(|error| error.to_string())?;
     let mut output = Vec::new();
-    answered.points.into_iter().for_each(|point| Data::Point(of_point(point)).encode(&mut output));
+    for point in answered.points {
+        Data::Point(of_point(point)).encode(&mut output);
+    }
     for Batch { name, tags, time, points } in answered.batches {
-        let (group, tags, by_name) = (Name::default(), TagSet::new(tags), false);
+        let group = Name::default();
+        let tags = TagSet::new(tags);
+        let by_name = false;
         let begin =
             data::Begin { name: name.clone(), group: group.clone(), tags: tags.clone(), size: 0, by_name };
         Data::Begin(begin).encode(&mut output);
-        points.into_iter().for_each(|point| Data::Point(of_point(point)).encode(&mut output));
+        for point in points {
+            Data::Point(of_point(point)).encode(&mut output);
+        }
         Data::End(data::End { name, group, time, tags, by_name }).encode(&mut output);
     }
     let end = match answered.failed {

@@ -60,7 +60,8 @@ pub fn check_case(case: &Case, stated: bool) -> (Option<Observed>, String) {
         compare(&mut wrong, WAYS[0].name, &expected, &lenient(expectations(&plain), &expected));
     }
     for (way, other) in others {
-        let (expected, got) = (way.comparable(&plain), way.comparable(&other));
+        let expected = way.comparable(&plain);
+        let got = way.comparable(&other);
         compare(&mut wrong, way.name, &with_traffic(&expected), &with_traffic(&got));
     }
     (Some(plain), wrong)
@@ -99,7 +100,8 @@ fn compare(wrong: &mut String, way: &str, expected: &[(String, String)], got: &[
     kinds.sort();
     kinds.dedup();
     for kind in kinds {
-        let (expected, got) = (text(expected, kind), text(got, kind));
+        let expected = text(expected, kind);
+        let got = text(got, kind);
         if expected != got {
             let _ = writeln!(wrong, "  {way}: {kind} (- expected, + got)");
             for line in diff(&expected, &got).lines() {

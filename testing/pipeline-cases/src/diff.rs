@@ -3,17 +3,20 @@
 /// Marks lines that only `expected` has with `-`, lines that only `got` has with `+` and common ones with a
 /// space. Under a pair of lines that replace each other, a caret shows the first character that differs.
 pub fn diff(expected: &str, got: &str) -> String {
-    let (left, right): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), got.lines().collect());
+    let left: Vec<&str> = expected.lines().collect();
+    let right: Vec<&str> = got.lines().collect();
     let table = common(&left, &right);
     let mut out = String::new();
-    let (mut l, mut r) = (0, 0);
+    let mut l = 0;
+    let mut r = 0;
     while l < left.len() || r < right.len() {
         if l < left.len() && r < right.len() && left[l] == right[r] {
             push(&mut out, ' ', left[l]);
             (l, r) = (l + 1, r + 1);
             continue;
         }
-        let (from_l, from_r) = (l, r);
+        let from_l = l;
+        let from_r = r;
         while l < left.len()
             && (r == right.len() || table[l + 1][r] >= table[l][r + 1])
             && !same(&left, l, &right, r)
@@ -40,9 +43,10 @@ fn common(left: &[&str], right: &[&str]) -> Vec<Vec<u32>> {
     let mut table = vec![vec![0; right.len() + 1]; left.len() + 1];
     for l in (0..left.len()).rev() {
         for r in (0..right.len()).rev() {
-            table[l][r] = match left[l] == right[r] {
-                true => table[l + 1][r + 1] + 1,
-                false => table[l + 1][r].max(table[l][r + 1]),
+            table[l][r] = if left[l] == right[r] {
+                table[l + 1][r + 1] + 1
+            } else {
+                table[l + 1][r].max(table[l][r + 1])
             };
         }
     }

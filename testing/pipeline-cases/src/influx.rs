@@ -87,7 +87,9 @@ fn of_table(table: Table) -> Series {
             continue;
         }
         let mut column = Column::default();
-        cells.for_each(|cell| column.push_option(value(cell)));
+        for cell in cells {
+            column.push_option(value(cell));
+        }
         fields.push((Name::from(name.as_str()), column));
     }
     fields.sort_by(|(one, _), (other, _)| one.cmp(other));

@@ -70,7 +70,9 @@ impl Observed {
         for lines in [&mut self.logs, &mut self.calls, &mut self.writes] {
             lines.sort_by(|a, b| node_of(a).cmp(node_of(b)));
         }
-        self.errors.iter_mut().for_each(|error| error.first.clear());
+        for error in self.errors.iter_mut() {
+            error.first.clear();
+        }
         if self.alert_nodes > 1 {
             self.events.sort();
         }

@@ -47,7 +47,8 @@ impl Routes {
     fn origin_number(&mut self, measurement: &str) -> u32 {
         let known = self.origins.iter().position(|origin| *origin.name == *measurement);
         let at = known.unwrap_or_else(|| {
-            let (db, rp) = (DBRP.0.into(), DBRP.1.into());
+            let db = DBRP.0.into();
+            let rp = DBRP.1.into();
             self.origins.push(Arc::new(Origin { db, rp, name: measurement.into() }));
             self.origins.len() - 1
         });

@@ -74,9 +74,11 @@ pub enum Error {
 pub fn compile(script: &str) -> Result<Compiled, String> {
     let told = |diagnostic: tick::Diagnostic| diagnostic.one_line(script);
     let program = tick::parse(script).map_err(told)?;
-    let (deadman, handlers) = (deadman::Settings::default(), handler::inline_kinds());
+    let deadman = deadman::Settings::default();
+    let handlers = handler::inline_kinds();
     let task_type = tick::task_type(&program).map_err(told)?;
-    let (vars, functions) = (BTreeMap::new(), agent::functions());
+    let vars = BTreeMap::new();
+    let functions = agent::functions();
     compile_with(&program, task_type, &vars, Mode::Task, &deadman, &handlers, &functions).map_err(told)
 }
 
@@ -254,7 +256,9 @@ impl Server {
     pub fn free_series(&mut self) {
         self.index.clear();
         self.routes.directories.fill_with(Default::default);
-        self.shards.iter_mut().for_each(|one| one.shard.free_series());
+        for one in self.shards.iter_mut() {
+            one.shard.free_series();
+        }
     }
 
     /// Moves the clock to `after` nanoseconds after the start. Shards get the ticks that are due on
@@ -323,7 +327,8 @@ impl Server {
         let sideload = self.task.sideloads.iter().find(|sideload| *sideload.node == *node);
         let sideload = sideload.ok_or_else(|| wrong("it is no sideload node".into()))?;
         let content = Content::of_places(json.as_bytes(), &sideload.keys).map_err(wrong)?;
-        let (task, node) = (TASK.into(), sideload.node.clone());
+        let task = TASK.into();
+        let node = sideload.node.clone();
         let answer = Answer { task, node, call: (0, 0), last: true, bytes: content.encode() };
         let clock = self.clock;
         self.moment(|shard, entry, effects| shard.answer(entry, clock, &answer, effects))
@@ -341,7 +346,10 @@ impl Server {
         let after = self.seen.lens();
         if after != before {
             let range = |list: usize| before[list]..after[list];
-            let (events, logs, calls, writes) = (range(0), range(1), range(2), range(3));
+            let events = range(0);
+            let logs = range(1);
+            let calls = range(2);
+            let writes = range(3);
             self.seen.moments.push(Moment { events, logs, calls, writes });
         }
         Ok(())
@@ -409,7 +417,8 @@ impl Server {
             Some(old) => build_successor(old, script, self.shards()),
             None => build_new(id, script, self.shards(), self.task.locality()),
         };
-        let (task, clock) = (built.map_err(Error::Script)?, self.clock);
+        let task = built.map_err(Error::Script)?;
+        let clock = self.clock;
         self.index.clear();
         self.routes.neighbors.insert(id.into(), task.clone());
         self.moment(|shard, entry, effects| {
@@ -434,7 +443,8 @@ impl Server {
     }
 
     fn replace(&mut self, task: Arc<Task>) -> Result<(), Error> {
-        let (clock, restored) = (self.clock, self.restored(&task));
+        let clock = self.clock;
+        let restored = self.restored(&task);
         let definition: Arc<[u8]> = self.script.as_bytes().into();
         self.moment(|shard, entry, effects| {
             shard.reload((entry, clock), task.clone(), definition.clone(), restored.clone(), effects);
@@ -566,7 +576,8 @@ fn call_lines(call: &Call) -> Vec<String> {
         Request::Influx { cluster, what } => return named(influx::lines(cluster, what)),
         Request::Agent { function, what } => return named(agent::lines(function, what)),
         Request::Scale { resource, change } => {
-            let (to, change) = (format!("{}/{resource}", resource.platform.table()), change.as_ref());
+            let to = format!("{}/{resource}", resource.platform.table());
+            let change = change.as_ref();
             return named(vec![match change {
                 Some((old, new)) => format!("scale {to} {old} -> {new}"),
                 None => format!("count {to}"),

@@ -13,7 +13,9 @@ fn main() -> ExitCode {
     let wanted: Vec<String> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
     let files: Vec<PathBuf> = files().into_iter().filter(|file| matches(file, &wanted)).collect();
     if std::env::args().any(|arg| arg == "--list") {
-        files.iter().for_each(|file| println!("{}: test", name(file)));
+        for file in files.iter() {
+            println!("{}: test", name(file));
+        }
         return ExitCode::SUCCESS;
     }
     let update = std::env::var_os("UPDATE").is_some_and(|value| value == "1");
@@ -26,7 +28,9 @@ fn main() -> ExitCode {
             (true, false) => "ok",
         };
         println!("test {} ({} cases) ... {verdict}", name(file), checked.cases);
-        checked.failures.iter().for_each(|failure| println!("{failure}"));
+        for failure in checked.failures.iter() {
+            println!("{failure}");
+        }
         cases += checked.cases;
         failed += checked.failures.len();
     }

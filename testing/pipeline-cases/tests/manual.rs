@@ -53,7 +53,9 @@ fn the_examples_of_the_releases_are_still_true() {
 
 /// The page with what its examples do: lines with `=> ` below the points, and the last column of the table.
 fn with_results(page: &str) -> String {
-    let (mut result, mut script, mut points) = (String::new(), String::new(), String::new());
+    let mut result = String::new();
+    let mut script = String::new();
+    let mut points = String::new();
     let mut block = None;
     for line in page.lines() {
         match (block, line.strip_prefix("```")) {
@@ -104,10 +106,12 @@ fn example(script: &str, points: &str) -> String {
 
 fn run(script: &str, points: &str) -> String {
     // The database of the page, and the only one that the server of the tests has.
-    let (theirs, ours) = (r#""telegraf"."autogen""#, r#""db"."rp""#);
+    let theirs = r#""telegraf"."autogen""#;
+    let ours = r#""db"."rp""#;
     let script = &script.replace(theirs, ours);
     let mut server = Server::start(script, 1).unwrap_or_else(|why| panic!("{why}\n{script}"));
-    let (mut shown, mut seen) = (String::new(), Observed::default());
+    let mut shown = String::new();
+    let mut seen = Observed::default();
     for line in points.lines() {
         shown = shown + line + "\n";
         take(&mut server, line).unwrap_or_else(|why| panic!("{why}: {line}\n{script}"));

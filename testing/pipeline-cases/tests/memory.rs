@@ -53,7 +53,9 @@ fn run(script: &str, limit: i64, writes: &[String]) -> (i64, Result<Server, Stri
 /// Points a second apart, each written by `line`.
 fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
     let mut lines = String::new();
-    (0..count).for_each(|at| writeln!(lines, "{} {at}000000000", line(at)).expect("text"));
+    for at in 0..count {
+        writeln!(lines, "{} {at}000000000", line(at)).expect("text");
+    }
     lines
 }
 
@@ -93,7 +95,9 @@ fn batches_go_on_before_the_next_are_made() {
 #[test]
 fn a_task_that_multiplies_its_points_fails_alone_and_with_a_reason() {
     let mut script = "var a0 = stream|from().measurement('m')\n".to_owned();
-    (0..26).for_each(|at| writeln!(script, "var a{} = a{at}|union(a{at})", at + 1).expect("text"));
+    for at in 0..26 {
+        writeln!(script, "var a{} = a{at}|union(a{at})", at + 1).expect("text");
+    }
     let (peak, failed) = run(&script, 200, &["m v=1 1".into()]);
     let why = failed.err().expect("64 million points are too many");
     assert!(why.contains("node union") && why.contains("task-memory-max"), "{why}");

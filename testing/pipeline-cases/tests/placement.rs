@@ -16,7 +16,8 @@ fn script(grouping: &str, between: &str, id: &str) -> String {
 
 #[test]
 fn only_tags_that_the_alert_id_determines_select_the_shard() {
-    let (two, both) = ("'host', 'service'", || by(&["host", "service"]));
+    let two = "'host', 'service'";
+    let both = || by(&["host", "service"]);
     let whole = || Placement::Whole(TASK.into());
     for (grouping, id, expected) in [
         (two, "{{ .Name }}:{{ .Group }}", both()),

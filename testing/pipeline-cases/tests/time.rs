@@ -36,7 +36,8 @@ fn acts(disorder: i64) -> impl Strategy<Value = Vec<Act>> {
 }
 
 fn input(acts: &[Act]) -> String {
-    let (mut text, mut clock) = (String::new(), 0);
+    let mut text = String::new();
+    let mut clock = 0;
     for act in acts {
         let _ = match *act {
             Act::Point(group, time, value) => {
@@ -263,7 +264,9 @@ proptest! {
 fn thousands_of_groups_get_their_barriers() {
     let lines = |from: usize, to: usize| {
         let mut text = String::new();
-        (from..to).for_each(|group| writeln!(text, "m,h=g{group} v=1 0").expect("text takes text"));
+        for group in from..to {
+            writeln!(text, "m,h=g{group} v=1 0").expect("text takes text");
+        }
         text
     };
     let script = "stream|from().groupBy('h')|barrier().idle(2s).delete(TRUE)|window().period(1s).every(1s)\

@@ -138,7 +138,8 @@ fn lines() -> impl Strategy<Value = Vec<Line>> {
 
 fn text(lines: &[Line]) -> String {
     let mut out = String::new();
-    let (mut time, mut clock) = (0, 0);
+    let mut time = 0;
+    let mut clock = 0;
     for &(first, host, dc, value, kind, step) in lines {
         time += step;
         out.push(if first { 'm' } else { 'n' });

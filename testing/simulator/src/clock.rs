@@ -70,8 +70,9 @@ unsafe extern "C" fn nanosleep(time: *const timespec, left: *mut timespec) -> c_
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint) -> isize {
     let filled = with(|scheduler| {
-        (0..length)
-            .for_each(|index| buffer.cast::<u8>().add(index).write(scheduler.entropy.next_u64() as u8));
+        for index in 0..length {
+            buffer.cast::<u8>().add(index).write(scheduler.entropy.next_u64() as u8);
+        }
         length as isize
     });
     filled.unwrap_or_else(

@@ -73,8 +73,8 @@ impl Test {
                 (0, 0)
             }
         };
-        let (has_passed, virtual_time) =
-            (ended.status.success() && summary.is_some(), Duration::from_millis(millis));
+        let has_passed = ended.status.success() && summary.is_some();
+        let virtual_time = Duration::from_millis(millis);
         Outcome { has_passed, output, trace, virtual_time, real_time: begun.elapsed() }
     }
 }
@@ -123,7 +123,9 @@ mod tests {
                     }
                 })
             };
-            ['a', 'b', 'c'].map(write).into_iter().for_each(|thread| thread.join().unwrap());
+            for thread in ['a', 'b', 'c'].map(write) {
+                thread.join().unwrap();
+            }
             let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 1);
             writeln!(std::io::stderr(), "{} {random}", order.lock()).unwrap();
         });
@@ -138,7 +140,8 @@ mod tests {
         let test = Test::new(|_, _| {
             let runtime = in_group(1, || tokio::runtime::Runtime::new().unwrap());
             let server = test_support::http::Server::start(|_| test_support::http::Response::status(204));
-            let (address, begun) = (server.address(), Instant::now());
+            let address = server.address();
+            let begun = Instant::now();
             pause_group(1, Duration::from_secs(3600));
             let response = runtime.spawn(async move {
                 use tokio::io::{AsyncReadExt, AsyncWriteExt};

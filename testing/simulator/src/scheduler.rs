@@ -128,7 +128,9 @@ pub fn exit() {
     let turns = with(|scheduler| {
         let own = scheduler.threads.remove(scheduler.running);
         let ended = Wait::Exit(own.handle);
-        scheduler.threads.iter_mut().filter(|one| one.wait == ended).for_each(|one| one.wait = Wait::Nothing);
+        for one in scheduler.threads.iter_mut().filter(|one| one.wait == ended) {
+            one.wait = Wait::Nothing;
+        }
         let next = scheduler.choose();
         (own.turn, scheduler.run(next))
     });
@@ -138,7 +140,8 @@ pub fn exit() {
 
 fn switch(choose: impl FnOnce(&mut Scheduler) -> usize) {
     let turns = with(|scheduler| {
-        let (own, next) = (scheduler.threads[scheduler.running].turn, choose(scheduler));
+        let own = scheduler.threads[scheduler.running].turn;
+        let next = choose(scheduler);
         (own, scheduler.run(next))
     });
     if let Some((own, next)) = turns.filter(|(own, next)| !std::ptr::eq(*own, *next)) {
@@ -176,7 +179,8 @@ pub fn is_offline() -> bool {
 impl Scheduler {
     pub fn add(&mut self, handle: libc::pthread_t, turn: &'static Turn) {
         let group = self.threads.get(self.running).map_or(0, |parent| parent.group);
-        let (number, wait) = (self.created, Wait::Nothing);
+        let number = self.created;
+        let wait = Wait::Nothing;
         self.threads.push(Thread { number, handle, turn, group, wait, deadline: None, has_timed_out: false });
         self.created += 1;
     }

@@ -31,7 +31,9 @@ unsafe fn with_unix(
     let name =
         [&[0][..], &std::process::id().to_be_bytes(), &port.unwrap_or_default().to_be_bytes()].concat();
     let mut unix = sockaddr_un { sun_family: libc::AF_UNIX as _, sun_path: [0; 108] };
-    unix.sun_path.iter_mut().zip(name).for_each(|(to, byte)| *to = byte as _);
+    for (to, byte) in unix.sun_path.iter_mut().zip(name) {
+        *to = byte as _;
+    }
     action((&raw const unix).cast(), size_of::<sockaddr_un>() as socklen_t)
 }
 
@@ -44,7 +46,8 @@ unsafe fn as_loopback(
     if !is_simulated() || address.is_null() {
         return get(address, length);
     }
-    let (mut unix, mut size) = (std::mem::zeroed::<sockaddr_un>(), size_of::<sockaddr_un>() as socklen_t);
+    let mut unix = std::mem::zeroed::<sockaddr_un>();
+    let mut size = size_of::<sockaddr_un>() as socklen_t;
     let result = get((&raw mut unix).cast(), &raw mut size);
     address.cast::<sockaddr_in>().write_unaligned(sockaddr_in {
         sin_family: libc::AF_INET as _,

@@ -108,7 +108,8 @@ unsafe extern "C" fn pthread_create(
     if !is_simulated() || !is_in_executable(routine) {
         return create(routine, argument);
     }
-    let (turn, key) = (Turn::new(), *EXIT_KEY);
+    let turn = Turn::new();
+    let key = *EXIT_KEY;
     let admit = scheduler::admission(turn);
     let body: Body = Box::new(move || {
         admit();

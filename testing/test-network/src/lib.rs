@@ -213,7 +213,8 @@ impl Net {
         token: Token,
         frames: BoxStream<'static, Bytes>,
     ) -> Frames {
-        let (net, latency) = (self.clone(), self.latency());
+        let net = self.clone();
+        let latency = self.latency();
         let travel = move |frame| async move {
             tokio::time::sleep(latency).await;
             frame
@@ -262,7 +263,8 @@ impl Carrier for SimCarrier {
         body: Bytes,
         limit: Duration,
     ) -> BoxFuture<'static, Result<Bytes, CarryError>> {
-        let (net, me) = (self.net.clone(), self.me);
+        let net = self.net.clone();
+        let me = self.me;
         let called = async move {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
@@ -283,7 +285,8 @@ impl Carrier for SimCarrier {
         topic: Topic,
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Frames, CarryError>> {
-        let (net, me) = (self.net.clone(), self.me);
+        let net = self.net.clone();
+        let me = self.me;
         let limit = DIAL_LIMIT + 2 * net.latency();
         let opened = async move {
             let token = net.token(me, to);
@@ -309,7 +312,8 @@ impl Carrier for SimCarrier {
         topic: Topic,
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Bytes, CarryError>> {
-        let (net, me) = (self.net.clone(), self.me);
+        let net = self.net.clone();
+        let me = self.me;
         Box::pin(async move {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;

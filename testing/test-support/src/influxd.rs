@@ -106,7 +106,8 @@ impl Influxd {
 }
 
 fn launch(folder: &Path, address: &str, http: &str) -> std::io::Result<Child> {
-    let (dir, config) = (folder.display(), folder.join("influxdb.conf"));
+    let dir = folder.display();
+    let config = folder.join("influxdb.conf");
     let text = format!(
         "reporting-disabled = true\nbind-address = \"127.0.0.1:0\"\n\
          [meta]\ndir = \"{dir}/meta\"\n[data]\ndir = \"{dir}/data\"\nwal-dir = \"{dir}/wal\"\n\

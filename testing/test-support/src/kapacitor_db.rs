@@ -105,7 +105,9 @@ fn page(number: u64, kind: u16, entries: &[(u64, Vec<u8>, Vec<u8>)]) -> Vec<u8> 
             1 => [position, key.len() as u32, *first as u32, (*first >> 32) as u32],
             _ => [*first as u32, position, key.len() as u32, value.len() as u32],
         };
-        numbers.iter().for_each(|number| head.extend(number.to_le_bytes()));
+        for number in numbers.iter() {
+            head.extend(number.to_le_bytes());
+        }
         data.extend(key);
         data.extend(value);
     }
@@ -132,7 +134,8 @@ mod gob {
 
     /// Fields by their numbers, which begin with 1.
     pub fn fields(fields: &[(u64, Vec<u8>)]) -> Vec<u8> {
-        let (mut out, mut before) = (Vec::new(), 0);
+        let mut out = Vec::new();
+        let mut before = 0;
         for (number, value) in fields {
             out.extend(uint(number - before));
             out.extend(value);

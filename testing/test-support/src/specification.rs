@@ -119,7 +119,8 @@ impl Model {
 
     /// The receiver discards a notification whose key it has seen.
     pub fn receive(&mut self, name: &str, got: Notification) {
-        let (now, alerts) = (self.now, &self.alerts);
+        let now = self.now;
+        let alerts = &self.alerts;
         let Some(endpoint) = self.endpoints.get_mut(name) else { return };
         let mut violate =
             |property| _ = self.violations.entry(property).or_insert(format!("{name} at {now}: {got:?}"));
@@ -186,7 +187,9 @@ impl Model {
         {
             self.alerts.entry(id).and_modify(|alert| (alert.since, alert.held_at) = (now, Some(now)));
         }
-        self.alerts.values_mut().filter(|alert| alert.is_replicating).for_each(|alert| alert.since = now);
+        for alert in self.alerts.values_mut().filter(|alert| alert.is_replicating) {
+            alert.since = now;
+        }
         for (name, endpoint) in &mut self.endpoints {
             if endpoint.is_failing {
                 endpoint.disturbed = now;

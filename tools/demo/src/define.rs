@@ -54,9 +54,10 @@ pub fn define(flags: &Arguments) -> Result<(), String> {
 
 /// The script, with its alerts posted to `receiver`.
 fn script(receiver: &str) -> Result<String, String> {
-    match receiver.contains(['\'', '\\', '\n']) {
-        true => Err(format!("-post {receiver:?} cannot be part of a script")),
-        false => Ok(SCRIPT.replace("RECEIVER", receiver)),
+    if receiver.contains(['\'', '\\', '\n']) {
+        Err(format!("-post {receiver:?} cannot be part of a script"))
+    } else {
+        Ok(SCRIPT.replace("RECEIVER", receiver))
     }
 }
 

@@ -27,9 +27,10 @@ impl Members {
         let all = urls
             .map(|url| Ok(Member { address: address(url)?, silent: None }))
             .collect::<Result<Vec<_>, String>>()?;
-        match all.is_empty() {
-            true => Err("no member is named: add -url http://HOST:9092 for each".to_owned()),
-            false => Ok(Members { all, next: 0 }),
+        if all.is_empty() {
+            Err("no member is named: add -url http://HOST:9092 for each".to_owned())
+        } else {
+            Ok(Members { all, next: 0 })
         }
     }
 
@@ -133,7 +134,8 @@ mod tests {
 
     #[test]
     fn members_are_asked_in_turn() {
-        let (a, b) = (member(&[204, 204]), member(&[204]));
+        let a = member(&[204, 204]);
+        let b = member(&[204]);
         let mut members = Members::of([a.as_str(), b.as_str()].into_iter()).expect("members");
         let answers: Vec<_> = (0..3).map(|_| ask(&mut members)).collect();
         assert_eq!(answers, [host(&a), host(&b), host(&a)]);
@@ -145,14 +147,16 @@ mod tests {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
             format!("http://{}", listener.local_addr().expect("an address"))
         };
-        let (full, good) = (member(&[503]), member(&[204, 204]));
+        let full = member(&[503]);
+        let good = member(&[204, 204]);
         let mut members = Members::of([gone.as_str(), &full, &good].into_iter()).expect("members");
         assert_eq!([ask(&mut members), ask(&mut members)], [host(&good), host(&good)]);
     }
 
     #[test]
     fn a_refusal_is_not_carried_from_member_to_member() {
-        let (a, b) = (member(&[400]), member(&[204]));
+        let a = member(&[400]);
+        let b = member(&[204]);
         let mut members = Members::of([a.as_str(), b.as_str()].into_iter()).expect("members");
         assert_eq!(ask(&mut members), Err(Failure::Refused(400, "hi".to_owned())));
         assert_eq!(ask(&mut members), host(&b));

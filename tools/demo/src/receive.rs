@@ -55,7 +55,8 @@ fn start(stream: TcpStream, seen: &Arc<Mutex<Seen>>, open: &Arc<AtomicUsize>) {
         open.fetch_sub(1, Ordering::Relaxed);
         return;
     }
-    let (seen, open) = (seen.clone(), open.clone());
+    let seen = seen.clone();
+    let open = open.clone();
     std::thread::spawn(move || {
         // The sender tries again when a connection breaks.
         let _ = serve(&stream, &seen);
@@ -87,7 +88,8 @@ fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
     let mut head = stream.by_ref().take(HEAD_MAX);
     let mut first = String::new();
     head.read_line(&mut first)?;
-    let (mut key, mut length) = (None, None);
+    let mut key = None;
+    let mut length = None;
     loop {
         let mut line = String::new();
         if head.read_line(&mut line)? == 0 {

@@ -26,7 +26,8 @@ pub struct Sample {
 pub fn look(cpu: &mut Cpu) -> Option<Sample> {
     let usage = cpu.usage(&fs::read_to_string("/proc/stat").ok()?)?;
     let memory = fs::read_to_string("/proc/meminfo").ok()?;
-    let (total, available) = (meminfo(&memory, "MemTotal:")?, meminfo(&memory, "MemAvailable:")?);
+    let total = meminfo(&memory, "MemTotal:")?;
+    let available = meminfo(&memory, "MemAvailable:")?;
     Some(Sample { usage, used: total.saturating_sub(available), total })
 }
 
@@ -61,7 +62,8 @@ impl Cpu {
         // Guest time is part of user time already.
         let all: u64 = counters.iter().take(8).sum();
         let before = std::mem::replace(self, Cpu { busy: all - idle, all });
-        let (busy, all) = (self.busy.saturating_sub(before.busy), self.all.saturating_sub(before.all));
+        let busy = self.busy.saturating_sub(before.busy);
+        let all = self.all.saturating_sub(before.all);
         (before.all > 0 && all > 0).then(|| busy as f64 * 100.0 / all as f64)
     }
 }

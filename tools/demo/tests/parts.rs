@@ -112,7 +112,8 @@ fn the_application_counts_requests_and_writes_their_number() {
 /// Head and body of a request.
 fn request(stream: &TcpStream) -> String {
     let mut stream = BufReader::new(stream);
-    let (mut text, mut length) = (String::new(), 0);
+    let mut text = String::new();
+    let mut length = 0;
     while !text.ends_with("\r\n\r\n") {
         let begin = text.len();
         assert!(stream.read_line(&mut text).expect("a header") > 0, "{text}");

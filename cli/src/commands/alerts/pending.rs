@@ -11,7 +11,8 @@ pub(super) fn run(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failu
     if given.on("history") || !given.rest.is_empty() || !given.text("level").is_empty() {
         return Err(Failure::Arguments("-pending takes only -limit and -json".to_owned()));
     }
-    let (path, query) = (format!("{BASE}/alerts/pending"), [("limit", given.text("limit"))]);
+    let path = format!("{BASE}/alerts/pending");
+    let query = [("limit", given.text("limit"))];
     if session.json {
         let found = session.client.json(&path, &query)?;
         return session.print(&found);

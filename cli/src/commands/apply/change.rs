@@ -62,9 +62,10 @@ impl Change {
             Change::Update(old, new) => (on_server(old), in_file(new)),
             Change::Delete(old) => (on_server(old), nothing()),
         };
-        let difference = match old == new {
-            true => format!("Secrets in {old_path} and {new_path} differ"),
-            false => TextDiff::from_lines(&old, &new).unified_diff().header(&old_path, &new_path).to_string(),
+        let difference = if old == new {
+            format!("Secrets in {old_path} and {new_path} differ")
+        } else {
+            TextDiff::from_lines(&old, &new).unified_diff().header(&old_path, &new_path).to_string()
         };
         let color = |line: &str| match line.as_bytes().first() {
             Some(b'+') if colored => format!("\x1b[32m{line}\x1b[0m\n"),
@@ -155,7 +156,8 @@ fn creation(definition: &Definition) -> Value {
 
 /// Changes a task that exists, and reloads it if it is enabled. Returns the nodes that begin anew.
 fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Vec<String>, ClientError> {
-    let (path, status) = (task_path(&new.id), old.request.get("status"));
+    let path = task_path(&new.id);
+    let status = old.request.get("status");
     let loses = |name| old.request.contains_key(name) && !new.request.contains_key(name);
     let of_template = new.request.contains_key("template-id");
     if loses("template-id") || loses("vars") || (of_template && loses("dbrps")) {

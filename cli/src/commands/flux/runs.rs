@@ -20,7 +20,8 @@ fn find(session: &Session<'_>, given: &Parsed, task: &str, limit: &str) -> Resul
 }
 
 pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
-    let (task, run) = (task_id(given)?, first(given, &["run-id", "r"]));
+    let task = task_id(given)?;
+    let run = first(given, &["run-id", "r"]);
     let runs = match run {
         "" => find(session, given, task, &limit(given, "limit", 100)?)?,
         run => vec![session.client.json(&run_path(task, run), &[])?],
@@ -34,7 +35,8 @@ pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 }
 
 pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
-    let (task, run) = (task_id(given)?, first(given, &["run-id", "r"]));
+    let task = task_id(given)?;
+    let run = first(given, &["run-id", "r"]);
     let of = if run.is_empty() { path(task) } else { run_path(task, run) };
     let events = session.client.array(&format!("{of}/logs"), "events", &[])?;
     if session.json {
@@ -66,7 +68,8 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
         }
         task => vec![task.to_owned()],
     };
-    let (limit, is_dry) = (limit(given, "run-limit", 100)?, given.on("dry-run"));
+    let limit = limit(given, "run-limit", 100)?;
+    let is_dry = given.on("dry-run");
     let mut failed = Vec::new();
     for task in &tasks {
         let runs = find(session, given, task, &limit)?;
@@ -81,7 +84,8 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
         }
     }
     if is_dry {
-        let (tasks, runs) = (tasks.len(), failed.len());
+        let tasks = tasks.len();
+        let runs = failed.len();
         writeln!(
             session.out,
             "Dry run complete. Found {tasks} tasks with a total of {runs} runs to be retried\nRerun without '--dry-run' to execute"

@@ -31,7 +31,8 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
         .filter(|file| matches!(file.kind, Kind::Table | Kind::Silence) && !is_handler);
     // Without an ID, `topic` and `kind` may be the keys of another program.
     let mut is_certain = is_named || has("template-id") || has("id");
-    let (mut warnings, mut of_template) = (Vec::new(), Vec::new());
+    let mut warnings = Vec::new();
+    let mut of_template = Vec::new();
     let checked = if has("template-id") {
         let script = Script::of_task(path, text, |file| files::read_given(file));
         of_template = script.map(|script| script.var_warnings()).unwrap_or_else(|why| vec![why]);

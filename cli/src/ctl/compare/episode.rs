@@ -106,7 +106,8 @@ impl Episode {
     }
 
     pub fn outcome(&self) -> Outcome {
-        let (is_tolerated, [old, new]) = (self.lag <= self.allowance.tolerance, self.current);
+        let is_tolerated = self.lag <= self.allowance.tolerance;
+        let [old, new] = self.current;
         if let Some(side) = self.missing_on() {
             let is_decided = !is_tolerated || self.is_over() && self.has_differed_when_warm;
             let other = if side == Side::Old { Side::New } else { Side::Old };

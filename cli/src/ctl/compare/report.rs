@@ -95,7 +95,8 @@ fn text(results: &Results) -> String {
 }
 
 fn sentence(episode: &Episode) -> String {
-    let ([old, new], lag) = (episode.highest.map(|level| level.name()), seconds(episode.lag));
+    let [old, new] = episode.highest.map(|level| level.name());
+    let lag = seconds(episode.lag);
     match episode.outcome() {
         Outcome::OnlyOn(Side::Old) => format!("{old} only on Kapacitor"),
         Outcome::OnlyOn(Side::New) => format!("{new} only on Farad"),

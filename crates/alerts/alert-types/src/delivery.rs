@@ -104,7 +104,8 @@ impl Delivery {
     /// members that cannot agree give the same change the same key. Characters that an HTTP header or an environment
     /// variable cannot hold are percent-encoded.
     pub fn key(&self) -> String {
-        let (event, state) = (&self.event, &self.event.state);
+        let event = &self.event;
+        let state = &self.event.state;
         let mut key = String::new();
         encode(&mut key, &self.topic);
         key.push('/');

@@ -33,7 +33,8 @@ impl Handler {
             "" => Matching::All,
             text => Matching::Expression(Arc::new(Matcher::compile(text)?)),
         };
-        let (role, repeat) = (Role::of(&spec)?, repeat_interval(&spec)?);
+        let role = Role::of(&spec)?;
+        let repeat = repeat_interval(&spec)?;
         Ok(Handler { matching, role, repeat, spec: Arc::new(spec), defined: false })
     }
 

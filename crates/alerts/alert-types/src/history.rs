@@ -229,7 +229,9 @@ impl History {
             let notified = self.causes.get_mut(number).into_iter().flat_map(|cause| &mut cause.notified);
             let names = Arc::make_mut(change).topics.iter_mut().chain(lost);
             let names = names.chain(notified.map(|(topic, _)| topic));
-            names.filter(|topic| *topic == name).for_each(|topic| *topic = new.clone());
+            for topic in names.filter(|topic| *topic == name) {
+                *topic = new.clone();
+            }
         }
     }
 
@@ -248,7 +250,9 @@ impl History {
         let of_alert = self.of_alert.get(&change.id).filter(|numbers| numbers.len() >= CHANGES_OF_ALERT_MAX);
         let mut touched: Vec<u64> =
             of_alert.and_then(|numbers| numbers.first().copied()).into_iter().collect();
-        touched.iter().for_each(|old| self.remove(*old));
+        for old in touched.iter() {
+            self.remove(*old);
+        }
         self.put(number, change);
         touched.push(number);
         while self.changes.len() > 1 && (self.changes.len() > CHANGES_MAX || self.bytes > BYTES_MAX) {
@@ -327,7 +331,9 @@ mod tests {
         let noted =
             (0..100).filter(|n| history.lose("a", "t", 30, lost("t", &n.to_string())).is_some()).count();
         assert_eq!(noted, LOST_MAX - 1);
-        (0..CHANGES_OF_ALERT_MAX).for_each(|_| drop(history.push(change("a", 1))));
+        for _ in 0..CHANGES_OF_ALERT_MAX {
+            drop(history.push(change("a", 1)));
+        }
         assert_eq!(history.with_losses().count(), 0, "they go with their changes");
     }
 

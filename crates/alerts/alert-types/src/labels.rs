@@ -90,7 +90,8 @@ impl Matcher {
             .iter()
             .find_map(|(sign, negated, is_pattern)| Some((rest.strip_prefix(sign)?, *negated, *is_pattern)));
         let (value, negated, is_pattern) = found.ok_or_else(|| wrong("the operators are = != =~ !~"))?;
-        let (name, is_long) = (name.trim(), text.len() > VERSION_3_MATCHER_BYTES_MAX);
+        let name = name.trim();
+        let is_long = text.len() > VERSION_3_MATCHER_BYTES_MAX;
         if let Some(reserved) = name.strip_prefix(LABEL_PREFIX).filter(|name| RESERVED.contains(name)) {
             let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
             // Only a value that is not a level can fail here. No level equals it.
@@ -302,7 +303,8 @@ mod tests {
 
     #[test]
     fn names_from_alertmanager_prefer_tags() {
-        let (tags, none) = (TagSet::new([("topic", "orders"), ("level", "error")]), TagSet::empty());
+        let tags = TagSet::new([("topic", "orders"), ("level", "error")]);
+        let none = TagSet::empty();
         let labels = |tags| Labels::new("alertmanager", "a", Level::Critical, tags);
         for (text, with_tags, without) in [
             ("topic=orders", true, false),

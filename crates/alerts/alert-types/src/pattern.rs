@@ -41,8 +41,8 @@ impl Pattern {
     pub fn compile(text: &str, ignores_case: bool) -> Result<Pattern, String> {
         let translated = tick::re2::translated(text).map_err(|error| error.to_string())?;
         let engine = if text.contains(SPECIAL) {
-            let (whole, syntax) =
-                (format!("(?:{translated})$"), syntax::Config::new().case_insensitive(ignores_case));
+            let whole = format!("(?:{translated})$");
+            let syntax = syntax::Config::new().case_insensitive(ignores_case);
             let engine = dfa(&whole, syntax).or_else(|| nfa(&whole, syntax));
             engine.ok_or("the pattern is too large: it compiles to more than 1 MiB; use a simpler one")?
         } else {

@@ -125,7 +125,8 @@ impl Aggregate {
         let source = text(options, AGGREGATE, "message")?.unwrap_or_else(|| MESSAGE.to_owned());
         let message =
             Template::text(&source, "message").map_err(|error| Error::Options(error.to_string()))?;
-        let (event, tags) = (no_event(), TagSet::empty());
+        let event = no_event();
+        let tags = TagSet::empty();
         let nothing = Summary::new((0, ""), &event, &tags, &[]);
         message.render(&nothing, &mut String::new()).map_err(|error| {
             Error::Options(format!(
@@ -139,7 +140,9 @@ impl Aggregate {
 
 /// An event without content, to try a template.
 fn no_event() -> EventState {
-    let (id, message, details) = (String::new(), String::new(), String::new());
+    let id = String::new();
+    let message = String::new();
+    let details = String::new();
     EventState { id, message, details, time: 0, duration: 0, level: Level::Ok }
 }
 

@@ -109,7 +109,8 @@ impl SilenceSpec {
             Some(zone) => zone.advance(time, past),
             None => time.saturating_add(past),
         };
-        let (start, end) = (advance(self.start), advance(self.end));
+        let start = advance(self.start);
+        let end = advance(self.end);
         // A window that clocks skip follows the gap.
         let end = if end > start { end } else { start.saturating_add(self.end.saturating_sub(self.start)) };
         (start, end.min(self.until))
@@ -503,7 +504,8 @@ pub(crate) mod tests {
             let matchers: Vec<&str> = matchers.iter().map(String::as_str).collect();
             Silence::new(spec(&format!("s{number:04}"), &matchers, 0, 10)).expect("valid")
         };
-        let (mut number, mut next) = (0, large(0));
+        let mut number = 0;
+        let mut next = large(0);
         while silences.has_room(&next).is_ok() {
             silences.put(next);
             number += 1;

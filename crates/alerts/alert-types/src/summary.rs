@@ -42,7 +42,8 @@ impl<'a> Summary<'a> {
         alerts.sort_unstable();
         let (firing, recovered) = alerts.split_at(alerts.partition_point(|(level, _)| level.0 != Level::Ok));
         let ids = |alerts: &[(Reverse<Level>, &'a str)]| alerts.iter().map(|(_, id)| *id).collect();
-        let (firing, recovered) = (ids(firing), ids(recovered));
+        let firing = ids(firing);
+        let recovered = ids(recovered);
         let tags = tags.iter().collect();
         Summary { interval, group, event, tags, events: states.len(), firing, recovered }
     }

@@ -161,7 +161,8 @@ impl Alerting {
 
     fn pending(&self, key: &GroupKey, handler: &Handler, level: Level) -> Option<Pending> {
         if let Some(first) = self.queued(key).next() {
-            let (count, error) = (self.queued(key).count(), self.outbox.last_error(&first).to_owned());
+            let count = self.queued(key).count();
+            let error = self.outbox.last_error(&first).to_owned();
             return Some(Pending {
                 count,
                 level: first.event.state.level,

@@ -92,8 +92,8 @@ impl Alerting {
             .last(id, topic, Time::MAX)
             .map(|number| self.history.lost(number))
             .unwrap_or_default();
-        let (time, id) =
-            (self.topics.latest(topic, id).map_or(Time::MAX, |alert| alert.state.time), Name::from(id));
+        let time = self.topics.latest(topic, id).map_or(Time::MAX, |alert| alert.state.time);
+        let id = Name::from(id);
         let own =
             losses.iter().filter(move |lost| lost.topic == *topic || lost.topic.starts_with(RECEIVER_PREFIX));
         own.filter(move |lost| !self.is_made_up(lost, &id, time))

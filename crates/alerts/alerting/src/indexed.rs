@@ -100,9 +100,11 @@ mod tests {
 
     #[test]
     fn it_equals_a_tree_while_it_grows_and_shrinks() {
-        let (mut map, mut tree) = (IndexedMap::default(), BTreeMap::new());
+        let mut map = IndexedMap::default();
+        let mut tree = BTreeMap::new();
         for step in 0..590 {
-            let (key, value) = (step * 37 % 100, (step / 100 % 3 < 2).then_some(step));
+            let key = step * 37 % 100;
+            let value = (step / 100 % 3 < 2).then_some(step);
             assert_eq!(map.set(&key, value), tree.remove(&key));
             tree.extend(value.map(|value| (key, value)));
             assert!(map.iter().eq(&tree));

@@ -30,7 +30,9 @@ impl Marks {
     pub fn forget_taken_behind(&mut self, shard: u32, index: u64) {
         let ahead = self.ahead.get_mut(&shard).into_iter().flat_map(BTreeMap::values_mut);
         let later = self.taken.get_mut(&shard).into_iter().chain(ahead).filter(|taken| taken.index > index);
-        later.for_each(|taken| *taken = Identity { shard, index, sequence: u32::MAX });
+        for taken in later {
+            *taken = Identity { shard, index, sequence: u32::MAX };
+        }
     }
 
     /// The last log entry of a shard from which an event was taken; 0 if there is none.

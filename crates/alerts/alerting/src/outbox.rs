@@ -144,7 +144,9 @@ impl Outbox {
         for New { topic, handler, previous_level } in new {
             let id = self.next_delivery;
             self.next_delivery += 1;
-            let (attempts, next_at, error) = (0, 0, String::new());
+            let attempts = 0;
+            let next_at = 0;
+            let error = String::new();
             let stored = Stored {
                 event: number,
                 topic,

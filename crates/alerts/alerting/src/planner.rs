@@ -239,7 +239,8 @@ impl Planner {
             .map_or(0, |failure| failure.attempts);
         let (created, attempts, next_at) =
             replaced.map_or((now, refusals, 0), |old| (old.created, old.attempts, old.next_at));
-        let (topic, handler) = (subscription.topic.clone(), subscription.handler.spec.clone());
+        let topic = subscription.topic.clone();
+        let handler = subscription.handler.spec.clone();
         let id = DeliveryId(DeliveryId::FIRST_PLANNED.0 + self.submitted);
         self.submitted += 1;
         let delivery = Delivery {
@@ -356,7 +357,8 @@ fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context
         // The next run has the latest values.
         action = Action::WaitUntil(now);
     }
-    let (held, holds) = (count(&holds), BTreeSet::from_iter(holds));
+    let held = count(&holds);
+    let holds = BTreeSet::from_iter(holds);
     let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };
     let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).min();
     let due = held_until.into_iter().chain(timer).min();

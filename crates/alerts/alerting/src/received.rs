@@ -64,7 +64,8 @@ pub fn event(
     annotations: Vec<(Name, Value)>,
 ) -> Event {
     let name: Name = tags.get("alertname").unwrap_or_default().into();
-    let (mut columns, mut values) = (vec!["time".into()], vec![Some(Value::Time(state.time))]);
+    let mut columns = vec!["time".into()];
+    let mut values = vec![Some(Value::Time(state.time))];
     for (name, value) in &annotations {
         columns.push(name.clone());
         values.push(Some(value.clone()));

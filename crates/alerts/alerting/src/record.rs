@@ -229,7 +229,8 @@ impl Alert {
     pub fn keep_sample(&mut self, event: &Event) {
         // The data of a received alert is its annotations.
         if !self.source.is_received() {
-            let (fields, data) = (event.fields.clone(), event.data.clone());
+            let fields = event.fields.clone();
+            let data = event.data.clone();
             self.sample = Some(Arc::new(Sample { fields, data, bytes: event_bytes(event) }));
         }
     }
@@ -246,7 +247,8 @@ impl Alert {
 
     /// The recovery of an alert that turns out not to exist.
     pub(crate) fn retracted(&self) -> Alert {
-        let (id, message) = (self.state.id.clone(), format!("{} is OK", self.state.id));
+        let id = self.state.id.clone();
+        let message = format!("{} is OK", self.state.id);
         let state = EventState { id, message, details: String::new(), level: Level::Ok, ..*self.state };
         let phase = Phase { level: Level::Ok, routed: None, ..self.phase };
         Alert {
@@ -310,7 +312,9 @@ impl Alert {
 
     /// The current state, for Kapacitor's handlers.
     pub fn event(&self, topic: &Name) -> Event {
-        let (source, state, topics) = (&*self.source, EventState::clone(&self.state), vec![topic.clone()]);
+        let source = &*self.source;
+        let state = EventState::clone(&self.state);
+        let topics = vec![topic.clone()];
         let as_fields = |prefix: &str| {
             let field = |(name, text): (&str, &str)| (format!("{prefix}{name}").into(), Value::str(text));
             self.annotations.iter().map(field).collect()

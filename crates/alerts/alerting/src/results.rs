@@ -71,7 +71,9 @@ pub(crate) fn listed_bytes(alerts: &[(u64, Listed)]) -> u64 {
 impl Content {
     pub(crate) fn of_group(revision: u64, mut listing: Listing) -> Content {
         if listed_bytes(&listing.alerts) > LISTING_BYTES_MAX {
-            listing.alerts.iter_mut().for_each(|(_, listed)| listed.alert.annotations = TagSet::empty());
+            for (_, listed) in listing.alerts.iter_mut() {
+                listed.alert.annotations = TagSet::empty();
+            }
         }
         Content { revision, listing: Some(Box::new(listing)), ..Content::default() }
     }

@@ -225,7 +225,8 @@ impl Alerting {
             self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
         let Some(tree) = &self.tree else { return };
-        let (after, is_routed) = (self.topics.with_id(topic, id), self.is_routed(topic));
+        let after = self.topics.with_id(topic, id);
+        let is_routed = self.is_routed(topic);
         self.displaced.note(topic, &before, after, self.clock);
         for alert in routed_changes(&before, after) {
             self.groups.remove(tree, &member_key(topic, id, alert), alert);

@@ -33,7 +33,8 @@ impl Restarting {
     }
 
     fn publish(&mut self, event: Event) -> Published {
-        let (events, limits) = (vec![Arc::new(event)], OutboxLimits::default());
+        let events = vec![Arc::new(event)];
+        let limits = OutboxLimits::default();
         published(self.apply(Command::PublishEvents { events, now: 100, limits }))
     }
 
@@ -46,14 +47,17 @@ impl Restarting {
         let mut owner = common::owner::Owner::new(1);
         owner.plan(&mut self.0, now);
         let deliveries = owner.deliveries(&self.0);
-        deliveries.iter().for_each(|delivery| owner.delivered(&mut self.0, delivery.id, now));
+        for delivery in deliveries.iter() {
+            owner.delivered(&mut self.0, delivery.id, now);
+        }
         owner.plan(&mut self.0, now);
         deliveries
     }
 
     /// A new planner after its first run.
     fn planned(&self, now: i64) -> alerting::Planner {
-        let (state, mut owner) = (self.catalog().alerting(), common::owner::Owner::new(1));
+        let state = self.catalog().alerting();
+        let mut owner = common::owner::Owner::new(1);
         owner.planner.reassign(state, now, &mut owner.submitted);
         owner.planner.run(state, now, &Default::default(), &mut owner.submitted);
         owner.planner
@@ -239,7 +243,8 @@ fn an_aggregate_does_not_take_its_own_events() {
 #[test]
 fn what_waits_for_an_aggregate_is_not_lost_with_it() {
     let limits = OutboxLimits::default();
-    let (topic, now) = ("a".into(), 101);
+    let topic = "a".into();
+    let now = 101;
     for command in [
         Command::DeleteHandler { topic: "a".into(), id: "g".into(), now, limits },
         Command::ReplaceHandler { topic: "a".into(), id: "g".into(), handler: handler("g"), now, limits },

@@ -18,7 +18,9 @@ fn publish(member: &mut Member, order: Order, events: &[(u64, &str)]) -> Vec<u64
             0,
         )
     };
-    let (events, now, limits) = (events.iter().map(of_task).collect(), 100, OutboxLimits::default());
+    let events = events.iter().map(of_task).collect();
+    let now = 100;
+    let limits = OutboxLimits::default();
     let outcome = member.apply(&match order {
         Order::Task => Command::PublishEventsAhead { events, now, limits },
         Order::Shard => Command::PublishEventsOfRuns { events, now, limits },

@@ -362,7 +362,8 @@ fn a_reload_of_the_inhibiting_task_releases_nothing() {
         (event.task, event.purpose) = ("up".into(), Purpose::Inhibit);
         event.inhibits = Some(vec![Inhibitor { category: "service".into(), tags: Vec::new() }]);
     };
-    let (mut story, stop) = (Story::with("post", json!({})), || Command::StopTask { id: "up".into() });
+    let mut story = Story::with("post", json!({}));
+    let stop = || Command::StopTask { id: "up".into() };
     story
         .report("gateway", Critical, inhibit)
         .report("a", Critical, |event| event.category = "service".into());

@@ -23,7 +23,9 @@ fn report(state: &mut Alerting, id: &str, level: Level, change: impl FnOnce(&mut
 
 fn with_handlers(topics: &[&str]) -> Alerting {
     let mut state = Alerting::default();
-    topics.iter().for_each(|topic| state.define_handler(&(*topic).into(), &handler("h")).unwrap());
+    for topic in topics.iter() {
+        state.define_handler(&(*topic).into(), &handler("h")).unwrap();
+    }
     state
 }
 
@@ -119,7 +121,9 @@ fn a_late_report_of_an_ended_occurrence_is_ignored() {
 fn renewals_and_recoveries_are_accepted_at_the_limit() {
     let mut state = Alerting::default();
     state.receive(&[received("a", 1, None), received("b", 1, None)], terms()).unwrap();
-    (2..RECEIVED_MAX).for_each(|id| state.deadlines.set(&id.to_string().into(), Some(i64::MAX)));
+    for id in 2..RECEIVED_MAX {
+        state.deadlines.set(&id.to_string().into(), Some(i64::MAX));
+    }
     assert!(state.receive(&[received("new", 1, None)], terms()).is_err());
     state
         .receive(&[received("a", 1, None), received("b", 1, Some(2)), received("gone", 1, Some(2))], terms())
@@ -171,8 +175,8 @@ fn new_routes_match_the_task_which_enters_no_notification() {
         "receivers": [{"name": "all", "webhook_configs": [{}]}, {"name": "own", "webhook_configs": [{}]}],
     });
     for (version, receiver) in [(3, "all"), (4, "own")] {
-        let (mut member, mut owner) =
-            (upgraded(version, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 }), Owner::new(1));
+        let mut member = upgraded(version, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
+        let mut owner = Owner::new(1);
         owner.plan(&mut member, 100);
         let group = owner.deliveries(&member).remove(0).group.unwrap();
         assert_eq!(

@@ -18,7 +18,8 @@ pub(crate) struct Tick {
 
 /// At most `count` round times in a span.
 pub(crate) fn ticks(span: RangeInclusive<Time>, count: i64) -> impl Iterator<Item = Tick> {
-    let (first, last) = (span.start().saturating_sub(1).div_euclid(SECOND), span.end().div_euclid(SECOND));
+    let first = span.start().saturating_sub(1).div_euclid(SECOND);
+    let last = span.end().div_euclid(SECOND);
     let least = (last - first) / count + 1;
     let step = STEPS.into_iter().find(|step| *step >= least).unwrap_or((least / DAY + 1) * DAY);
     (first.div_euclid(step) + 1..=last.div_euclid(step)).map(move |at| Tick { seconds: at * step, step })
@@ -37,7 +38,8 @@ impl Tick {
             DAY.. => ("day", "%b %-d"),
         };
         let time = Timestamp::from_second(self.seconds).unwrap_or_default();
-        let (y, text) = (y + 17, time.strftime(format));
+        let y = y + 17;
+        let text = time.strftime(format);
         format!(r#"<text class="clock" x="{x}" y="{y}" data-time="{time}" data-unit="{unit}">{text}</text>"#)
     }
 }

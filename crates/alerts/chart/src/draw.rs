@@ -68,7 +68,9 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     static FONTS: Once = Once::new();
     // Without a font, drawing text fails, and so does the chart.
     FONTS.call_once(|| drop(register_font(FONT, FontStyle::Normal, dejavu::sans::regular())));
-    let (axes, unit, width) = (Axes::of(chart)?, unit_of(&chart.title), area.dim_in_pixel().0);
+    let axes = Axes::of(chart)?;
+    let unit = unit_of(&chart.title);
+    let width = area.dim_in_pixel().0;
     let font = |color: RGBColor| (FONT, 15).into_font().color(&color);
     let mut builder = ChartBuilder::on(area);
     builder.margin(8).margin_right(22).x_label_area_size(20).y_label_area_size(58);
@@ -89,7 +91,8 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
         .draw()
         .ok()?;
 
-    let (bottom, top) = (axes.values.start, axes.values.end);
+    let bottom = axes.values.start;
+    let top = axes.values.end;
     let mut labels = String::new();
     for tick in clock::ticks(axes.span(), i64::from(width / 90).max(1)).filter(|_| !is_image) {
         let x = axes.x(tick.time());
@@ -98,7 +101,8 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     }
     let ends = chart.changes.iter().skip(1).map(|next| axes.x(next.time)).chain([0.0]);
     for (change, end) in chart.changes.iter().zip(ends) {
-        let (start, ink) = (axes.x(change.time), color(change.level));
+        let start = axes.x(change.time);
+        let ink = color(change.level);
         if change.level != Level::Ok && start < end {
             plot.draw_series([Rectangle::new([(start, bottom), (end, top)], ink.mix(0.12).filled())]).ok()?;
         }
@@ -121,7 +125,8 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
 
     let thresholds = chart.thresholds.iter().rev().filter(|threshold| threshold.value.is_finite());
     for (at, threshold) in (0..).zip(thresholds) {
-        let (y, ink) = (drawable(threshold.value), color(threshold.level));
+        let y = drawable(threshold.value);
+        let ink = color(threshold.level);
         plot.draw_series(DashedLineSeries::new([(axes.times.start, y), (0.0, y)], 6, 4, ink.stroke_width(1)))
             .ok()?;
         // Side by side, because thresholds can be close.

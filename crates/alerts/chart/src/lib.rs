@@ -57,7 +57,8 @@ impl Line {
         let points = &self.points;
         let interval = |at: usize| Some(points.get(at)?.0.saturating_sub(points.get(at.checked_sub(1)?)?.0));
         let follows_gap = |at: &usize| {
-            let (own, beside) = (interval(*at).unwrap_or(0), interval(at - 1).max(interval(at + 1)));
+            let own = interval(*at).unwrap_or(0);
+            let beside = interval(at - 1).max(interval(at + 1));
             own > GAP_MIN && beside.is_some_and(|beside| own / GAP_FACTOR > beside)
         };
         let ends = (1..points.len()).filter(follows_gap).chain([points.len()]);

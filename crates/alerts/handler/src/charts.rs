@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn a_burst_is_followed_by_a_steady_rate() {
-        let (mut allowance, start) = (Allowance::default(), Instant::now());
+        let mut allowance = Allowance::default();
+        let start = Instant::now();
         let mut granted = |after: Duration| (0..1000).filter(|_| allowance.take(start + after)).count();
         assert_eq!(granted(Duration::ZERO), 20);
         assert_eq!(granted(INTERVAL / 2), 0);
@@ -125,7 +126,8 @@ mod tests {
 
     #[test]
     fn a_pause_ends() {
-        let (mut allowance, start) = (Allowance::default(), Instant::now());
+        let mut allowance = Allowance::default();
+        let start = Instant::now();
         allowance.pause(start);
         assert!(!allowance.take(start + PAUSE / 2));
         assert!(allowance.take(start + PAUSE));

@@ -93,7 +93,9 @@ pub fn spec(file: &Document) -> Result<(&str, HandlerSpec), String> {
         Value::Object(options) => options.clone(),
         _ => return Err("options must be a mapping of keys to values".to_owned()),
     };
-    let (kind, topic, id) = (required("kind")?, required("topic")?, required("id")?);
+    let kind = required("kind")?;
+    let topic = required("topic")?;
+    let id = required("id")?;
     let matching = match member(&file.values, "match") {
         Value::Null => String::new(),
         Value::String(matching) => matching.clone(),

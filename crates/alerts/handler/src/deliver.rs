@@ -255,7 +255,9 @@ impl Deliverer {
     pub fn replace_services(&self, services: Services) {
         let handlers = Arc::new(self.shared.handlers.load().with(services));
         self.shared.handlers.store(handlers.clone());
-        self.shared.lanes.lock().values().for_each(|lane| lane.rebuild(&handlers));
+        for lane in self.shared.lanes.lock().values() {
+            lane.rebuild(&handlers);
+        }
     }
 
     /// Uses another routing tree from now on, also for the deliveries that wait.
@@ -266,7 +268,9 @@ impl Deliverer {
             let lanes = self.shared.lanes.lock();
             let routed =
                 lanes.iter().filter(|((topic, _), _)| topic.starts_with(alert_types::RECEIVER_PREFIX));
-            routed.for_each(|(_, lane)| lane.rebuild(&handlers));
+            for (_, lane) in routed {
+                lane.rebuild(&handlers);
+            }
         }
     }
 
@@ -302,7 +306,9 @@ impl Deliverer {
             lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
         let retired: Vec<LaneName> =
             of_topic.filter(|(_, lane)| lane.retire()).map(|(name, _)| name.clone()).collect();
-        retired.iter().for_each(|name| drop(lanes.remove(name)));
+        for name in retired.iter() {
+            drop(lanes.remove(name));
+        }
     }
 
     /// Like [`Deliverer::retire`], for the lane of one handler.
@@ -357,7 +363,9 @@ impl Deliverer {
     pub async fn drain(&self, limit: Duration) -> Drained {
         self.shared.closing.store(true, Ordering::Release);
         let lanes: Vec<Arc<Lane>> = self.shared.lanes.lock().values().cloned().collect();
-        lanes.iter().for_each(|lane| lane.wake());
+        for lane in lanes.iter() {
+            lane.wake();
+        }
         let mut runners = std::mem::take(&mut *self.shared.runners.lock());
         let all = async { while runners.join_next().await.is_some() {} };
         if tokio::time::timeout(limit, all).await.is_err() {

@@ -12,7 +12,8 @@ const VALUE_CHARS_MAX: usize = 256;
 /// The delivery with a short message, without details and with only one point. The ID, tags and fields stay, because
 /// handlers route and deduplicate by them.
 pub(crate) fn minimal(delivery: &Delivery) -> Delivery {
-    let (event, state) = (&*delivery.event, &delivery.event.state);
+    let event = &*delivery.event;
+    let state = &delivery.event.state;
     let message = summary(state, MESSAGE_CHARS_MAX).replace(|c: char| c.is_control() && c != '\n', " ");
     let event = Event {
         state: EventState { message, details: String::new(), ..state.clone() },

@@ -242,7 +242,8 @@ impl Handlers {
 
     /// Handlers with other services. Connections whose settings are the same stay.
     pub fn with(&self, mut services: Services) -> Handlers {
-        let (before, now) = (&self.services, services.config.clone());
+        let before = &self.services;
+        let now = services.config.clone();
         services.destinations = before.destinations.clone();
         services.messages = before.messages.clone();
         services.charts = before.charts.clone();
@@ -261,7 +262,8 @@ impl Handlers {
 
     /// Fails if a service cannot be used with its new settings, unless it was so `before`.
     pub fn check(&self, before: &Handlers) -> Result<(), Error> {
-        let (config, old) = (self.config(), before.config());
+        let config = self.config();
+        let old = before.config();
         if config.kafka != old.kafka {
             kafka::check(&self.services)?;
         }

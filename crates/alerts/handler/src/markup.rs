@@ -27,7 +27,8 @@ const BACKTICK: &str = "\u{2cb}";
 impl Markup {
     /// Shortens the message to `chars_max` characters, not counting escapes, and escapes its values.
     pub fn escape(self, message: &Marked, chars_max: usize) -> String {
-        let (mut out, mut closer) = (String::new(), "");
+        let mut out = String::new();
+        let mut closer = "";
         for (origin, text) in shortened(&self.resolve_trusted(message), chars_max).parts() {
             if origin == Origin::Author {
                 closer = self.scan(closer, text);
@@ -142,7 +143,8 @@ impl Markup {
 
 /// Puts a zero-width space after each `@` that begins a word. After the author's `@`, the value is meant as a name.
 fn without_mentions(text: &str, before: &str) -> String {
-    let (mut out, mut is_in_word) = (String::new(), before.ends_with(char::is_alphanumeric));
+    let mut out = String::new();
+    let mut is_in_word = before.ends_with(char::is_alphanumeric);
     for c in text.chars() {
         out.push(c);
         out.extend((c == '@' && !is_in_word).then_some('\u{200b}'));
@@ -186,7 +188,8 @@ fn shortened(message: &Marked, chars_max: usize) -> Marked {
     let values = parts.iter().enumerate().filter(|(_, (origin, _))| *origin != Origin::Author);
     let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
     let longest = longest.filter(|(chars, _)| *chars > excess);
-    let (mut marked, mut room) = (Marked::default(), chars_max - 1);
+    let mut marked = Marked::default();
+    let mut room = chars_max - 1;
     for (index, (origin, text)) in parts.into_iter().enumerate() {
         match longest {
             Some((chars, at)) if at == index => marked.push(origin, &clip(text, chars - excess)),
@@ -225,7 +228,8 @@ fn entities(text: &str) -> String {
 
 /// Puts a backslash before each special character, unless all of them already have one.
 fn backslashes(text: &str, special: &str) -> String {
-    let (mut chars, mut is_escaped) = (text.chars(), true);
+    let mut chars = text.chars();
+    let mut is_escaped = true;
     while is_escaped && let Some(c) = chars.next() {
         is_escaped = match c {
             '\\' => chars.next().is_some_and(|next| next.is_ascii_punctuation()),

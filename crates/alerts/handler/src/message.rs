@@ -140,7 +140,9 @@ fn searched(event: &Event) -> Marked {
     let mut is_value = vec![false; message.len()];
     // A single character is more likely the author's markup.
     for value in values.into_iter().filter(|value| value.len() > 1) {
-        message.match_indices(value).for_each(|(at, _)| is_value[at..at + value.len()].fill(true));
+        for (at, _) in message.match_indices(value) {
+            is_value[at..at + value.len()].fill(true);
+        }
     }
     // The summary of an aggregate lists the IDs of alerts whose data the event does not have.
     let list = [" firing (", " recovered ("].into_iter().filter_map(|word| message.find(word)).min();
@@ -149,7 +151,8 @@ fn searched(event: &Event) -> Marked {
     {
         is_value[start..=start + length].fill(true);
     }
-    let (mut marked, mut start) = (Marked::default(), 0);
+    let mut marked = Marked::default();
+    let mut start = 0;
     for run in is_value.chunk_by(|one, next| one == next) {
         marked.push(if run[0] { Origin::Value } else { Origin::Author }, &message[start..start + run.len()]);
         start += run.len();

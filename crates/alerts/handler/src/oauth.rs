@@ -58,7 +58,8 @@ impl Tokens {
     }
 
     pub async fn get(&self) -> Result<String, String> {
-        let (grant, mut last) = (&self.grant, self.last.lock().await);
+        let grant = &self.grant;
+        let mut last = self.last.lock().await;
         if let Some((token, due)) = &*last
             && *due > Instant::now()
         {
@@ -87,7 +88,8 @@ impl Tokens {
     }
 
     async fn request(&self, in_form: bool) -> Result<(StatusCode, Vec<u8>), String> {
-        let (grant, scope) = (&self.grant, self.grant.scopes.join(" "));
+        let grant = &self.grant;
+        let scope = self.grant.scopes.join(" ");
         let assertion = grant.assertion.as_ref().map(|assertion| assertion.sign(grant)).transpose()?;
         let mut pairs = match &assertion {
             Some(signed) => vec![("grant_type", Assertion::GRANT_TYPE), ("assertion", signed)],

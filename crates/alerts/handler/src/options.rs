@@ -70,7 +70,9 @@ impl<'a> Options<'a> {
         defs: &'static [OptionDef],
         given: &'a Map<String, Value>,
     ) -> Result<Options<'a>, Error> {
-        let (mut values, mut unknown, mut problems) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut values = BTreeMap::new();
+        let mut unknown = Vec::new();
+        let mut problems = Vec::new();
         for (name, value) in given {
             let def = defs.iter().find(|def| def.is_named(name));
             let Some(def) = def else {

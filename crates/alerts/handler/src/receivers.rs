@@ -104,7 +104,9 @@ type Connect = Box<dyn FnOnce(&Services, Surroundings) -> Built>;
 
 /// Adds what is wrong with the settings of the integrations, including templates that fail for a sample notification.
 pub fn check(routes: &Routes, findings: Findings) -> Findings {
-    let (problems, surroundings, sample) = (Problems::new(findings), Surroundings::sample(), group::sample());
+    let problems = Problems::new(findings);
+    let surroundings = Surroundings::sample();
+    let sample = group::sample();
     let retry = Retry::default();
     let sample = surroundings.group(&sample, &retry).expect("the sample has a group");
     let global = Section::new(&routes.document["global"], vec!["global".to_owned()], &problems);

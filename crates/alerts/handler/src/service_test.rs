@@ -84,7 +84,8 @@ pub(crate) fn delivery(
     now: Time,
 ) -> Option<Result<Delivery, String>> {
     let kind = KINDS.iter().find(|kind| !kind.table.is_empty() && kind.table == name)?;
-    let (mut options, shown) = (options(config, kind), shown(config, kind));
+    let mut options = options(config, kind);
+    let shown = shown(config, kind);
     for (name, value) in given {
         // Clients send back what they were shown.
         if shown.get(name) == Some(value) {

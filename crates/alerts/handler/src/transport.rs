@@ -45,7 +45,8 @@ impl TransportSettings {
     pub fn open(self, clients: &Clients) -> Result<Transport, Error> {
         let tokens =
             self.oauth.map(|(grant, issuer)| clients.with(&issuer).map(|client| Tokens::new(grant, client)));
-        let (client, tokens) = (clients.with(&self.connection)?, tokens.transpose()?);
+        let client = clients.with(&self.connection)?;
+        let tokens = tokens.transpose()?;
         Ok(Transport { client, timeout: self.timeout, headers: self.headers, tokens })
     }
 }

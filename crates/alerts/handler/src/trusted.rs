@@ -99,10 +99,16 @@ impl Trusted {
                 self.add_constants(name, expr);
             }
         } else if let Some(alert) = definition.downcast_ref::<Alert>() {
-            alert.text_fields().into_iter().for_each(|field| self.forget(field));
-            node.definition.changes_tags().iter().for_each(|tag| self.forget(tag));
+            for field in alert.text_fields() {
+                self.forget(field);
+            }
+            for tag in node.definition.changes_tags().iter() {
+                self.forget(tag);
+            }
         } else if let Some(function) = definition.downcast_ref::<influxql::InfluxQl>() {
-            function.renames_to().into_iter().for_each(|field| self.forget(field));
+            for field in function.renames_to() {
+                self.forget(field);
+            }
         } else if RENAMING_FIELDS.contains(&node.kind.name) {
             self.fields.clear();
         } else if !PRESERVING.contains(&node.kind.name) {
@@ -132,7 +138,9 @@ impl Trusted {
             }
             ExprKind::Lambda(body) => self.add_constants(name, body),
             ExprKind::Call(call) if call.name.name == "if" => {
-                call.args.iter().skip(1).for_each(|branch| self.add_constants(name, branch));
+                for branch in call.args.iter().skip(1) {
+                    self.add_constants(name, branch);
+                }
             }
             _ => {}
         }

@@ -55,8 +55,11 @@ pub(crate) struct Request {
 
 impl Request {
     pub fn json(url: impl Into<String>, body: &Value) -> Request {
-        let (url, headers, body) = (url.into(), Vec::new(), body.clone());
-        let (method, encoding) = (Method::POST, Encoding::Json);
+        let url = url.into();
+        let headers = Vec::new();
+        let body = body.clone();
+        let method = Method::POST;
+        let encoding = Encoding::Json;
         Request { method, url, headers, body, encoding, attach: None, next: None, is_optional: false }
     }
 
@@ -277,8 +280,9 @@ impl Handler for Ready {
                 }
             }
             loop {
-                let (next, headers, is_optional) =
-                    (request.next.take(), request.headers.clone(), request.is_optional);
+                let next = request.next.take();
+                let headers = request.headers.clone();
+                let is_optional = request.is_optional;
                 let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { ANSWER_BYTES_MAX };
                 let response = match self.send(request, bytes_max).await.map_err(hide) {
                     Err(error) if is_optional && !error.retryable => {
@@ -340,7 +344,8 @@ impl Ready {
         }
         // The URL may hold a secret.
         let answer = http_client::send(post).await.map_err(|error| {
-            let (retryable, cause) = (!error.is_builder(), crate::http::cause_of(&error));
+            let retryable = !error.is_builder();
+            let cause = crate::http::cause_of(&error);
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
             DeliveryError { retryable, cause, ..failed.with("address", address) }
         })?;
@@ -354,7 +359,8 @@ impl Ready {
     }
 
     async fn check(&self, answer: Response, bytes_max: usize) -> Result<Value, DeliveryError> {
-        let (status, wait) = (answer.status(), retry_after(&answer));
+        let status = answer.status();
+        let wait = retry_after(&answer);
         let body = beginning(answer, bytes_max).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
         let error = if status.is_success() {
@@ -478,7 +484,8 @@ mod tests {
 
     #[test]
     fn long_ids_stay_different() {
-        let (one, other) = ("é".repeat(300), "é".repeat(301));
+        let one = "é".repeat(300);
+        let other = "é".repeat(301);
         assert_eq!(short_id("a/b", 3), "a/b");
         assert_eq!(short_id(&one, 255).chars().count(), 255);
         assert_ne!(short_id(&one, 255), short_id(&other, 255));

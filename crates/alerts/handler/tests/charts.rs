@@ -108,7 +108,8 @@ async fn telegram_gets_a_photo_with_a_caption() {
 #[tokio::test]
 async fn a_message_that_exceeds_a_caption_is_sent_whole() {
     let receiver = Receiver::start(&[]);
-    let (mut rig, mut long) = (rig(&receiver, "telegram"), alert(1, "telegram"));
+    let mut rig = rig(&receiver, "telegram");
+    let mut long = alert(1, "telegram");
     provide(&rig);
     // Each is two UTF-16 code units.
     let message = "🔥".repeat(600);
@@ -225,8 +226,11 @@ async fn a_storm_renders_few_charts_and_loses_nothing() {
     const ALERTS: u64 = 1000;
     let receiver = Receiver::start(&[]);
     let mut rig = rig(&receiver, "discord");
-    let (requested, handler) = (provide(&rig), spec("h", "discord", json!({})));
-    (1..=ALERTS).for_each(|number| rig.submit(number, &format!("e{number}"), Level::Critical, &handler));
+    let requested = provide(&rig);
+    let handler = spec("h", "discord", json!({}));
+    for number in 1..=ALERTS {
+        rig.submit(number, &format!("e{number}"), Level::Critical, &handler);
+    }
     let delivered = rig.delivered(1000).await.len();
     let requests = receiver.requests(delivered).await;
     assert_eq!(requests.len(), delivered);

@@ -42,7 +42,8 @@ fn with_message(template: &str) -> Option<AlertTemplates> {
 }
 
 fn tagged(message: &str, host: &str) -> impl FnOnce(&mut Event) + use<> {
-    let (message, tags) = (message.to_owned(), TagSet::new([("host", host)]));
+    let message = message.to_owned();
+    let tags = TagSet::new([("host", host)]);
     move |event| (event.state.message, event.tags) = (message, tags)
 }
 
@@ -229,7 +230,8 @@ async fn titles_keep_the_markup_of_an_id() {
         ),
     ] {
         let receiver = Receiver::start(&[]);
-        let (rig, templates) = (rig(&receiver), AlertTemplates::of(&task, "alert2"));
+        let rig = rig(&receiver);
+        let templates = AlertTemplates::of(&task, "alert2");
         rig.deliverer.set_message_templates(move |_, _| templates.clone());
         let delivery = alert(kind, options, |event| {
             tagged("down", "*a*")(event);

@@ -95,7 +95,8 @@ async fn a_dead_receiver_fills_its_own_lane_only() {
     let address = format!("127.0.0.1:{}", test_support::free_port());
     let alive = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT, backoff_max: LIMIT, ..fast() });
-    let (bad, good) = (post("bad", &format!("http://{address}/")), post("good", &alive.url()));
+    let bad = post("bad", &format!("http://{address}/"));
+    let good = post("good", &alive.url());
     for number in 0..20 {
         rig.submit(number, &format!("e{number}"), Level::Critical, &bad);
         rig.submit(100 + number, &format!("e{number}"), Level::Critical, &good);
@@ -131,7 +132,8 @@ async fn a_receiver_that_comes_back_gets_everything_at_once() {
 #[tokio::test]
 async fn the_first_success_releases_a_backlog_from_before_a_restart() {
     let receiver = Receiver::start(&[]);
-    let (mut rig, spec) = (Rig::new(fast()), post("p", &receiver.url()));
+    let mut rig = Rig::new(fast());
+    let spec = post("p", &receiver.url());
     let mut restored = delivery(1, "old", Level::Critical, &spec);
     (restored.attempts, restored.next_at) = (8, i64::MAX);
     assert!(rig.deliverer.submit(restored));
@@ -218,7 +220,8 @@ async fn cancelled_deliveries_let_the_next_come() {
     waiting.next_at = common::now() + 3600 * 1_000_000_000;
     rig.deliverer.submit(waiting);
     rig.submit(2, "e", Level::Ok, &spec);
-    let (topic, handler) = (Name::from("main:t:alert2"), Name::from("p"));
+    let topic = Name::from("main:t:alert2");
+    let handler = Name::from("p");
     rig.deliverer.cancel([(&topic, &handler, DeliveryId(1)), (&topic, &handler, DeliveryId(9))]);
     assert_eq!(rig.delivered(1).await, [2]);
 }
@@ -263,11 +266,13 @@ async fn alerts_wait_until_the_service_can_be_used() {
     let receiver = Receiver::start(&[]);
     let folder = tempfile::tempdir().expect("a folder");
     let ssl_ca = folder.path().join("ca.pem").display().to_string();
-    let (url, enabled) = (receiver.url(), true);
+    let url = receiver.url();
+    let enabled = true;
     let slack = vec![config::tables::Slack { enabled, url, ssl_ca: ssl_ca.clone(), ..Default::default() }];
     let config = Arc::new(config::Config { slack, ..Default::default() });
     let mut rig = Rig::with(fast(), Services { config, ..Services::default() });
-    let (slack, page) = (spec("s", "slack", json!({})), spec("p", "post", json!({ "endpoint": "gone" })));
+    let slack = spec("s", "slack", json!({}));
+    let page = spec("p", "post", json!({ "endpoint": "gone" }));
     let broken = rig.deliverer.broken_services();
     let (service, unusable) = broken.first().expect("the certificate is missing");
     assert_eq!((broken.len(), *service, unusable.is_off), (1, "slack", false));
@@ -340,7 +345,9 @@ async fn a_drain_ends_in_time() {
 #[tokio::test]
 async fn refused_notifications_are_retried_less_often_the_more_there_are() {
     let receiver = Receiver::start(&["404 Not Found\r\ncontent-length: 0\r\n\r\n"; 100]);
-    let (mut rig, spec, begun) = (Rig::new(fast()), post("p", &receiver.url()), common::now());
+    let mut rig = Rig::new(fast());
+    let spec = post("p", &receiver.url());
+    let begun = common::now();
     for number in 0..100 {
         let mut refused =
             delivery(DeliveryId::FIRST_PLANNED.0 + number, &format!("e{number}"), Level::Critical, &spec);

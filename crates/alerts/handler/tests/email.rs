@@ -86,7 +86,8 @@ async fn mails_have_the_link_and_an_inline_chart() {
     let link = format!("<p><a href=\"{}\">Open in Farad</a></p>", PAGE.replace('&', "&amp;"));
 
     let full = mail(1, "ops@example.com", "<html><BODY class=a><b>hi</b></BODY></html>").await;
-    let (body, image) = (text(&full["body"]), &full["images"][0]);
+    let body = text(&full["body"]);
+    let image = &full["images"][0];
     assert_eq!(full["type"], "multipart/related");
     assert_eq!((&image["bytes"], &image["disposition"]), (&json!(crate::charts::PNG), &json!("inline")));
     assert!(body.starts_with(&format!("<html><BODY class=a>{link}")), "{body}");

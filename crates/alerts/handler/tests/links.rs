@@ -231,7 +231,8 @@ async fn routed_webhooks_have_external_and_generator_urls() {
 
 #[tokio::test]
 async fn default_templates_link_to_the_alert_or_the_group() {
-    let (slack, page) = ("slack_configs: [{api_url: URL}]", format!("{CONSOLE}/alert?topic=t&id=a&task=cpu"));
+    let slack = "slack_configs: [{api_url: URL}]";
+    let page = format!("{CONSOLE}/alert?topic=t&id=a&task=cpu");
     let title_link = |sent: Value| sent["attachments"][0]["title_link"].clone();
     assert_eq!(title_link(routed_body(EXTERNAL_URL, slack, &["a"]).await), page);
     assert_eq!(

@@ -28,7 +28,8 @@ impl Broker {
         {
             return None;
         }
-        let (certificate, folder) = (Certificate::new(), tempfile::tempdir().expect("a folder"));
+        let certificate = Certificate::new();
+        let folder = tempfile::tempdir().expect("a folder");
         let [plain, secure, web] = [free_port(), free_port(), free_port()];
         let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
         std::fs::write(path("passwords"), "me:s3cret\n").expect("it is written");

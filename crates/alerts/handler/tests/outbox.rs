@@ -30,7 +30,9 @@ impl Member {
     }
 
     fn publish(&mut self, rig: &Rig, events: &[Arc<Event>]) -> usize {
-        let (events, now, limits) = (events.to_vec(), common::now(), OutboxLimits::default());
+        let events = events.to_vec();
+        let now = common::now();
+        let limits = OutboxLimits::default();
         let Outcome::Published(published) = self.apply(&Command::PublishEvents { events, now, limits })
         else {
             panic!("publishing answers with what was published")

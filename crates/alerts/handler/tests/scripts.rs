@@ -14,7 +14,8 @@ pub fn task(script: &str) -> Task {
 
 fn task_on(script: &str, global_handlers: GlobalHandlers) -> Task {
     let program = tick::parse(script).expect("a good script");
-    let (vars, deadman) = (BTreeMap::new(), deadman::Settings::default());
+    let vars = BTreeMap::new();
+    let deadman = deadman::Settings::default();
     let handlers = handler::inline_kinds();
     let compiled =
         compile_with(&program, TaskType::Stream, &vars, Mode::Task, &deadman, &handlers, &BTreeMap::new());
@@ -116,7 +117,8 @@ fn global_handlers_are_added_where_a_script_has_none_of_the_kind() {
 #[test]
 fn a_method_without_arguments_names_its_properties() {
     let program = tick::parse("stream|from()|alert().slack('#a')").expect("a good script");
-    let (vars, deadman) = (BTreeMap::new(), deadman::Settings::default());
+    let vars = BTreeMap::new();
+    let deadman = deadman::Settings::default();
     let handlers = handler::inline_kinds();
     let compiled =
         compile_with(&program, TaskType::Stream, &vars, Mode::Task, &deadman, &handlers, &BTreeMap::new());

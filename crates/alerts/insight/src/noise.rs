@@ -44,9 +44,11 @@ struct Counts {
 impl Counts {
     /// Of one alert, whose transitions are in order.
     fn of(transitions: &[Transition], period: &Range<Time>) -> Counts {
-        let (mut counts, mut recovered) = (Counts::default(), None);
+        let mut counts = Counts::default();
+        let mut recovered = None;
         for firing in transitions.split_inclusive(|one| one.to == Level::Ok) {
-            let (first, last) = (firing[0], firing[firing.len() - 1]);
+            let first = firing[0];
+            let last = firing[firing.len() - 1];
             let notified =
                 firing.iter().filter(|one| one.is_notified && period.contains(&one.time)).count() as u64;
             let pause = recovered.replace(last.time).map(|time| first.time.saturating_sub(time));
@@ -73,7 +75,9 @@ impl Counts {
         self.firings += other.firings;
         self.flapping += other.flapping;
         self.brief += other.brief;
-        self.savings.iter_mut().zip(other.savings).for_each(|(own, other)| *own += other);
+        for (own, other) in self.savings.iter_mut().zip(other.savings) {
+            *own += other;
+        }
     }
 
     fn rank(&self, order: NoiseOrder) -> [u64; 3] {
@@ -139,7 +143,9 @@ pub fn noise(
         let transitions = by_alert.entry((crate::names::rule(&labels), &change.id)).or_default();
         transitions.push(transition(alerting, *number, change));
     }
-    let (mut rules, mut alerts, mut truncated) = (Ranking::new(), Ranking::new(), Vec::new());
+    let mut rules = Ranking::new();
+    let mut alerts = Ranking::new();
+    let mut truncated = Vec::new();
     for (&(rule, id), transitions) in &by_alert {
         let counts = Counts::of(transitions, &period);
         rules.entry((rule, "")).or_default().add(&counts);

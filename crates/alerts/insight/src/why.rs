@@ -86,7 +86,8 @@ pub fn tag_matchers(texts: &[String]) -> Result<Vec<(String, Matcher)>, TaskErro
 
 /// Explains what a task did with the points that match, at a time or now.
 pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time>) -> Result<Why, TaskError> {
-    let (parsed, now) = (tag_matchers(matchers)?, engine.options().clock.wall());
+    let parsed = tag_matchers(matchers)?;
+    let now = engine.options().clock.wall();
     let at = at.map_or(now, |at| at.min(now));
     let request = GetSummary {
         task: id.to_owned(),
@@ -143,7 +144,8 @@ fn not_running(view: &TaskView) -> Step {
 
 fn notes(case: &Case<'_>) -> Vec<String> {
     let mut notes = Vec::new();
-    let (groups, ungrouped) = (case.summary.counts.values().sum::<usize>(), case.ungrouped_tags());
+    let groups = case.summary.counts.values().sum::<usize>();
+    let ungrouped = case.ungrouped_tags();
     if groups > case.summary.groups.len() {
         notes.push(format!(
             "{groups} groups match, and this one came closest to firing. Add a matcher to follow another."

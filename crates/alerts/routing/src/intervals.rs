@@ -105,7 +105,8 @@ fn minutes(times: &Section<'_>) -> RangeInclusive<i32> {
     let [start, end] = ["start_time", "end_time"].map(|key| {
         let text = times.required(key);
         let (hours, minutes) = text.split_once(':')?;
-        let (hours, minutes) = (hours.parse::<u8>().ok()?, minutes.parse::<u8>().ok().filter(|n| *n < 60)?);
+        let hours = hours.parse::<u8>().ok()?;
+        let minutes = minutes.parse::<u8>().ok().filter(|n| *n < 60)?;
         Some(i32::from(hours) * 60 + i32::from(minutes)).filter(|minute| *minute <= 24 * 60)
     });
     if start.is_none() || start >= end {

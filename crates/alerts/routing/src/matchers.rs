@@ -131,7 +131,8 @@ fn typing_error(matcher: &str) -> Option<String> {
 fn split(text: &str) -> Vec<&str> {
     let text = text.trim();
     let text = text.strip_prefix('{').map_or(text, |inner| inner.strip_suffix('}').unwrap_or(inner));
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let parts = text.split(|c| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

@@ -77,7 +77,9 @@ impl Routes {
             "level" => Ok(Urgency::Level),
             _ => Err("expected alertmanager or level".to_owned()),
         });
-        IGNORED.iter().for_each(|key| file.ignore(key, "it does not affect notifications"));
+        for key in IGNORED.iter() {
+            file.ignore(key, "it does not affect notifications");
+        }
         let mut library = templates::library();
         for template in file.sections("templates") {
             if let Err(error) =
@@ -171,7 +173,8 @@ fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
                 check_acknowledgements(&settings, kind, send_resolved);
             }
             settings.accept_all();
-            let (id, path) = (format!("{kind}{at}").into(), settings.path().to_vec());
+            let id = format!("{kind}{at}").into();
+            let path = settings.path().to_vec();
             all.push(Integration { id, kind: kind.to_owned(), send_resolved, send_acknowledged, path });
         }
     }

@@ -128,7 +128,8 @@ fn predecessor(new: &[Value], at: usize, stored: &[Value]) -> Option<usize> {
 
 /// Replaces hidden secrets by those of `stored`. Receivers are found by name. Returns those that it lacks.
 pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
-    let (shown, shown_before) = (hidden(document), hidden(stored));
+    let shown = hidden(document);
+    let shown_before = hidden(stored);
     let find = |path: &[String]| {
         let (start, rest) = match path {
             [top, receiver, list, at, rest @ ..] if top == "receivers" => {
@@ -177,7 +178,8 @@ mod tests {
             let mut new = file(&channels.iter().map(|channel| (*channel, HIDDEN)).collect::<Vec<_>>());
             restore(&mut new, &file(stored)).is_empty().then_some(new)
         };
-        let (stored, alike) = ([("a", "1"), ("b", "2")], [("a", "1"), ("a", "2")]);
+        let stored = [("a", "1"), ("b", "2")];
+        let alike = [("a", "1"), ("a", "2")];
         assert_eq!(restored(&stored, &["b"]), Some(file(&[("b", "2")])));
         assert_eq!(restored(&stored, &["b", "a"]), Some(file(&[("b", "2"), ("a", "1")])));
         assert_eq!(restored(&stored, &["a", "c"]), Some(file(&[("a", "1"), ("c", "2")])));

@@ -13,9 +13,10 @@ pub struct Problem {
 
 impl Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.path.is_empty() {
-            true => f.write_str(&self.message),
-            false => write!(f, "{}: {}", self.path.join("."), self.message),
+        if self.path.is_empty() {
+            f.write_str(&self.message)
+        } else {
+            write!(f, "{}: {}", self.path.join("."), self.message)
         }
     }
 }
@@ -223,7 +224,9 @@ pub fn duration(text: &str) -> Option<i64> {
     if text == "0" {
         return Some(0);
     }
-    let (mut units, mut rest, mut total) = (MILLIS.iter(), text, None);
+    let mut units = MILLIS.iter();
+    let mut rest = text;
+    let mut total = None;
     while !rest.is_empty() {
         let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
         let unit;

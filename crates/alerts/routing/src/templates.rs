@@ -40,7 +40,8 @@ pub struct Data {
 impl Data {
     pub fn new(notification: &Notification, external_url: &str) -> Data {
         let view = |(_, alert): &(_, Alert)| {
-            let (labels, annotations) = (Labels::new(&alert.labels), Labels::of(alert.own_annotations()));
+            let labels = Labels::new(&alert.labels);
+            let annotations = Labels::of(alert.own_annotations());
             Arc::new(AlertView { alert: alert.clone(), labels, annotations })
         };
         let alerts: Vec<_> = notification.alerts.iter().map(view).collect();

@@ -54,7 +54,8 @@ pub(crate) struct Known<'a> {
 
 impl Route {
     pub(crate) fn read_root(section: &Section<'_>, known: &Known<'_>) -> Route {
-        let (muted_in, active_in) = (Vec::new(), Vec::new());
+        let muted_in = Vec::new();
+        let active_in = Vec::new();
         let defaults = Route {
             receiver: section.required("receiver").into(),
             key: String::new(),
@@ -82,9 +83,12 @@ impl Route {
     }
 
     fn read(section: &Section<'_>, parent: &Route, known: &Known<'_>, depth: usize) -> Route {
-        let defined = |name: &str, is_defined: &dyn Fn(&str) -> bool, list: &str| match is_defined(name) {
-            true => Ok(Name::from(name)),
-            false => Err(format!("{name:?} is not defined in {list}")),
+        let defined = |name: &str, is_defined: &dyn Fn(&str) -> bool, list: &str| {
+            if is_defined(name) {
+                Ok(Name::from(name))
+            } else {
+                Err(format!("{name:?} is not defined in {list}"))
+            }
         };
         let receiver = section.parsed("receiver", |name| match name {
             "" => Ok(parent.receiver.clone()),
@@ -153,7 +157,9 @@ impl Route {
         if let Some(ordinal @ 1..) = timings.iter().position(|timing| *timing == self.timing) {
             self.key += &format!("/{ordinal}");
         }
-        self.children.iter_mut().for_each(|child| child.separate_keys(seen));
+        for child in self.children.iter_mut() {
+            child.separate_keys(seen);
+        }
     }
 
     /// Lists each child under its rarest required label value.
@@ -168,14 +174,18 @@ impl Route {
                 .collect()
         };
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-        self.children.iter().flat_map(required).for_each(|one| *counts.entry(one).or_default() += 1);
+        for one in self.children.iter().flat_map(required) {
+            *counts.entry(one).or_default() += 1;
+        }
         for (at, child) in self.children.iter().enumerate() {
             let Some((name, values)) = required(child).into_iter().min_by_key(|one| counts[one]) else {
                 self.unindexed.push(at);
                 continue;
             };
             let by_value = self.indexed.entry(name).or_default();
-            values.into_iter().for_each(|value| by_value.entry(value).or_default().push(at));
+            for value in values {
+                by_value.entry(value).or_default().push(at);
+            }
         }
     }
 

@@ -32,7 +32,8 @@ fn a_notification_survives_the_outbox() {
 
 #[test]
 fn templates_render_as_in_alertmanager() {
-    let (library, data) = (std::sync::Arc::new(library()), Data::new(&notification(), "http://f"));
+    let library = std::sync::Arc::new(library());
+    let data = Data::new(&notification(), "http://f");
     for (source, expected) in [
         (r#"{{ template "__subject" . }}"#, "[FIRING:2] Down (db)"),
         ("{{ .Receiver }} {{ .Status }} {{ .ExternalURL }} {{ len .Alerts }}", "ops firing http://f 3"),

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 
 /// Members that are down or have a full disk or failing replicas, and one finding for all shards that accept no writes.
 pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
-    let (mut findings, mut shards) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut shards = Vec::new();
     for problem @ Problem { severity, what, advice, subject } in problems {
         let level = if *severity == Severity::Critical { Level::Critical } else { Level::Warning };
         match subject {
@@ -40,7 +41,8 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
     if !shards.is_empty() {
         let (what, advice): (Vec<&str>, Vec<&str>) =
             shards.iter().map(|problem| (&*problem.what, &*problem.advice)).unzip();
-        let (what, advice) = (what.join("; "), advice.join("; "));
+        let what = what.join("; ");
+        let advice = advice.join("; ");
         findings.push(Finding::new(Kind::ShardsUnavailable, &[], Level::Critical, &what, &advice));
     }
     findings
@@ -51,8 +53,10 @@ pub async fn tasks(engine: &Engine) -> Vec<Finding> {
     let views = engine.task_views().await;
     let enabled = views.iter().filter(|view| view.task.status == catalog::Status::Enabled);
     let failing = enabled.filter_map(|view| {
-        let (id, error) = (&*view.task.id, Some(view.error()).filter(|error| !error.is_empty())?);
-        let (message, advice) = (format!("task {id} is failing: {error}"), format!("kapacitor show {id}"));
+        let id = &*view.task.id;
+        let error = Some(view.error()).filter(|error| !error.is_empty())?;
+        let message = format!("task {id} is failing: {error}");
+        let advice = format!("kapacitor show {id}");
         Some(Finding::new(Kind::TaskFailing, &[("task", id)], Level::Critical, &message, &advice))
     });
     failing.collect()
@@ -102,7 +106,8 @@ pub fn egress(engine: &Engine, me: &str) -> Vec<Finding> {
 
 /// The databases that stream tasks read, each with the InfluxDBs that are configured to forward it.
 fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
-    let (tasks, influxdbs) = (engine.host.router.tasks(), engine.host.effects.influx.load());
+    let tasks = engine.host.router.tasks();
+    let influxdbs = engine.host.effects.influx.load();
     let streams = tasks.iter().filter(|task| task.queries.is_empty());
     let mut read: BTreeSet<Key> = streams.flat_map(|task| task.dbrps.iter().cloned()).collect();
     for target in tasks.iter().flat_map(|task| &task.loopbacks) {

@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn a_member_that_misses_a_call_keeps_its_counts() {
-        let (key, mut counts): (Key, _) = (("db".into(), "rp".into()), MemberCounts::default());
+        let key: Key = ("db".into(), "rp".into());
+        let mut counts = MemberCounts::default();
         counts.report(1, [(key.clone(), 1), (key.clone(), 2)]);
         counts.report(2, [(key.clone(), 10)]);
         counts.report(1, [(key.clone(), 3)]);
@@ -85,8 +86,10 @@ mod tests {
 
     #[test]
     fn a_counter_is_active_for_a_window_after_an_increase() {
-        let (start, window) = (Instant::now(), Duration::from_secs(10));
-        let (old, new): (Key, Key) = (("a".into(), "".into()), ("b".into(), "".into()));
+        let start = Instant::now();
+        let window = Duration::from_secs(10);
+        let old: Key = ("a".into(), "".into());
+        let new: Key = ("b".into(), "".into());
         let mut counters = Counters::default();
         // The second, the values of both counters, and whether each is active.
         for (second, values, expected) in [

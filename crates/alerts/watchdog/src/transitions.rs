@@ -85,7 +85,9 @@ mod tests {
 
     /// Checks once a second; `.` is no finding, `w` a warning and `C` a critical one. Returns the events.
     fn run(findings: &str, firing: &mut FiringAlerts) -> Vec<Event> {
-        let (mut transitions, start, mut all) = (Transitions::default(), Instant::now(), Vec::new());
+        let mut transitions = Transitions::default();
+        let start = Instant::now();
+        let mut all = Vec::new();
         for (second, letter) in (0..).zip(findings.chars()) {
             let found = (letter != '.').then(|| down("a", if letter == 'w' { Warning } else { Critical }));
             let now = (start + Duration::from_secs(second), second as Time);
@@ -134,15 +136,18 @@ mod tests {
 
     #[test]
     fn unpublished_events_stay_due_in_bounded_batches() {
-        let (mut transitions, start, mut firing) =
-            (Transitions::default(), Instant::now(), FiringAlerts::new());
+        let mut transitions = Transitions::default();
+        let start = Instant::now();
+        let mut firing = FiringAlerts::new();
         let mut check = |firing: &FiringAlerts, elapsed| {
             let findings = (0..EVENTS_MAX + 1).map(|number| down(&number.to_string(), Critical));
             transitions.due(findings.collect(), firing, DELAY, (start + elapsed, 0))
         };
         assert_eq!(check(&firing, Duration::ZERO).len(), 0);
         assert_eq!(check(&firing, DELAY).len(), EVENTS_MAX);
-        check(&firing, DELAY).iter().for_each(|event| fire(&mut firing, event, true));
+        for event in check(&firing, DELAY).iter() {
+            fire(&mut firing, event, true);
+        }
         assert_eq!(check(&firing, DELAY).len(), 1);
     }
 }

@@ -143,7 +143,8 @@ impl FileWalk<'_> {
 
     /// Reports a value that is used, but is probably a mistake. The message follows the key.
     pub(crate) fn warn(&mut self, span: Range<usize>, message: &str, help: String) {
-        let (origin, key) = (Origin::Line(self.line(span.start)), self.path.clone());
+        let origin = Origin::Line(self.line(span.start));
+        let key = self.path.clone();
         self.warnings.push(Problem { origin, message: format!("{key} {message}"), key, help: Some(help) });
     }
 

@@ -71,7 +71,8 @@ impl File {
         };
         let counts = !name.starts_with('.') && !name.contains('/') && formats.contains(&format);
         let kind = if format == Format::Flux { Kind::Flux } else { *kind };
-        let (path, stem) = (path.to_owned(), stem.to_owned());
+        let path = path.to_owned();
+        let stem = stem.to_owned();
         counts.then_some(File { path, kind, format, stem, text })
     }
 

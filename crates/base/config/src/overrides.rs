@@ -87,8 +87,10 @@ impl Overrides {
         change: Change,
     ) -> Result<(), String> {
         let invalid = |why| Err(format!("failed to apply update: invalid update action: {why}"));
-        let (set, delete) = (change.set.unwrap_or_default(), change.delete.unwrap_or_default());
-        let (add, remove) = (change.add.unwrap_or_default(), change.remove.unwrap_or_default());
+        let set = change.set.unwrap_or_default();
+        let delete = change.delete.unwrap_or_default();
+        let add = change.add.unwrap_or_default();
+        let remove = change.remove.unwrap_or_default();
         let changes_options = !set.is_empty() || !delete.is_empty();
         let changes_list = !add.is_empty() || !remove.is_empty();
         match element {
@@ -214,7 +216,8 @@ impl Config {
     /// Checks the values as at the start. Disabled sections are checked too, except for the problems that `file`, the
     /// configuration without overrides, already has in them.
     pub fn check(&self, file: &Config) -> Result<(), String> {
-        let (Findings { errors, in_disabled }, known) = (validate(self), validate(file).in_disabled);
+        let Findings { errors, in_disabled } = validate(self);
+        let known = validate(file).in_disabled;
         let new = in_disabled.iter().filter(|problem| !known.contains(problem));
         let problems: Vec<String> = errors.iter().chain(new).map(ToString::to_string).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }

@@ -32,7 +32,8 @@ fn file() -> Config {
 
 /// Makes changes, of `SECTION` or `SECTION/ELEMENT`, and applies the result.
 fn overridden(changes: &[(&str, Value)]) -> Result<Config, String> {
-    let (file, mut overrides) = (file(), Overrides::default());
+    let file = file();
+    let mut overrides = Overrides::default();
     for (place, change) in changes {
         let (section, element) =
             place.split_once('/').map_or((*place, None), |(section, element)| (section, Some(element)));
@@ -216,7 +217,8 @@ fn passwords_in_urls_are_hidden() {
 
 #[test]
 fn urls_that_were_shown_keep_their_passwords() {
-    let (a, b) = ("http://eve:eins@a:8086", "http://eve:zwei@b:8086");
+    let a = "http://eve:eins@a:8086";
+    let b = "http://eve:zwei@b:8086";
     let refused = "xxxxx in http://eve:xxxxx@a:8087 is a redacted password";
     for (given, expected) in [
         (json!(["http://eve:xxxxx@a:8086", "http://eve:xxxxx@b:8086"]), Ok(vec![a, b])),

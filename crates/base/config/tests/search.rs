@@ -90,7 +90,8 @@ fn flags_go_over_everything() {
 #[test]
 fn encodings_of_the_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, env) = (dir.path().join("kapacitor.conf"), Environment::default());
+    let path = dir.path().join("kapacitor.conf");
+    let env = Environment::default();
     let load = |bytes: &[u8]| {
         fs::write(&path, bytes).unwrap();
         Config::load(&Search::new(Some(&path), &env, None)).map(|loaded| loaded.config.data_dir)

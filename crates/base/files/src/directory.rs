@@ -13,7 +13,9 @@ pub fn extension(path: impl AsRef<Path>) -> String {
 /// The wanted files below a directory, ordered by name. Links are followed, and each directory is searched once. Hidden
 /// entries are skipped: Kubernetes keeps a second path to each file of a volume in `..data`.
 pub fn find(root: &Path, is_wanted: impl Fn(&Path) -> bool) -> io::Result<Vec<PathBuf>> {
-    let (mut found, mut searched, mut pending) = (Vec::new(), BTreeSet::new(), vec![root.to_owned()]);
+    let mut found = Vec::new();
+    let mut searched = BTreeSet::new();
+    let mut pending = vec![root.to_owned()];
     while let Some(path) = pending.pop() {
         if !path.is_dir() {
             found.extend(is_wanted(&path).then_some(path));

@@ -22,7 +22,8 @@ impl Document {
     pub fn from_yaml(text: &str) -> Result<Document, SyntaxError> {
         let text = yaml::without_final_separator(text);
         let values = yaml::values(text)?;
-        let (spelling, warnings) = (yaml::spelling(text, &values), commented_values(text, &values));
+        let spelling = yaml::spelling(text, &values);
+        let warnings = commented_values(text, &values);
         Ok(Document { values: mapping(values)?, spelling, warnings })
     }
 

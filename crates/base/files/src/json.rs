@@ -12,7 +12,8 @@ pub fn explain(text: &[u8], error: &serde_json::Error) -> SyntaxError {
     if text.iter().all(u8::is_ascii_whitespace) {
         return SyntaxError::of_file("it is empty");
     }
-    let (line, column) = (error.line(), error.column());
+    let line = error.line();
+    let column = error.column();
     let row = text.split(|byte| *byte == b'\n').nth(line.saturating_sub(1)).unwrap_or_default();
     let found =
         String::from_utf8_lossy(row.get(column.saturating_sub(1)..).unwrap_or_default()).chars().next();

@@ -27,10 +27,7 @@ pub const BYTES_MAX: u64 = 16 << 20;
 /// Opens a regular file, also behind a link.
 pub fn open(path: impl AsRef<Path>) -> io::Result<File> {
     let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-    match file.metadata()?.is_file() {
-        true => Ok(file),
-        false => Err(Error::other("it is not a regular file")),
-    }
+    if file.metadata()?.is_file() { Ok(file) } else { Err(Error::other("it is not a regular file")) }
 }
 
 pub fn read(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> {
@@ -60,9 +57,10 @@ pub fn read_input(input: impl Read) -> io::Result<String> {
 pub fn up_to(input: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     input.take(bytes_max + 1).read_to_end(&mut bytes)?;
-    match bytes.len() as u64 <= bytes_max {
-        true => Ok(bytes),
-        false => Err(Error::other(format!("it has more than {bytes_max} bytes"))),
+    if bytes.len() as u64 <= bytes_max {
+        Ok(bytes)
+    } else {
+        Err(Error::other(format!("it has more than {bytes_max} bytes")))
     }
 }
 

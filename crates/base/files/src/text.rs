@@ -52,7 +52,8 @@ pub fn encode_like(original: &[u8], text: &str) -> Result<Vec<u8>, EncodingError
         None if utf8.contains(&b'\r') => "\r",
         _ => "\n",
     };
-    let (text, mut bytes) = (text.replace('\n', ending), original[..mark_bytes].to_vec());
+    let text = text.replace('\n', ending);
+    let mut bytes = original[..mark_bytes].to_vec();
     match encoding {
         Encoding::Utf8 => bytes.extend(text.bytes()),
         Encoding::Utf16(decoder) if decoder.encoding() == UTF_16BE => {
@@ -212,7 +213,8 @@ mod tests {
         for text in ["", "ab", "cpu,city=Köln🌧 v=1\r\n"] {
             for bytes in encodings(text) {
                 for size in 1..6 {
-                    let (mut decoder, mut decoded) = (Decoder::default(), Vec::new());
+                    let mut decoder = Decoder::default();
+                    let mut decoded = Vec::new();
                     for chunk in bytes.chunks(size) {
                         decoded.extend_from_slice(&decoder.feed(chunk).expect("text"));
                     }

@@ -27,7 +27,8 @@ pub fn write_duration(nanos: i64, mut put: impl FnMut(&str)) {
         put_fraction(&mut put, rest, scale);
         return put(unit);
     }
-    let (hours, minutes) = (rest / (3600 * SECOND), rest / (60 * SECOND) % 60);
+    let hours = rest / (3600 * SECOND);
+    let minutes = rest / (60 * SECOND) % 60;
     if hours > 0 {
         put(itoa::Buffer::new().format(hours));
         put("h");

@@ -39,9 +39,12 @@ pub fn escape_where(text: &str, is_special: impl Fn(usize, char) -> bool) -> Str
 /// `url.PathUnescape`, or with `plus` `url.QueryUnescape`, which reads `+` as a space. Returns `None` if an escape is
 /// invalid. Bytes that are not UTF-8 become U+FFFD.
 pub fn unescape(text: &str, plus: bool) -> Option<Cow<'_, str>> {
-    has_valid_escapes(text).then(|| match plus && text.contains('+') {
-        true => Cow::Owned(unescape_lossy(&text.replace('+', " ")).into_owned()),
-        false => unescape_lossy(text),
+    has_valid_escapes(text).then(|| {
+        if plus && text.contains('+') {
+            Cow::Owned(unescape_lossy(&text.replace('+', " ")).into_owned())
+        } else {
+            unescape_lossy(text)
+        }
     })
 }
 

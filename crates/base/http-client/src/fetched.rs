@@ -21,7 +21,8 @@ pub struct Fetched {
 
 pub async fn fetch(request: RequestBuilder) -> Result<Fetched, String> {
     let response = crate::send(request.timeout(TIMEOUT)).await.map_err(|error| crate::root_cause(&error))?;
-    let (status, headers) = (response.status().as_u16(), response.headers().clone());
+    let status = response.status().as_u16();
+    let headers = response.headers().clone();
     Ok(Fetched { status, headers, body: crate::body(response, BODY_BYTES_MAX).await? })
 }
 

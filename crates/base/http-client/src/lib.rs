@@ -186,8 +186,8 @@ mod tests {
     #[test]
     fn files_are_checked() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (other, cert) =
-            (file(&folder, "other", "text"), file(&folder, "cert", &certificate().cert.pem()));
+        let other = file(&folder, "other", "text");
+        let cert = file(&folder, "cert", &certificate().cert.pem());
         for (ca, cert, key, expected) in [
             (&*other, "", "", "other holds no certificate authority"),
             ("/none", "", "", "cannot read /none: No such file"),
@@ -236,8 +236,8 @@ mod tests {
     async fn a_listed_certificate_is_trusted_under_its_name() {
         let own = certificate();
         let folder = tempfile::tempdir().expect("a folder");
-        let (cert, key) =
-            (file(&folder, "cert", &own.cert.pem()), file(&folder, "key", &own.signing_key.serialize_pem()));
+        let cert = file(&folder, "cert", &own.cert.pem());
+        let key = file(&folder, "key", &own.signing_key.serialize_pem());
         let [server, same_name, other_name] =
             ["localhost", "localhost", "elsewhere"].map(marked_as_authority);
         for (server, listed, good) in
@@ -253,7 +253,8 @@ mod tests {
 
     #[tokio::test]
     async fn both_sides_show_certificates() {
-        let (server, own) = (certificate(), certificate());
+        let server = certificate();
+        let own = certificate();
         let url = serve(&server, &own).await;
         let folder = tempfile::tempdir().expect("a folder");
         let tls = Tls {

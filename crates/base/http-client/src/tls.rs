@@ -66,7 +66,8 @@ impl Tls {
                 label(&self.key)
             )
         };
-        let (cert, key) = (certificates(&self.cert)?, read(&self.key)?);
+        let cert = certificates(&self.cert)?;
+        let key = read(&self.key)?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
         builder.with_client_auth_cert(cert, key).map_err(|error| unusable(error.to_string()))
     }

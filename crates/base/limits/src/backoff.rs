@@ -66,7 +66,8 @@ mod tests {
 
     #[test]
     fn doubles_within_bounds() {
-        let (min, max) = (Duration::from_millis(500), Duration::from_secs(60));
+        let min = Duration::from_millis(500);
+        let max = Duration::from_secs(60);
         let backoff = Backoff::new(min, max);
         for (attempts, whole) in [(1, 500), (2, 1000), (3, 2000), (8, 60_000), (31, 60_000), (1000, 60_000)] {
             for delivery in 0..100 {

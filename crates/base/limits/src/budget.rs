@@ -170,7 +170,8 @@ mod tests {
     fn nothing_is_borrowed_for_a_second_user_while_memory_is_short() {
         for (is_memory_short, is_lent) in [((|| false) as fn() -> bool, true), (|| true, false)] {
             let budget = Arc::new(MemoryBudget { used: 0.into(), reserved: 4, max: 10, is_memory_short });
-            let (mut one, mut other) = (budget.reserve(), budget.reserve());
+            let mut one = budget.reserve();
+            let mut other = budget.reserve();
             assert!(one.grow(6));
             assert_eq!(other.grow(1), is_lent);
             one.shrink(2);

@@ -60,7 +60,8 @@ mod tests {
     async fn requests_wait_for_those_of_the_same_client() {
         let queue = FairQueue::new(2);
         let enter = |client: u8| CLIENT.scope([10, 0, 0, client].into(), queue.enter(3));
-        let (first, second) = (enter(1).await, enter(1).await);
+        let first = enter(1).await;
+        let second = enter(1).await;
         let mut third = pin!(enter(1));
         assert!(first.is_some() && second.is_some() && third.as_mut().now_or_never().is_none());
         assert!(enter(1).await.is_none(), "too many wait");

@@ -61,14 +61,16 @@ mod tests {
 
     #[test]
     fn a_fixed_interval_admits_its_lines_and_counts_the_rest() {
-        let (mut throttle, start) = (LogThrottle::new(2, Duration::from_secs(1)), Instant::now());
+        let mut throttle = LogThrottle::new(2, Duration::from_secs(1));
+        let start = Instant::now();
         assert_eq!([(); 4].map(|()| throttle.due(start)), [Some(0), Some(0), None, None]);
         assert_eq!([(); 3].map(|()| throttle.due(start + Duration::from_secs(1))), [Some(2), Some(0), None]);
     }
 
     #[test]
     fn intervals_grow_while_the_line_repeats() {
-        let (mut throttle, start) = (LogThrottle::default(), Instant::now());
+        let mut throttle = LogThrottle::default();
+        let start = Instant::now();
         let written: Vec<(u64, u64)> = (0..3000)
             .filter_map(|second| Some((second, throttle.due(start + Duration::from_secs(second))?)))
             .collect();
@@ -95,7 +97,8 @@ mod tests {
 
     #[test]
     fn a_rare_line_is_always_written() {
-        let (mut throttle, start) = (LogThrottle::default(), Instant::now());
+        let mut throttle = LogThrottle::default();
+        let start = Instant::now();
         for minute in 0..5 {
             assert_eq!(throttle.due(start + Duration::from_secs(60 * minute)), Some(0));
         }

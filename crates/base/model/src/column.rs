@@ -256,7 +256,9 @@ impl Column {
     /// A copy that is not sparse.
     pub fn dense(&self) -> Column {
         let mut dense = Column::default();
-        (0..self.len()).for_each(|row| dense.push_option(self.get(row)));
+        for row in 0..self.len() {
+            dense.push_option(self.get(row));
+        }
         dense
     }
 
@@ -382,7 +384,9 @@ impl Column {
             (Data::Bool(own), Data::Bool(more)) => own.extend_from_slice(more),
             _ => return (0..more.len()).for_each(|row| self.push_from(more, row)),
         }
-        (0..more.len()).for_each(|row| self.mask.push(more.mask.get(row)));
+        for row in 0..more.len() {
+            self.mask.push(more.mask.get(row));
+        }
     }
 
     /// The rows at `rows`, in that order.
@@ -393,14 +397,16 @@ impl Column {
             Data::Bool(v) => Data::Bool(rows.iter().map(|&r| v[r as usize]).collect()),
             Data::Str(v) => {
                 let mut out = Strings::default();
-                rows.iter().for_each(|&r| out.push(v.get(r as usize)));
+                for &r in rows.iter() {
+                    out.push(v.get(r as usize));
+                }
                 Data::Str(out)
             }
             Data::Mixed(v) => Data::Mixed(rows.iter().map(|&r| v[r as usize].clone()).collect()),
             Data::Sparse(_) if rows.is_sorted() => {
                 let places = |(row, value)| {
-                    let (from, to) =
-                        (rows.partition_point(|&r| r < row), rows.partition_point(|&r| r <= row));
+                    let from = rows.partition_point(|&r| r < row);
+                    let to = rows.partition_point(|&r| r <= row);
                     (from..to).map(move |at| (at, value))
                 };
                 return Column::of_values(self.sparse().flat_map(places), rows.len());
@@ -461,7 +467,9 @@ impl Column {
             Data::Bool(v) => Data::Bool(v[from..to].to_vec()),
             Data::Str(v) => {
                 let mut out = Strings::default();
-                (from..to).for_each(|row| out.push(v.get(row)));
+                for row in from..to {
+                    out.push(v.get(row));
+                }
                 Data::Str(out)
             }
             Data::Mixed(v) => Data::Mixed(v[from..to].to_vec()),

@@ -54,7 +54,9 @@ fn entries(samples: &mut Samples) {
     let named = vec![crate::NamedWrite { name: 77, ordinals: 1..3 }];
     declare("named writes", Entry { named, ..entry([0, 1, 2], vec![]) });
     let mut strings = crate::Strings::default();
-    ["a", "", "é"].into_iter().for_each(|text| strings.push(text));
+    for text in ["a", "", "é"] {
+        strings.push(text);
+    }
     for (name, data) in [
         ("floats", Data::Float(vec![1.5, -2.0, f64::INFINITY])),
         ("repeated floats", Data::Float(vec![1.5; 3])),

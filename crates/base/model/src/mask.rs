@@ -152,7 +152,9 @@ impl Mask {
             Present::Bits(words) => Some(words.into()),
             Present::Rows(rows) => {
                 let mut words = vec![0; self.len.div_ceil(64)];
-                rows.iter().for_each(|&row| words[row as usize / 64] |= 1 << (row % 64));
+                for &row in rows.iter() {
+                    words[row as usize / 64] |= 1 << (row % 64);
+                }
                 Some(words.into())
             }
         }

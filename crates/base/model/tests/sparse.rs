@@ -20,7 +20,8 @@ fn values(column: &Column) -> Vec<Option<Value>> {
 
 /// The column, with its values as a plain list.
 fn column(gaps: &[(usize, Value)], last: usize) -> (Column, Vec<Option<Value>>) {
-    let (mut column, mut list) = (Column::default(), Vec::new());
+    let mut column = Column::default();
+    let mut list = Vec::new();
     for (gap, value) in gaps {
         list.resize(list.len() + gap, None);
         column.pad_sparse(list.len());

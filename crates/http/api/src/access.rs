@@ -15,7 +15,8 @@ const READINESS_PROBE: &str = "farad-readiness";
 
 /// Farad's own probes are not logged: one every few seconds would fill the log.
 pub fn is_health_check<B>(request: &Request<B>) -> bool {
-    let (path, agent) = (request.uri().path(), request.headers().get(USER_AGENT));
+    let path = request.uri().path();
+    let agent = request.headers().get(USER_AGENT);
     agent.is_some_and(|agent| {
         path.ends_with("/ping") && agent == HEALTH_CHECK || path == "/ready" && agent == READINESS_PROBE
     })

@@ -138,7 +138,8 @@ mod tests {
     fn connections_count_by_host() {
         let clients = Clients::new(ClientLimits { connections: 2, requests: 0 }, 0);
         let connect = |text: &str| clients.connect(address(text));
-        let (one, other) = (connect("10.0.0.1"), connect("::ffff:10.0.0.1"));
+        let one = connect("10.0.0.1");
+        let other = connect("::ffff:10.0.0.1");
         assert!(one.is_some() && other.is_some() && connect("10.0.0.1").is_none());
         assert!(connect("10.0.0.2").is_some(), "others have their own");
         drop(one);

@@ -8,7 +8,8 @@ pub struct BadPattern;
 pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
     let pattern: Vec<char> = pattern.chars().collect();
     let name: Vec<char> = name.chars().collect();
-    let (mut p, mut n) = (0, 0);
+    let mut p = 0;
+    let mut n = 0;
     // The positions to go back to when the last star must take one more character.
     let mut star: Option<(usize, usize)> = None;
     loop {

@@ -52,7 +52,8 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     let path = parts.uri.path();
     let is_silent = permissions::resource(path) == permissions::WRITE || pages::is_typing(path);
     let place = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
-    let (client, session) = (client.address(), parts.extensions.get::<Session>().cloned());
+    let client = client.address();
+    let session = parts.extensions.get::<Session>().cloned();
     let signed_on = parts.extensions.get::<SignedOn>().copied();
     let mut response = next.run(Request::from_parts(parts, body)).await;
     let (Some(user), Some((method, path))) = (user, place) else { return response };
@@ -186,11 +187,12 @@ fn subscriber(server: &Server, parts: &Parts, token: &str) -> Result<Arc<User>, 
 /// Checks the user's permissions. The user is recorded even if they fail, for the log and so that logging out works.
 fn permit(client: &Client, user: Arc<User>, method: &Method, path: &str) -> Result<Arc<User>, AuthError> {
     client.set_user(user.clone());
-    let checked = permissions::check(&user, method, path).map_err(|error| match pages::is_page(path) {
-        true => {
+    let checked = permissions::check(&user, method, path).map_err(|error| {
+        if pages::is_page(path) {
             format!("{} may not use the console: this needs the permission read_api or on_call", user.name)
+        } else {
+            error
         }
-        false => error,
     });
     checked.map(|()| user).map_err(AuthError::Forbidden)
 }

@@ -80,7 +80,8 @@ impl LivePages {
         M: Future<Output = Option<String>> + Send,
     {
         let place = self.places.take(client)?;
-        let (now, stopped) = (Instant::now(), self.stopped.subscribe());
+        let now = Instant::now();
+        let stopped = self.stopped.subscribe();
         let pause_min = self.pause_min;
         let page = Page {
             make,
@@ -138,7 +139,8 @@ where
 /// Waiting for a slow member costs nothing, and must not delay the update that brings its response.
 async fn with_cpu_time<T>(future: impl Future<Output = T>) -> (T, Duration) {
     let thread_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
-    let (mut future, mut total) = (pin!(future), Duration::ZERO);
+    let mut future = pin!(future);
+    let mut total = Duration::ZERO;
     let measured = poll_fn(|context| {
         let begun = thread_time();
         let polled = future.as_mut().poll(context);
@@ -162,7 +164,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_changes_are_sent() {
-        let (pages, made) = (LivePages::new(Duration::ZERO), Arc::new(AtomicUsize::new(0)));
+        let pages = LivePages::new(Duration::ZERO);
+        let made = Arc::new(AtomicUsize::new(0));
         let count = made.clone();
         let make = move || {
             let number = count.fetch_add(1, Relaxed);

@@ -87,8 +87,12 @@ impl LoadDir {
 
 impl Load<'_> {
     fn new<'e>(jobs: &'e Jobs, root: &'e Path, restores: bool) -> Load<'e> {
-        let (defined, left, done) = (BTreeMap::new(), Vec::new(), Vec::new());
-        let (turn, failed, warnings) = (Instant::now(), Vec::new(), Vec::new());
+        let defined = BTreeMap::new();
+        let left = Vec::new();
+        let done = Vec::new();
+        let turn = Instant::now();
+        let failed = Vec::new();
+        let warnings = Vec::new();
         Load {
             engine: &jobs.engine,
             jobs,
@@ -186,7 +190,9 @@ impl Load<'_> {
     async fn load(&mut self, file: &File) -> Result<(), String> {
         let mut warnings = Vec::new();
         let content = define::parse(self.root, file, &mut warnings);
-        warnings.into_iter().for_each(|warning| self.warn(&file.path, warning));
+        for warning in warnings {
+            self.warn(&file.path, warning);
+        }
         let content = content?;
         let definition = content.definition();
         if let Some(other) = self.defined.get(&definition).filter(|other| ***other != *file.path) {
@@ -233,7 +239,8 @@ impl Load<'_> {
 
     /// Notes the definitions of the files that are gone.
     fn find_gone(&mut self, contents: &Contents) {
-        let (member, catalog) = (self.engine.member_id(), self.engine.catalog());
+        let member = self.engine.member_id();
+        let catalog = self.engine.catalog();
         let known = catalog.load_dir();
         for (path, definition) in known.seen_by(member).filter(|(path, _)| contents.is_gone(path)) {
             match known.freshness(member, path, MISSING) {

@@ -240,7 +240,8 @@ pub struct Lines {
 impl Lines {
     /// Adds the lines of the other members until the stream is over.
     pub fn add_others(&self, engine: &Arc<Engine>, query: LogQuery) {
-        let (engine, buffer) = (Arc::downgrade(engine), Arc::downgrade(&self.buffer));
+        let engine = Arc::downgrade(engine);
+        let buffer = Arc::downgrade(&self.buffer);
         tokio::spawn(async move {
             while let Some(engine) = engine.upgrade() {
                 let lines = engine.other_log_lines(&query).await;
@@ -296,7 +297,9 @@ mod tests {
         let mut lines =
             streams.open([0; 4].into(), Filter::new(BTreeMap::new()), ToString::to_string).unwrap();
         let long = "x".repeat(BUFFER_BYTES_MAX / 4);
-        (0..10).for_each(|_| publish(&streams, &long));
+        for _ in 0..10 {
+            publish(&streams, &long);
+        }
         let mut next =
             || lines.next().now_or_never().flatten().map(|line| String::from_utf8(line.into()).unwrap());
         for _ in 0..3 {

@@ -78,7 +78,8 @@ impl Route {
     /// Adds an operation of the same handler. The methods below describe the last one.
     pub(crate) fn also(mut self, path: &'static str, summary: &'static str) -> Route {
         assert_eq!(pattern_of(path), self.pattern, "{path} would not reach this route");
-        let (request, error) = (Content::Nothing, json::<api_types::Error>());
+        let request = Content::Nothing;
+        let error = json::<api_types::Error>();
         self.operations.push(Operation { path, summary, query: "", request, responses: Vec::new(), error });
         self
     }

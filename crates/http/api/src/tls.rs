@@ -80,7 +80,8 @@ impl TlsSettings {
         let number = |version: &str, default| {
             version.chars().last().and_then(|last| last.to_digit(10)).unwrap_or(default)
         };
-        let (min, max) = (number(&self.min_version, 2), number(&self.max_version, 3));
+        let min = number(&self.min_version, 2);
+        let max = number(&self.max_version, 3);
         let versions = [(2, &TLS12), (3, &TLS13)].into_iter();
         let versions: Vec<_> = versions
             .filter(|(version, _)| (min..=max).contains(version))

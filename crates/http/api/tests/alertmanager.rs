@@ -11,7 +11,8 @@ async fn amtool(server: &Fixture, args: &[&str]) -> String {
     command.arg(format!("--alertmanager.url=http://{}", server.address)).args(args);
     let output = tokio::task::spawn_blocking(move || command.output()).await.expect("no panic");
     let output = output.expect("amtool starts");
-    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{args:?}: {out}{err}");
     out.trim().to_owned()
 }
@@ -97,7 +98,8 @@ async fn no_label_name_is_special() {
 #[tokio::test(flavor = "multi_thread")]
 async fn annotations_and_the_generator_url_are_returned() {
     let server = Fixture::start(0).await;
-    let (source, runbook) = ("http://prometheus.example/graph", "http://runbooks.example/down");
+    let source = "http://prometheus.example/graph";
+    let runbook = "http://runbooks.example/down";
     // The second is a renewal with other annotations.
     for (summary, end) in [("first", "2100-01-01T00:00:00Z"), (&"long ".repeat(1000), "2100-01-02T00:00:00Z")]
     {

@@ -41,7 +41,8 @@ async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: 
     stream.write_all(head.as_bytes()).await.expect("sent");
     stream.write_all(body.as_bytes()).await.expect("sent");
     let mut buffer = [0; 8 << 10];
-    let (mut read, mut status) = (0, 0);
+    let mut read = 0;
+    let mut status = 0;
     while let Ok(bytes @ 1..) = stream.read(&mut buffer).await {
         if read == 0 {
             status = std::str::from_utf8(&buffer[9..12])

@@ -156,14 +156,16 @@ fn every_route_of_kapacitor_has_a_case() {
         let text = read(file);
         let fits = |path: &str| {
             let path = path.split('?').next().unwrap_or_default();
-            let (parts, wanted) = (path.split('/'), pattern.split('/'));
+            let parts = path.split('/');
+            let wanted = pattern.split('/');
             // Words in capitals stand for any part.
             parts.clone().count() == wanted.clone().count()
                 && parts.zip(wanted).all(|(part, wanted)| part == wanted || is_name(wanted))
         };
-        let found = match file.ends_with(".md") {
-            true => cases(&text).iter().any(|case| case.method == method && fits(&case.path)),
-            false => text.contains(pattern.rsplit('/').find(|part| !is_name(part)).unwrap_or_default()),
+        let found = if file.ends_with(".md") {
+            cases(&text).iter().any(|case| case.method == method && fits(&case.path))
+        } else {
+            text.contains(pattern.rsplit('/').find(|part| !is_name(part)).unwrap_or_default())
         };
         assert!(found, "{file} has no {method} {pattern}");
     }

@@ -74,7 +74,8 @@ async fn long_scripts_of_one_client_do_not_hold_up_another() {
     );
     let mut stream = server.connect_elsewhere().await;
     stream.write_all(request.as_bytes()).await.expect("sent");
-    let (mut defined, mut answered) = (pin!(read_one(&mut stream)), 1);
+    let mut defined = pin!(read_one(&mut stream));
+    let mut answered = 1;
     let status = loop {
         tokio::select! {
             biased;

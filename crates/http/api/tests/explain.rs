@@ -116,7 +116,8 @@ async fn pending_and_dropped() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_inhibited_alert_is_marked_until_its_inhibitor_recovers() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (server, file) = (Fixture::start(0).await, dir.path().join("events"));
+    let server = Fixture::start(0).await;
+    let file = dir.path().join("events");
     let alert = |name: &str| {
         format!(
             "stream|from().measurement('{name}').groupBy('host')|alert().id('{name}').crit(lambda: \"v\" > 1)"

@@ -71,7 +71,8 @@ async fn telegrafs_output_for_influxdb_2() {
 #[tokio::test(flavor = "multi_thread")]
 async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
     let server = Fixture::start(0).await;
-    let (script, dbrps) = ("stream|from().groupBy('case')|httpOut('x')", json!([{"db": "d", "rp": "r"}]));
+    let script = "stream|from().groupBy('case')|httpOut('x')";
+    let dbrps = json!([{"db": "d", "rp": "r"}]);
     let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": dbrps});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
     // Each timestamp is 1,000,000 seconds, which only the given precision can tell.
@@ -93,10 +94,8 @@ async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
 #[tokio::test(flavor = "multi_thread")]
 async fn influxdb_3_writes_are_partial_by_default() {
     let server = Fixture::start(0).await;
-    let (body, detail) = (
-        "m v=1\ncpu\n",
-        json!({"error_message": "unable to parse 'cpu': missing fields", "line_number": 2, "original_line": "cpu"}),
-    );
+    let body = "m v=1\ncpu\n";
+    let detail = json!({"error_message": "unable to parse 'cpu': missing fields", "line_number": 2, "original_line": "cpu"});
     for (query, error, data, points) in [
         ("db=d&accept_partial=false", "parsing failed for write_lp endpoint", detail.clone(), 0),
         ("db=d", "partial write of line protocol occurred", json!([detail]), 1),

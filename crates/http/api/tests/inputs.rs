@@ -19,7 +19,8 @@ fn snappy(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn varint(number: usize) -> Vec<u8> {
-    let (low, rest) = (number as u8 & 0x7f, number >> 7);
+    let low = number as u8 & 0x7f;
+    let rest = number >> 7;
     if rest == 0 { vec![low] } else { [vec![low | 0x80], varint(rest)].concat() }
 }
 
@@ -95,7 +96,8 @@ async fn the_same_body_or_key_reaches_each_database_once() {
     let server = Fixture::start(1 << 20).await;
     let places = [("a", "x"), ("b", "x"), ("b", "y")];
     for (db, rp) in places {
-        let (id, dbrps) = (format!("{db}{rp}"), json!([{"db": db, "rp": rp}]));
+        let id = format!("{db}{rp}");
+        let dbrps = json!([{"db": db, "rp": rp}]);
         let task =
             json!({"id": id, "script": "stream|from()|httpOut('x')", "status": "enabled", "dbrps": dbrps});
         assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
@@ -168,12 +170,14 @@ fn gauge(attribute_bytes: usize, points: usize) -> Vec<u8> {
 async fn otlp_accepts_deflate_unless_it_is_truncated_or_too_large() {
     let server = Fixture::start(1 << 20).await;
     let deflated = |attribute_bytes: usize| {
-        let (gzip, mut body) = (gauge(attribute_bytes, 1), Vec::new());
+        let gzip = gauge(attribute_bytes, 1);
+        let mut body = Vec::new();
         let mut encoder = ZlibEncoder::new(GzDecoder::new(&gzip[..]), Compression::fast());
         std::io::copy(&mut encoder, &mut body).expect("valid gzip");
         body
     };
-    let (small, large) = (deflated(1), deflated(2 << 20));
+    let small = deflated(1);
+    let large = deflated(2 << 20);
     for (body, status, points) in
         [(&small[..small.len() - 1], 400, 0), (&large[..], 413, 0), (&small[..], 200, 1)]
     {

@@ -32,7 +32,8 @@ struct Member {
 
 impl Member {
     async fn open(change: impl FnOnce(&mut Options)) -> Member {
-        let (data, files) = (test_support::data_dir(), tempfile::tempdir().expect("a folder"));
+        let data = test_support::data_dir();
+        let files = tempfile::tempdir().expect("a folder");
         let mut options = Options { shards: 2, workers: 1, ..Options::new(&data) };
         change(&mut options);
         let data_dir = DataDir::open(&data).expect("a data directory");

@@ -15,7 +15,8 @@ const PING: &[u8] = b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: localhost\r\nConn
 /// Writes a new certificate and its key. With an empty name for the key, both are in one file.
 fn write(folder: &Path, certificate: &str, key: &str) -> CertificateDer<'static> {
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate");
-    let (pem, secret) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let pem = made.cert.pem();
+    let secret = made.signing_key.serialize_pem();
     let mut texts = vec![(certificate, format!("{pem}{secret}"))];
     if !key.is_empty() {
         texts = vec![(certificate, pem.clone()), (key, secret)];
@@ -41,7 +42,8 @@ async fn ping(server: &Fixture, trusted: &CertificateDer<'static>) -> std::io::R
 fn load(folder: &Path, certificate: &str, key: &str) -> Result<Arc<Tls>, String> {
     let path = |name: &str| if name.is_empty() { name.into() } else { folder.join(name) };
     let names = ["[http] https-certificate", "[http] https-private-key"];
-    let (certificate, key) = (path(certificate), path(key));
+    let certificate = path(certificate);
+    let key = path(key);
     let settings = TlsSettings { names, certificate, key, ..TlsSettings::default() };
     settings.load().map(Arc::new)
 }

@@ -130,7 +130,8 @@ async fn guesses_with_new_names_do_not_hold_up_others() {
     let (done, mut answers) = tokio::sync::mpsc::unbounded_channel();
     let guesses: Vec<_> = (0..64)
         .map(|name| {
-            let (server, done) = (server.clone(), done.clone());
+            let server = server.clone();
+            let done = done.clone();
             tokio::spawn(async move {
                 let _ = done.send(server.get(&format!("/kapacitor/v1/tasks?u=u{name}&p=x")).await.status);
             })
@@ -143,5 +144,7 @@ async fn guesses_with_new_names_do_not_hold_up_others() {
     }
     let lines: String = (0..20_000).map(|number| format!("m,host=h{number} v=1\n")).collect();
     assert_eq!(server.post("/write?db=d&u=admin&p=secret", &lines).await.status, 204);
-    guesses.iter().for_each(|guess| guess.abort());
+    for guess in guesses.iter() {
+        guess.abort();
+    }
 }

@@ -21,7 +21,8 @@ async fn warnings(server: &Fixture, method: &str, path: &str, body: &Value) -> V
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_that_is_switched_off() {
     let server = Fixture::start(0).await;
-    let (task, handlers) = ("/kapacitor/v1/tasks/t", "/kapacitor/v1/alerts/topics/cpu/handlers");
+    let task = "/kapacitor/v1/tasks/t";
+    let handlers = "/kapacitor/v1/alerts/topics/cpu/handlers";
     let new = json!({"id": "t", "script": SCRIPT});
     assert_eq!(warnings(&server, "POST", "/kapacitor/v1/tasks", &new).await, json!([OFF]), "disabled");
     assert_eq!(warnings(&server, "PATCH", task, &json!({"status": "enabled"})).await, json!([OFF]));

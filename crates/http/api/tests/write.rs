@@ -232,7 +232,8 @@ async fn writes_after_the_stop_are_to_be_tried_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_that_never_fits_into_the_memory_is_too_large() {
     let server = Fixture::start_limited(0, 100_000, u64::MAX).await;
-    let (long, lines) = (format!("m v=\"{}\"", "x".repeat(200_000)), "m v=1\n".repeat(10_000));
+    let long = format!("m v=\"{}\"", "x".repeat(200_000));
+    let lines = "m v=1\n".repeat(10_000);
     for (path, body) in [("/write?db=d", &long), ("/write?db=d", &lines), ("/api/v1/prom/write?db=d", &long)]
     {
         let answer = server.post(path, body).await;

@@ -53,7 +53,8 @@ impl Enterprise {
     }
 
     fn remember(&self, user: MetaUser, hash: Option<String>) -> Known {
-        let (now, databases) = (Instant::now(), Arc::new(written(&user)));
+        let now = Instant::now();
+        let databases = Arc::new(written(&user));
         let user = Arc::new(converted(user));
         let checked = hash.map(|hash| Arc::new(User { hash, ..User::clone(&user) }));
         let new = Known { user, checked, databases, until: now + self.expiration };
@@ -93,7 +94,8 @@ impl Enterprise {
         {
             return Ok(());
         }
-        let (name, database) = (tick::quote(&user.name), tick::quote(database));
+        let name = tick::quote(&user.name);
+        let database = tick::quote(database);
         Err(AuthError::Unauthenticated(format!(
             "{name} user is not authorized to write to database {database}"
         )))

@@ -242,9 +242,10 @@ impl Oidc {
             .set_token_uri(TokenUrl::from_url(metadata.token_endpoint.clone()))
             .set_auth_type(if needs_body { AuthType::RequestBody } else { AuthType::BasicAuth })
             .set_redirect_uri(redirect);
-        Ok(match client_secret.is_empty() {
-            true => client,
-            false => client.set_client_secret(ClientSecret::new(client_secret.clone())),
+        Ok(if client_secret.is_empty() {
+            client
+        } else {
+            client.set_client_secret(ClientSecret::new(client_secret.clone()))
         })
     }
 
@@ -326,7 +327,9 @@ mod tests {
             ("http://id.example", "farad", "", "auth.oidc-issuer: must be an https URL"),
             ("https://id.example", "farad", "https://farad.example/", "auth.oidc-redirect-url"),
         ] {
-            let (issuer, client_id, redirect_url) = (issuer.into(), client_id.into(), redirect_url.into());
+            let issuer = issuer.into();
+            let client_id = client_id.into();
+            let redirect_url = redirect_url.into();
             let settings = OidcSettings { issuer, client_id, redirect_url, ..OidcSettings::default() };
             let error = Oidc::new(settings).expect_err(expected);
             assert!(error.contains(expected), "{error}");
@@ -336,7 +339,8 @@ mod tests {
     #[test]
     fn only_verified_addresses_of_an_allowed_domain_sign_on() {
         use serde_json::json;
-        let (own, google) = ("https://id.example", "https://accounts.google.com");
+        let own = "https://id.example";
+        let google = "https://accounts.google.com";
         for (issuer, claims, is_allowed) in [
             (own, json!({ "email": "ann@Example.com", "email_verified": true }), true),
             (own, json!({ "email": "ann@example.com", "email_verified": false }), false),

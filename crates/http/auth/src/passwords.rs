@@ -118,10 +118,8 @@ impl Passwords {
         }
         logins.pause(&next).await;
         let strangers = self.logins((address, None));
-        let mut next_stranger = match logins.is_known.load(Relaxed) {
-            true => None,
-            false => Some(strangers.turn().await?),
-        };
+        let mut next_stranger =
+            if logins.is_known.load(Relaxed) { None } else { Some(strangers.turn().await?) };
         if let Some(next) = &next_stranger {
             strangers.pause(next).await;
         }
@@ -136,7 +134,8 @@ impl Passwords {
         let right = user.filter(|_| is_right);
         match right {
             Some(user) => {
-                let (now, tag) = (Instant::now(), self.tag(user, password));
+                let now = Instant::now();
+                let tag = self.tag(user, password);
                 let mut right = self.right.lock();
                 right.retain(|_, (_, until)| now < *until);
                 right.insert(user.name.clone(), (tag, now + self.cache_expiration));
@@ -184,7 +183,8 @@ impl Passwords {
 
 impl Logins {
     fn new(free: u32) -> Logins {
-        let (failed, is_known) = (AtomicU32::new(0), AtomicBool::new(false));
+        let failed = AtomicU32::new(0);
+        let is_known = AtomicBool::new(false);
         Logins { failed, free, is_known, next: Mutex::new(Instant::now()) }
     }
 
@@ -234,7 +234,8 @@ mod tests {
     async fn guesses_are_slowed_and_others_are_not() {
         let passwords = Passwords::new(4, Duration::from_secs(600));
         let ann = user(&passwords, "right");
-        let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
+        let here = IpAddr::from([10, 0, 0, 1]);
+        let there = IpAddr::from([10, 0, 0, 2]);
         let begun = Instant::now();
         for guess in ["", "wrong", "Right"] {
             assert!(!passwords.verify(Some(&ann), "ann", guess, here).await.expect("its turn"));
@@ -253,7 +254,8 @@ mod tests {
     async fn new_names_do_not_help() {
         let passwords = Passwords::new(4, Duration::ZERO);
         let ann = user(&passwords, "right");
-        let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
+        let here = IpAddr::from([10, 0, 0, 1]);
+        let there = IpAddr::from([10, 0, 0, 2]);
         assert!(passwords.verify(Some(&ann), "ann", "right", here).await.expect("its turn"));
         for name in 0..NAMES_MAX + 3 {
             assert!(!passwords.verify(None, &name.to_string(), "", here).await.expect("its turn"));

@@ -33,8 +33,8 @@ pub fn parse<'n>(names: impl IntoIterator<Item = &'n str>) -> Result<BTreeSet<Pe
             None if name == "all" => permissions.extend(ALL),
             None if name == "none" => {}
             None => {
-                let (name, known) =
-                    (tick::quote(name), NAMES.map(|(known, _)| tick::quote(known)).join(", "));
+                let name = tick::quote(name);
+                let known = NAMES.map(|(known, _)| tick::quote(known)).join(", ");
                 return Err(format!("unknown permission {name}; there are \"none\", {known} and \"all\""));
             }
         }

@@ -114,7 +114,8 @@ impl Session {
     fn verified(self, token: &str, key: &hmac::Key, now: Time) -> Option<Session> {
         let (text, tag) = token.rsplit_once('.')?;
         let mut times = text.split('.').map(str::parse);
-        let (begun, until) = (times.next()?.ok()?, times.next()?.ok()?);
+        let begun = times.next()?.ok()?;
+        let until = times.next()?.ok()?;
         let tag = BASE64_URL_SAFE_NO_PAD.decode(tag).ok()?;
         hmac::verify(key, self.signed(text).as_bytes(), &tag).ok()?;
         (now < until).then_some(Session { begun, until, ..self })

@@ -92,7 +92,8 @@ pub fn class(level: Level) -> String {
 }
 
 pub fn alerts(alerts: &Alerts) -> Markup {
-    let (total, query) = (alerts.counts.iter().sum::<usize>(), &alerts.query);
+    let total = alerts.counts.iter().sum::<usize>();
+    let query = &alerts.query;
     let hides = query.get("handled") == "hide";
     html! {
         div.heading {
@@ -174,7 +175,8 @@ pub(crate) fn label((key, value): &(String, String), query: &Query, search: &str
 }
 
 fn group(group: &Group, alerts: &Alerts) -> Markup {
-    let (total, name) = (group.counts.iter().sum::<usize>(), short(&group.name, 100));
+    let total = group.counts.iter().sum::<usize>();
+    let name = short(&group.name, 100);
     let shared = group.shared.iter().filter(|(key, _)| key != alerts.query.get("by"));
     html! {
         section data-key=(shown(&group.name)) {
@@ -214,7 +216,8 @@ fn has_number(text: &str, value: &str) -> bool {
 }
 
 fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Markup {
-    let (title, address) = (alert.title(), alert.address());
+    let title = alert.title();
+    let address = alert.address();
     let is_new = |tag: &&(String, String)| {
         !group.shared.contains(tag) && tag.0 != alerts.query.get("by") && !mentions(&title, &tag.1)
     };

@@ -23,7 +23,8 @@ pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
     let (width, height) = SPARK;
     let step = width / points.len().max(1) as f32;
     let top = |values: &[f32]| values.iter().copied().fold(0.0, f32::max).max(1.0);
-    let (highest, most_errors) = (top(points), top(errors));
+    let highest = top(points);
+    let most_errors = top(errors);
     // Writing to a String cannot fail, here and below.
     let y = |value: Option<&f32>| height - value.unwrap_or(&0.0) / highest * (height - 1.0);
     let mut area = format!("M0 {height}L0 {:.1}", y(points.first()));

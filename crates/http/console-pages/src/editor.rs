@@ -46,7 +46,9 @@ pub fn editor(script: &str, problems: &[Problem], check: &str, is_read_only: boo
 pub fn highlighted(script: &str) -> Markup {
     let script =
         if script.len() <= HIGHLIGHTED_BYTES_MAX { script.replace("\r\n", "\n") } else { String::new() };
-    let (mut parts, mut end, mut before) = (Vec::new(), 0, TokenKind::Eof);
+    let mut parts = Vec::new();
+    let mut end = 0;
+    let mut before = TokenKind::Eof;
     for token in tick::tokens(&script) {
         let class = match (token.kind, std::mem::replace(&mut before, token.kind)) {
             (TokenKind::Comment, _) => "comment",
@@ -57,7 +59,8 @@ pub fn highlighted(script: &str) -> Markup {
             (TokenKind::Ident, TokenKind::Pipe | TokenKind::At) => "c0",
             _ => continue,
         };
-        let (start, stop) = (token.span.start as usize, token.span.end as usize);
+        let start = token.span.start as usize;
+        let stop = token.span.end as usize;
         if let (Some(plain), Some(text)) = (script.get(end..start), script.get(start..stop)) {
             parts.push((plain, class, text));
             end = stop;

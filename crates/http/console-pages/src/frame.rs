@@ -91,14 +91,16 @@ fn assets() -> impl Iterator<Item = &'static Asset> {
 
 /// A number for the content of all assets: FNV-1a.
 const VERSION: u32 = {
-    let (mut hash, mut file) = (0x811c_9dc5_u32, 0);
+    let mut hash = 0x811c_9dc5_u32;
+    let mut file = 0;
     while file < SCRIPTS.len() + 2 {
         let content = match file {
             0 => STYLE.content,
             1 => ICON.content,
             _ => SCRIPTS[file - 2].content,
         };
-        let (bytes, mut at) = (content.as_bytes(), 0);
+        let bytes = content.as_bytes();
+        let mut at = 0;
         while at < bytes.len() {
             hash = (hash ^ bytes[at] as u32).wrapping_mul(0x0100_0193);
             at += 1;

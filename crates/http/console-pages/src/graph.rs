@@ -146,7 +146,8 @@ fn draw_edge((parent, child, path): &(usize, usize, Vec<f32>), layout: &Layout, 
     let mut line = format!("M{} {}", columns[0], top(first) + HEIGHT);
     for (at, pair) in columns.windows(2).enumerate() {
         // Down through the row that it passes, then over to the next column.
-        let (from, to) = (top(first + at) + HEIGHT, top(first + at + 1));
+        let from = top(first + at) + HEIGHT;
+        let to = top(first + at + 1);
         let middle = f32::midpoint(from, to);
         line.push_str(&format!("V{from}C{} {middle} {} {middle} {} {to}", pair[0], pair[1], pair[1]));
     }

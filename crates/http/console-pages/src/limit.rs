@@ -64,8 +64,10 @@ mod tests {
 
     #[test]
     fn what_is_typed_fits_the_field_or_is_refused() {
-        let (float, int, truth, text) =
-            (Value::Float(1.0), Value::Int(1), Value::Bool(true), Value::str("x"));
+        let float = Value::Float(1.0);
+        let int = Value::Int(1);
+        let truth = Value::Bool(true);
+        let text = Value::str("x");
         for (typed, field, expected) in [
             ("90", &float, "90.0"),
             (" 7.5 ", &float, "7.5"),

@@ -130,7 +130,8 @@ fn latest(node: &Node, mut points: Vec<Point<'_>>, chosen: &[String]) -> Markup 
 
 /// The groups are links rather than a form, since the list changes while the page is open.
 fn charts(node: &Node, plots: &[Plot], chosen: &[String]) -> Markup {
-    let (groups, query) = (plots::groups(plots), &node.query);
+    let groups = plots::groups(plots);
+    let query = &node.query;
     html! {
         div {
             @if !chosen.is_empty() {

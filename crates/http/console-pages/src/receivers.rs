@@ -83,7 +83,8 @@ pub fn handler_address(topic: &str, id: &str) -> String {
 }
 
 pub fn receivers(list: &Receivers) -> Markup {
-    let (text, receiver) = (list.query.get("q"), list.query.get("receiver"));
+    let text = list.query.get("q");
+    let receiver = list.query.get("receiver");
     let is_filtered = !text.is_empty() || !receiver.is_empty();
     html! {
         div.heading {

@@ -58,8 +58,8 @@ fn state(state: State, count: Option<usize>) -> Markup {
 }
 
 pub fn groups(task: &str, groups: &Groups) -> Markup {
-    let (total, search) =
-        (groups.counts.iter().map(|(_, count)| count).sum::<usize>(), groups.query.get("q"));
+    let total = groups.counts.iter().map(|(_, count)| count).sum::<usize>();
+    let search = groups.query.get("q");
     let has_titles = groups.shown.windows(2).any(|pair| pair[0].title != pair[1].title);
     html! {
         div.heading {

@@ -75,7 +75,8 @@ impl Start {
     }
 
     fn checked(&self) -> (Option<Rule>, Errors) {
-        let (query, mut errors) = (&self.query, Errors::default());
+        let query = &self.query;
+        let mut errors = Errors::default();
         let rule = self.chosen().and_then(|measurement| {
             let rule = match self.template() {
                 Some(template) if library::is_sent(query) => {
@@ -243,7 +244,8 @@ fn enable(start: &Start, rule: &Rule) -> Markup {
     let (id, script) =
         start.draft.as_ref().map_or((&rule.id, &rule.script), |draft| (&draft.id, &draft.script));
     let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
-    let (action, is_edited) = (start.query.on(&["start"]), script.trim() != rule.script.trim());
+    let action = start.query.on(&["start"]);
+    let is_edited = script.trim() != rule.script.trim();
     html! {
         h2 { "Preview and enable" }
         form id=(FORM) method="post" action={ (action) "#next" } data-auto[start.is_retained] data-unsaved[is_edited] {

@@ -121,7 +121,8 @@ fn readers(tasks: &[String]) -> Markup {
 }
 
 pub fn table(table: &Table) -> Markup {
-    let (path, filter) = (["tables", table.name.as_str()], table.query.get("q"));
+    let path = ["tables", table.name.as_str()];
+    let filter = table.query.get("q");
     let query = Query(vec![("q".to_owned(), filter.to_owned())]);
     let here = page(&path, &[("q", filter), ("page", table.query.get("page"))]);
     html! {

@@ -32,7 +32,8 @@ pub struct Target {
 }
 
 pub fn targets(targets: &Targets) -> Markup {
-    let (query, up) = (&targets.query, targets.total - targets.down);
+    let query = &targets.query;
+    let up = targets.total - targets.down;
     html! {
         div.heading {
             h1 { "Scrape targets" }

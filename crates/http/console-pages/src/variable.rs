@@ -141,8 +141,10 @@ impl Variable {
     }
 
     fn input(&self, form: &Query, is_read_only: bool) -> Markup {
-        let (name, text) = (self.parameter(), self.typed(form).unwrap_or_else(|| self.text.clone()));
-        let (about, is_read_only) = (format!("about-{}", self.name), is_read_only || !self.is_editable);
+        let name = self.parameter();
+        let text = self.typed(form).unwrap_or_else(|| self.text.clone());
+        let about = format!("about-{}", self.name);
+        let is_read_only = is_read_only || !self.is_editable;
         html! {
             div.variable {
                 label for=(name) { code { (shown(&self.name)) } }

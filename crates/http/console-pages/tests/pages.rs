@@ -71,7 +71,9 @@ fn alerts() -> Markup {
 }
 
 fn change() -> console_pages::history::Change {
-    let (from, to, remarks) = (Level::Ok, Level::Info, vec![evil()]);
+    let from = Level::Ok;
+    let to = Level::Info;
+    let remarks = vec![evil()];
     console_pages::history::Change {
         id: evil(),
         topic: evil(),
@@ -86,7 +88,8 @@ fn change() -> console_pages::history::Change {
 }
 
 fn history() -> Markup {
-    let (problems, shown) = (vec![evil()], vec![change()]);
+    let problems = vec![evil()];
+    let shown = vec![change()];
     let history = console_pages::history::History {
         query: query(),
         search: evil(),
@@ -100,7 +103,11 @@ fn history() -> Markup {
 
 fn alert() -> Markup {
     let lines = vec![chart::Line { name: evil(), points: vec![(1, 1.0), (1_000_000_000, 2.0)] }];
-    let (topic, handler, name, status, error) = (evil(), evil(), evil(), evil(), evil());
+    let topic = evil();
+    let handler = evil();
+    let name = evil();
+    let status = evil();
+    let error = evil();
     let page = console_pages::alert::alert(&console_pages::alert::Detail {
         alert: row(),
         since: 1,
@@ -136,7 +143,8 @@ fn trend() -> Trend {
 fn tasks() -> Markup {
     let row = Row { id: evil(), state: State::Fails, error: evil(), trend: trend() };
     let templates = vec![evil()];
-    let (counts, shown) = ([1, 2, 3], vec![row]);
+    let counts = [1, 2, 3];
+    let shown = vec![row];
     console_pages::tasks::tasks(&Tasks {
         query: query(),
         counts,
@@ -204,7 +212,8 @@ fn why() -> Markup {
         time: Some(time.to_owned()),
     };
     let steps = vec![api_types::Step { time: None, ..step.clone() }, step];
-    let (group, notes) = (BTreeMap::from([(evil(), evil())]), vec![evil()]);
+    let group = BTreeMap::from([(evil(), evil())]);
+    let notes = vec![evil()];
     let why = api_types::Why { task: evil(), alert: evil(), group, steps, notes, ..Default::default() };
     console_pages::why::why(&console_pages::why::Question {
         query: query(),
@@ -225,8 +234,11 @@ fn noisy() -> Markup {
 }
 
 fn targets() -> Markup {
-    let (scraper, address, member, error, tags) =
-        (evil(), evil(), evil(), evil(), vec![(evil(), format!("a{EVIL}"))]);
+    let scraper = evil();
+    let address = evil();
+    let member = evil();
+    let error = evil();
+    let tags = vec![(evil(), format!("a{EVIL}"))];
     let shown =
         vec![console_pages::targets::Target { scraper, address, tags, member, time: 1, nanos: 1, error }];
     console_pages::targets::targets(&console_pages::targets::Targets {
@@ -310,7 +322,9 @@ fn node(history: Option<Result<History, String>>) -> Markup {
         values: vec![vec![Some(Value::Time(5)), Some(Value::str(EVIL)), Some(Value::Float(1.5))]],
     };
     let names = || vec![evil()];
-    let (parents, children, results) = (names(), names(), vec![(1, Arc::new(row))]);
+    let parents = names();
+    let children = names();
+    let results = vec![(1, Arc::new(row))];
     console_pages::node::node(&console_pages::node::Node {
         task: evil(),
         name: evil(),

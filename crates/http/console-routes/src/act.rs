@@ -30,7 +30,8 @@ impl Sent {
 
     /// Creates a task that runs. If it could not, nothing is made: the API would keep it with its error.
     async fn create(&self, id: &str, script: &str, dbrps: &[Dbrp]) -> Result<(), ApiError> {
-        let (actor, status) = (&self.actor, Status::Enabled);
+        let actor = &self.actor;
+        let status = Status::Enabled;
         let task = || NewTask {
             id: id.into(),
             script: script.into(),
@@ -54,8 +55,10 @@ impl Sent {
 
     /// Creates the task that the rule builder has written.
     async fn create_first(&self) -> Result<Reply, Reply> {
-        let (id, script) = (self.form.get("id").to_owned(), lines(self.form.get("script")));
-        let (mut refusal, mut tried) = (None, None);
+        let id = self.form.get("id").to_owned();
+        let script = lines(self.form.get("script"));
+        let mut refusal = None;
+        let mut tried = None;
         if self.form.get("do") == "try" {
             let task = unsaved(&id, Vec::new(), BTreeMap::new());
             tried = Some(self.try_script(&task, None, &script).await);
@@ -77,14 +80,16 @@ impl Sent {
     }
 
     async fn create_task(&self) -> Result<Reply, Reply> {
-        let (id, dbrp) = (self.form.get("id"), self.form.get("dbrp"));
+        let id = self.form.get("id");
+        let dbrp = self.form.get("dbrp");
         let text = lines(self.form.get("script"));
         let dbrps = match dbrp.split_once('.') {
             Some((db, rp)) => Ok(vec![Dbrp { db: db.into(), rp: rp.into() }]),
             None if dbrp.is_empty() => Ok(Vec::new()),
             None => Err(format!("Include the retention policy of {dbrp}, such as {dbrp}.autogen.")),
         };
-        let (vars, mut notice) = (BTreeMap::new(), String::new());
+        let vars = BTreeMap::new();
+        let mut notice = String::new();
         if self.form.get("do") == "try" {
             let tried = match dbrps {
                 Ok(dbrps) => self.try_script(&unsaved(id, dbrps, vars.clone()), None, &text).await,
@@ -107,7 +112,8 @@ impl Sent {
 
     /// The editor of a new task, as it was sent.
     fn new_task(&self, script: Script, tried: Option<Tried>) -> Reply {
-        let (id, dbrp) = (self.form.get("id").to_owned(), self.form.get("dbrp").to_owned());
+        let id = self.form.get("id").to_owned();
+        let dbrp = self.form.get("dbrp").to_owned();
         let trials = choices(&self.server, None);
         let may_change = self.asked.may_change;
         tasks::new(New { id, dbrp, script, trials, tried, may_change }).reply(&self.asked)
@@ -115,7 +121,8 @@ impl Sent {
 
     async fn change_task(&self, id: &str) -> Result<Reply, Reply> {
         let here = Reply::see_other(&page(&["tasks", id], &[]));
-        let (action, actor) = (self.form.get("do"), &self.actor);
+        let action = self.form.get("do");
+        let actor = &self.actor;
         if action == "delete" {
             actor.delete_task(id).await?;
             return Ok(Reply::see_other("/console/tasks"));

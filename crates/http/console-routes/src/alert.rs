@@ -28,7 +28,8 @@ const RELATED_MAX: usize = 8;
 const CHART_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    let (topic, id) = (asked.query.get("topic"), asked.query.get("id"));
+    let topic = asked.query.get("topic");
+    let id = asked.query.get("id");
     let permit = server.cpu.acquire().await;
     let found = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
@@ -59,12 +60,16 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
 /// The last nanoseconds of a chart.
 fn last(chart: &chart::Chart, nanos: i64) -> chart::Chart {
     let (mut chart, start) = (chart.clone(), chart.span().map_or(0, |(_, end)| end.saturating_sub(nanos)));
-    chart.lines.iter_mut().for_each(|line| line.points.retain(|(time, _)| *time >= start));
+    for line in chart.lines.iter_mut() {
+        line.points.retain(|(time, _)| *time >= start);
+    }
     chart
 }
 
 fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
-    let (catalog, now, merged) = (firing.catalog, firing.now, firing.merged(found));
+    let catalog = firing.catalog;
+    let now = firing.now;
+    let merged = firing.merged(found);
     let alerting::Alert { state, source, annotations, .. } = found.alert;
     let (condition, _) = firing.cause(found);
     let mut annotations: Map<String, Value> =
@@ -120,7 +125,9 @@ fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console_pages::alerts:
 
 /// The handlers of the alert's topics, and the receivers of its groups in the routing tree.
 fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
-    let (first, topics, lost) = (alert.first(), alert.topics(), alert.lost());
+    let first = alert.first();
+    let topics = alert.topics();
+    let lost = alert.lost();
     let explained = alert.alerting.explain(&first.state.id, now);
     let own = explained
         .iter()

@@ -38,7 +38,8 @@ pub async fn alerts(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> 
 }
 
 fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
-    let (search, by) = (Search::of(&asked.query), asked.query.get("by"));
+    let search = Search::of(&asked.query);
+    let by = asked.query.get("by");
     let hides = asked.query.get("handled") == "hide";
     let mut alerts =
         Alerts { query: asked.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
@@ -73,7 +74,9 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     let on_page = groups.iter_mut().skip(skipped - rows.start).take(LENGTH);
     let mut tags: BTreeSet<&str> = [by].into_iter().filter(|by| !by.is_empty()).collect();
     for (name, all) in on_page {
-        let (total, counts, shared) = (all.len(), counts(all), shared_tags(all));
+        let total = all.len();
+        let counts = counts(all);
+        let shared = shared_tags(all);
         let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
             (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
         };
@@ -102,7 +105,9 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
 /// By level, from INFO.
 fn counts(alerts: &[(Urgency, Found<'_>)]) -> [usize; 3] {
     let mut counts = [0; 3];
-    alerts.iter().for_each(|((_, Reverse(level), _), _)| counts[*level as usize - 1] += 1);
+    for ((_, Reverse(level), _), _) in alerts.iter() {
+        counts[*level as usize - 1] += 1;
+    }
     counts
 }
 
@@ -144,7 +149,9 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
     }
     let mut starts = first.char_indices().map(|(at, _)| &first[..at]).rev();
     let prefix = starts.find(|start| values.iter().all(|one| one.starts_with(start))).unwrap_or_default();
-    values.iter_mut().for_each(|one| *one = &one[prefix.len()..]);
+    for one in values.iter_mut() {
+        *one = &one[prefix.len()..];
+    }
     let first = &first[prefix.len()..];
     let mut ends = first.char_indices().map(|(at, _)| &first[at..]);
     let suffix = ends.find(|end| values.iter().all(|one| one.ends_with(end))).unwrap_or_default();
@@ -161,7 +168,8 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
 /// Matchers for the selected alerts. If their ids do not fit into one, the tags that they share stand for them, and the
 /// form's preview shows what else those match.
 fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
-    let (mut records, mut has_namesakes) = (Vec::new(), false);
+    let mut records = Vec::new();
+    let mut has_namesakes = false;
     for Selected { topic, id, task, .. } in alerts {
         let all = catalog.alerting().topics.with_id(topic, id);
         has_namesakes |= all.len() > 1;
@@ -184,8 +192,10 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
 }
 
 pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
-    let (actor, form) = (&sent.actor, &sent.form);
-    let (author, comment) = (sent.asked.user_name(), form.get("comment").to_owned());
+    let actor = &sent.actor;
+    let form = &sent.form;
+    let author = sent.asked.user_name();
+    let comment = form.get("comment").to_owned();
     let matchers: Vec<String> = form.all("match").map(str::to_owned).collect();
     match sent.asked.path.first().map(String::as_str) {
         // No page has these two forms, but earlier releases offered them.
@@ -205,7 +215,8 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
 }
 
 async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result<Reply, Reply> {
-    let (actor, form) = (&sent.actor, &sent.form);
+    let actor = &sent.actor;
+    let form = &sent.form;
     let is_row = !form.get("acknowledge").is_empty();
     let alerts = selected(form.all(if is_row { "acknowledge" } else { "alert" }))?;
     match if is_row { "acknowledge" } else { form.get("do") } {

@@ -67,7 +67,8 @@ fn member(status: &ClusterStatus, member: &MemberView) -> Member {
 
 /// The notifications that are queued for handlers, on all members.
 fn lanes(server: &Server) -> Vec<Lane> {
-    let (catalog, now) = (server.engine.catalog(), engine::clock::wall());
+    let catalog = server.engine.catalog();
+    let now = engine::clock::wall();
     let lanes = catalog.alerting().health(now).into_iter().filter_map(|((topic, handler), health)| {
         Some(Lane {
             receiver: insight::names::receiver(catalog.alerting(), topic, handler),

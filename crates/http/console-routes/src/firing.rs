@@ -86,7 +86,8 @@ impl<'c> Firing<'c> {
     }
 
     fn of_topic<'a>(&'a self, topic: &'a Name) -> impl Iterator<Item = Found<'a>> {
-        let (alerting, may_repeat) = (self.catalog.alerting(), self.overlapping.contains(&topic));
+        let alerting = self.catalog.alerting();
+        let may_repeat = self.overlapping.contains(&topic);
         let firing = self.catalog.topic(topic).into_iter().flat_map(|topic| topic.firing());
         firing.map(move |(_, alert)| Found { topic, alert, alerting, may_repeat })
     }
@@ -151,7 +152,8 @@ impl<'c> Firing<'c> {
     }
 
     pub fn row(&self, found: &Found<'_>) -> console_pages::alerts::Alert {
-        let (alert, Alert { state, source, tags, .. }) = (self.merged(found), found.alert);
+        let alert = self.merged(found);
+        let Alert { state, source, tags, .. } = found.alert;
         let (condition, fields) = self.cause(found);
         let mut values: Vec<_> = fields
             .iter()

@@ -51,7 +51,8 @@ const BANNER_PATIENCE: Duration = Duration::from_secs(5);
 /// The routes for one server.
 pub fn routes() -> Vec<Route> {
     let banner = Arc::new(Banner::default());
-    let (for_pages, for_forms) = (banner.clone(), banner);
+    let for_pages = banner.clone();
+    let for_forms = banner;
     let show = move |call| show(call, for_pages.clone());
     vec![
         Route::new(Method::GET, "/", root),
@@ -173,7 +174,8 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
     let reply = if asked.is_update && first.as_ref().is_ok_and(|page| page.is_live) {
         let server = call.server.clone();
         call.server.live_pages.open(call.address(), move || {
-            let (server, asked) = (server.clone(), asked.clone());
+            let server = server.clone();
+            let asked = asked.clone();
             async move {
                 let page = page(&server, &asked).await.ok().filter(|page| page.is_live)?;
                 Some(server.settings.prefix.added_to_page(page.content.into_string()))
@@ -205,13 +207,15 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         return Ok(complete::complete(&call.server.engine, &text, at).await);
     }
     let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
-    let (asked, form) = (Asked::of(&call, &banner), Query(form.collect()));
+    let asked = Asked::of(&call, &banner);
+    let form = Query(form.collect());
     let is_on_call = match asked.path.first().map(String::as_str) {
         Some("acknowledge" | "silence" | "end-silence" | "silences") => true,
         Some("alerts") => form.get("do") != "resolve",
         _ => false,
     };
-    let (client, is_secure) = (call.address(), call.is_secure());
+    let client = call.address();
+    let is_secure = call.is_secure();
     if is_on_call {
         call.server = call.server.for_on_call().await?;
     }
@@ -246,7 +250,8 @@ fn asset(file: &str) -> Reply {
 
 async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     // While this member is alone, what it knows of tasks and alerts is in an engine of its own.
-    let (own, server) = (server, &server.clone().for_reading());
+    let own = server;
+    let server = &server.clone().for_reading();
     let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
     match path[..] {
         [] if start::is_fresh(server) => start::start(server, asked, None, None).await,

@@ -21,7 +21,8 @@ pub fn show(server: &Server, asked: &Asked) -> Page {
 
 impl Sent {
     pub async fn log_in(&self) -> Result<Reply, Reply> {
-        let (back, name) = (back(&self.form), self.form.get("name"));
+        let back = back(&self.form);
+        let name = self.form.get("name");
         if !self.server.settings.auth.required {
             return Ok(Reply::see_other(back));
         }

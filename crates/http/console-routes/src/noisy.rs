@@ -8,7 +8,8 @@ use console_pages::noisy::LENGTH;
 
 pub async fn noisy(server: &Server, asked: &Asked) -> Result<Page, Reply> {
     let last = api::fields::span(asked.query.get("last"), "last")?.unwrap_or(insight::NOISE_PERIOD);
-    let (order, now) = (api::fields::noise_order(asked.query.get("by"))?, engine::clock::wall());
+    let order = api::fields::noise_order(asked.query.get("by"))?;
+    let now = engine::clock::wall();
     let content = server.cpu.acquire().await.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let report =

@@ -40,7 +40,8 @@ pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
 }
 
 pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
-    let (server, asked) = (&sent.server, &sent.asked);
+    let server = &sent.server;
+    let asked = &sent.asked;
     let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
     let (entry, is_test) = match (&path[1..], sent.form.get("do")) {
         (["new-handler"], _) => return add::save(sent, Sort::Handler).await,
@@ -66,7 +67,8 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
 }
 
 fn list(server: &Server, asked: &Asked) -> Page {
-    let (text, receiver) = (asked.query.get("q").trim().to_lowercase(), asked.query.get("receiver"));
+    let text = asked.query.get("q").trim().to_lowercase();
+    let receiver = asked.query.get("receiver");
     let mut all = inventory::all(server);
     all.retain(|entry| {
         entry.contains(&text) && (receiver.is_empty() || entry.tree_receiver() == Some(receiver))
@@ -87,7 +89,8 @@ fn list(server: &Server, asked: &Asked) -> Page {
 
 /// The receiver that the address names.
 fn find(server: &Server, asked: &Asked) -> Result<Entry, Reply> {
-    let (query, is_service) = (&asked.query, asked.path[1] == "service");
+    let query = &asked.query;
+    let is_service = asked.path[1] == "service";
     let found = inventory::all(server).into_iter().find(|entry| match &entry.target {
         Target::Handler { topic, handler } => {
             !is_service && **topic == *query.get("topic") && *handler.spec.id == *query.get("id")

@@ -87,7 +87,8 @@ fn route(own: &Route, ends: &[&Route], current: &[Name]) -> view::Route {
 }
 
 fn settings(route: &Route, current: &[Name]) -> Settings {
-    let (timing, names) = (&route.timing, |names: &[Name]| names.iter().map(ToString::to_string).collect());
+    let timing = &route.timing;
+    let names = |names: &[Name]| names.iter().map(ToString::to_string).collect();
     Settings {
         group_by: route.group_by.clone(),
         wait: timing.wait,
@@ -122,9 +123,10 @@ fn range(range: &Value) -> String {
     let parts = keys.filter(|key| !range[*key].is_null());
     let parts: Vec<String> =
         parts.map(|key| format!("{} {}", key.replace('_', " "), words(&range[key]))).collect();
-    match parts.is_empty() {
-        true => "always".to_owned(),
-        false => format!("{} ({})", parts.join("; "), range["location"].as_str().unwrap_or("UTC")),
+    if parts.is_empty() {
+        "always".to_owned()
+    } else {
+        format!("{} ({})", parts.join("; "), range["location"].as_str().unwrap_or("UTC"))
     }
 }
 

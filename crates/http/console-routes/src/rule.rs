@@ -97,15 +97,18 @@ fn firing<'a>(
     let is_fed = |name: &str| task.nodes_feeding(name).next().is_some();
     for (name, topic) in alerting.topics.iter().filter(|(name, _)| is_fed(name)) {
         for (_, alert) in topic.firing().filter(|(_, alert)| alert.source.task == task.id) {
-            found.get_mut(&*alert.group).into_iter().for_each(|all| all.push((name, alert)));
+            for all in found.get_mut(&*alert.group) {
+                all.push((name, alert));
+            }
         }
     }
     found
 }
 
 fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group> {
-    let (firing, now, latency) =
-        (firing(alerting, task, groups), engine::clock::wall(), task.alert_lookback().1);
+    let firing = firing(alerting, task, groups);
+    let now = engine::clock::wall();
+    let latency = task.alert_lookback().1;
     let row = |GroupSummary { node, group, state: of_group, readings }: &GroupSummary| {
         let is_own =
             |(topic, _): &&(&Name, &Alert)| task.nodes_feeding(topic).any(|feeding| feeding == *node);
@@ -114,7 +117,8 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
         let hold = |(topic, alert): &(&Name, &Alert)| {
             alerting.hold(topic, alert, now).or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0))
         };
-        let (node, is_silent) = (&task.graph.nodes[*node], is_silent(&readings.activity, now, latency));
+        let node = &task.graph.nodes[*node];
+        let is_silent = is_silent(&readings.activity, now, latency);
         let period = node.downcast::<AlertNode>().map_or(0, AlertNode::pending_period);
         let thresholds = Level::ALL[1..].iter().zip(readings.thresholds);
         let title = node.definition.traced().unwrap_or_default();

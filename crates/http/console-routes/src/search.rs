@@ -47,7 +47,9 @@ pub fn as_pattern(name: &str, value: &str) -> String {
 pub fn split(text: &str) -> Vec<&str> {
     let text = text.trim();
     let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
-    let (mut is_quoted, mut is_escaped, mut in_braces) = (false, false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
+    let mut in_braces = false;
     let separates = |char: char| {
         is_quoted ^= char == '"' && !is_escaped;
         is_escaped = char == '\\' && !is_escaped;

@@ -62,7 +62,8 @@ pub async fn show(
 }
 
 pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
-    let (server, asked) = (&sent.server, &sent.asked);
+    let server = &sent.server;
+    let asked = &sent.asked;
     let (set, source) = chosen(server, asked).await?;
     let installed = async {
         sent.actor.authorize(&Method::POST, "/tasks")?;

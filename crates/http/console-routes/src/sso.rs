@@ -51,7 +51,9 @@ fn sign_on<'a>(
     // A call cannot be shared between threads, so the future must not borrow it.
     let [error, description, code] =
         ["error", "error_description", "code"].map(|name| call.param(name).to_string());
-    let (server, origin, client) = (call.server.clone(), call.base_url(), call.address());
+    let server = call.server.clone();
+    let origin = call.base_url();
+    let client = call.address();
     let is_secure = call.is_secure();
     async move {
         if !error.is_empty() {

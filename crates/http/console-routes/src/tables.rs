@@ -92,7 +92,8 @@ fn readers(server: &Server) -> BTreeMap<String, Vec<String>> {
 }
 
 fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Page {
-    let (tables, mut readers) = (server.engine.catalog().tables().clone(), readers(server));
+    let tables = server.engine.catalog().tables().clone();
+    let mut readers = readers(server);
     let summary = |(name, rows): (&model::Name, &Arc<Table>)| Summary {
         name: name.to_string(),
         rows: Some(rows.len()),
@@ -124,7 +125,8 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
             if columns.len() <= COLUMNS_MAX { columns.clone() } else { keys(row).take(CELLS_MAX).collect() };
         shown.extend(typed.into_iter().flatten().map(|(key, _)| key.as_str()));
         let cell = |key: &str| {
-            let (stored, typed) = (edits::stored(table, row, key), typed.and_then(|typed| typed.get(key)));
+            let stored = edits::stored(table, row, key);
+            let typed = typed.and_then(|typed| typed.get(key));
             Cell {
                 key: key.to_owned(),
                 text: typed.map_or_else(|| cell::text(stored), |typed| typed.text.clone()),

@@ -7,7 +7,8 @@ use console_pages::targets::{LENGTH, Target, Targets};
 use engine::targets::Scrape;
 
 pub async fn targets(server: &Server, asked: &Asked) -> Page {
-    let ((mut all, missing), text) = (server.engine.targets().await, asked.query.get("q").trim());
+    let (mut all, missing) = server.engine.targets().await;
+    let text = asked.query.get("q").trim();
     all.retain(|one| {
         [&one.scraper, &one.address].into_iter().chain(one.tags.values()).any(|name| name.contains(text))
     });

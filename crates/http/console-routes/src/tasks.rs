@@ -50,7 +50,9 @@ fn trend(samples: Option<&Samples>) -> Trend {
 
 pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let views = server.engine.task_views().await;
-    let (name, wanted, page) = (asked.query.get("q"), asked.query.get("state"), asked.page());
+    let name = asked.query.get("q");
+    let wanted = asked.query.get("state");
+    let page = asked.page();
     let mut found: Vec<(State, &TaskView)> = views.iter().map(|view| (state(view), view)).collect();
     found
         .retain(|(state, view)| view.task.id.contains(name) && (wanted.is_empty() || wanted == state.name()));
@@ -72,7 +74,8 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let catalog = server.engine.catalog();
     let templates = catalog.templates().map(|template| template.id.to_string());
     let templates = templates.filter(|id| id.contains(name)).take(length).collect();
-    let (query, may_change) = (asked.query.clone(), asked.may_change);
+    let query = asked.query.clone();
+    let may_change = asked.may_change;
     let tasks = console_pages::tasks::Tasks { query, counts, page, shown, templates, may_change };
     Ok(Page::new(Place::Tasks, "Tasks", console_pages::tasks::tasks(&tasks)).live())
 }
@@ -178,7 +181,8 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
                 groups: stats.working_cardinality(),
                 takes: stats.avg_exec_ns(),
             };
-            let (sent, errors) = (stats.emitted.get(), stats.errors.load(Relaxed));
+            let sent = stats.emitted.get();
+            let errors = stats.errors.load(Relaxed);
             (node(&running.graph, at, sent, errors), detail)
         };
         return (0..running.names.len()).map(of).unzip();

@@ -97,8 +97,10 @@ async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> 
 
 impl Sent {
     pub async fn change_template(&self, id: &str) -> Result<Reply, Reply> {
-        let (engine, template) = (&self.server.engine, stored(&self.server, id)?);
-        let (text, given) = (lines(self.form.get("script")), lines(self.form.get("given")));
+        let engine = &self.server.engine;
+        let template = stored(&self.server, id)?;
+        let text = lines(self.form.get("script"));
+        let given = lines(self.form.get("given"));
         let mut tried = None;
         let script = match self.form.get("do") {
             "try" => {

@@ -83,7 +83,8 @@ impl Sent {
     /// Runs a script over the data that the form names, and the saved task if there is one. `task` has the script's
     /// variables and databases.
     pub async fn try_script(&self, task: &Task, saved: Option<&Task>, script: &str) -> Tried {
-        let (server, user) = (&self.server, self.asked.user.as_deref());
+        let server = &self.server;
+        let user = self.asked.user.as_deref();
         let chosen = choices(server, None).into_iter().find(|one| one.value == self.form.get("data"));
         let Some(Choice { value, name }) = chosen else {
             let why = "The data is no longer available. Reload the page and choose other data.".to_owned();

@@ -15,7 +15,8 @@ pub fn of(task: &Task, script: &str) -> Vec<Variable> {
 /// the script stays true. The error is for the reader.
 pub fn apply(task: &Task, script: &str, form: &Query) -> Result<Task, String> {
     let mut changed = Task { script: script.to_owned(), ..task.clone() };
-    let (current, mut edits) = (of(task, script), Vec::new());
+    let current = of(task, script);
+    let mut edits = Vec::new();
     for saved in of(task, &task.script) {
         let Some(value) = saved.changed(form)? else { continue };
         if task.template_id.is_some() || task.vars.contains_key(&saved.name) {

@@ -10,7 +10,8 @@ use jiff::tz::TimeZone;
 const SUGGESTIONS_MAX: usize = 1000;
 
 pub async fn why(server: &Server, asked: &Asked) -> Page {
-    let (query, task) = (&asked.query, asked.query.get("task").trim());
+    let query = &asked.query;
+    let task = asked.query.get("task").trim();
     let ask = async || -> Result<_, ApiError> {
         let zone = TimeZone::get(query.get("zone")).unwrap_or(TimeZone::UTC);
         let matchers: Vec<String> = search::split(query.get("q")).into_iter().map(str::to_owned).collect();

@@ -88,7 +88,8 @@ impl Reader {
         let sources = self.types.sources(list.kind).filter(|sources| sources.len() == values.len());
         let Some(sources) = sources else {
             lines.drop_values(values.len() as u64);
-            let (count, kind) = (values.len(), shown(list.kind));
+            let count = values.len();
+            let kind = shown(list.kind);
             return Ok(Some(format!("types.db has no type {kind} with {count} values")));
         };
         let tags = [

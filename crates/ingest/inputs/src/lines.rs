@@ -192,7 +192,9 @@ impl<'s> Lines<'s> {
             self.text.push(separator);
             separator = b',';
             // A backslash in the name of a field takes the meaning of whatever follows.
-            field.split('\\').for_each(|part| escape(&mut self.text, part, b",= "));
+            for part in field.split('\\') {
+                escape(&mut self.text, part, b",= ");
+            }
             // Writing to a vector cannot fail.
             let _ = match value {
                 Value::Float(value) => write!(self.text, "={value}"),

@@ -60,7 +60,8 @@ pub struct Failed {
 /// of them.
 pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
-    let (mut failed, mut room) = (Vec::new(), FAILED_BYTES_MAX);
+    let mut failed = Vec::new();
+    let mut room = FAILED_BYTES_MAX;
     let mut each = |point: &str| {
         let written = json_point(point, lines);
         let Err(Error::Rejected(error)) = written else { return written };
@@ -71,12 +72,11 @@ pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> 
         }
         lines.or_reject(Err(Error::Rejected(why)))
     };
-    match body.trim_start().starts_with('[') {
-        true => elements(body, each)?,
-        false => {
-            let point = serde_json::from_str::<&RawValue>(body);
-            each(point.map_err(|error| Error::new(format!("invalid JSON: {error}")))?.get())?;
-        }
+    if body.trim_start().starts_with('[') {
+        elements(body, each)?;
+    } else {
+        let point = serde_json::from_str::<&RawValue>(body);
+        each(point.map_err(|error| Error::new(format!("invalid JSON: {error}")))?.get())?;
     }
     Ok(failed)
 }

@@ -123,7 +123,8 @@ impl DataPoint<'_> {
 
     /// Adds how many values were at or below each bound.
     fn add_buckets(&self, fields: &mut Vec<(Cow<'_, str>, Value)>) -> Result<(), Error> {
-        let (counts, bounds) = (self.bucket_counts.len(), self.bounds.len());
+        let counts = self.bucket_counts.len();
+        let bounds = self.bounds.len();
         // The last bucket has no bound, and may be missing.
         if counts > 0 && counts != bounds && counts != bounds + 1 {
             return Err(Error::Rejected(format!("a histogram has {counts} buckets and {bounds} bounds")));

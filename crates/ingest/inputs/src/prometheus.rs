@@ -21,9 +21,10 @@ pub enum Format {
 impl Format {
     /// The format that a `Content-Type` header names.
     pub fn of(content_type: &str) -> Format {
-        match content_type.trim_start().starts_with("application/openmetrics-text") {
-            true => Format::OpenMetrics,
-            false => Format::Text,
+        if content_type.trim_start().starts_with("application/openmetrics-text") {
+            Format::OpenMetrics
+        } else {
+            Format::Text
         }
     }
 }
@@ -120,9 +121,10 @@ impl<'a> Sample<'a> {
                 return lines.or_reject(Err(error));
             }
         }
-        match value.is_nan() {
-            true => Ok(()),
-            false => lines.point(&mut series, &[("value", Value::Float(value))], Some(time)),
+        if value.is_nan() {
+            Ok(())
+        } else {
+            lines.point(&mut series, &[("value", Value::Float(value))], Some(time))
         }
     }
 

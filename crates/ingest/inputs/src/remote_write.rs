@@ -129,7 +129,8 @@ fn samples(
     for field in Message(timeseries) {
         match field? {
             (2, Wire::Bytes(message)) => {
-                let (mut value, mut time) = (0.0, 0);
+                let mut value = 0.0;
+                let mut time = 0;
                 for field in Message(message) {
                     match field? {
                         (1, Wire::Fixed64(bits)) => value = f64::from_bits(bits),

@@ -148,7 +148,8 @@ fn run(path: &Path, failed: &mut Vec<String>) -> (String, usize) {
 #[test]
 fn cases() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
-    let (mut total, mut failed) = (0, Vec::new());
+    let mut total = 0;
+    let mut failed = Vec::new();
     for entry in std::fs::read_dir(folder).expect("there are cases") {
         let path = entry.expect("a readable folder").path();
         let (updated, count) = run(&path, &mut failed);

@@ -32,7 +32,9 @@ impl Router for Seen {
 
 /// Runs a parser, and writes what it makes as the server does.
 fn accepted(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Seen {
-    let (mut index, mut seen, mut builder) = (SeriesIndex::default(), Seen::default(), Builder::default());
+    let mut index = SeriesIndex::default();
+    let mut seen = Seen::default();
+    let mut builder = Builder::default();
     let mut server = Parser::new(Precision::Nano, 0, Limits::default());
     let mut text = Vec::new();
     let mut sink = |chunk: &[u8]| {
@@ -189,12 +191,14 @@ fn little_input_never_becomes_much() {
 #[test]
 fn points_are_measured_without_writing_them() {
     let otlp = encode::message("ExportMetricsServiceRequest", OTLP);
-    let (mut nothing, mut measured) = (|_: &[u8]| (), Lines::measure(1 << 20));
+    let mut nothing = |_: &[u8]| ();
+    let mut measured = Lines::measure(1 << 20);
     let mut written = Lines::new(1 << 20, &mut nothing);
     for lines in [&mut measured, &mut written] {
         assert_eq!(otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines), Ok(()));
     }
-    let (measured, written) = (measured.finish(), written.finish());
+    let measured = measured.finish();
+    let written = written.finish();
     assert_eq!((measured.points, measured.bytes), (0, written.bytes));
     assert!(written.bytes > 3 * 64, "{written:?}");
     // Neither good points nor mistakes go on without end.

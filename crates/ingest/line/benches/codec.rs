@@ -16,7 +16,8 @@ use write::Bench;
 fn entries(lines: usize, lanes: u32) -> (Vec<Entry>, u32) {
     let mut body = String::new();
     for n in 0..lines {
-        let (host, value) = (n % 1000, (n * 7919) % 9000);
+        let host = n % 1000;
+        let value = (n * 7919) % 9000;
         // Writing to a String cannot fail.
         let _ = writeln!(
             body,

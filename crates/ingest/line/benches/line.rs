@@ -40,7 +40,8 @@ fn line(measurement: &str, host: usize, fields: &str, second: usize) -> String {
 
 fn usual(noise: &mut Noise) -> String {
     let mut cents = || noise.next() % 9000;
-    let (usage, wait) = (cents(), cents());
+    let usage = cents();
+    let wait = cents();
     let two = |v: u64| format!("{}.{:02}", v / 100, v % 100);
     format!("usage={},sys=1.5,iow={}", two(usage), two(wait))
 }
@@ -57,7 +58,9 @@ fn bodies(
     let mut noise = Noise(7);
     let mut order: Vec<usize> = (0..points).collect();
     if shuffled {
-        order.chunks_mut(hosts).for_each(|round| noise.shuffle(round));
+        for round in order.chunks_mut(hosts) {
+            noise.shuffle(round);
+        }
     }
     let all: Vec<String> =
         order.iter().map(|n| line(measurement, n % hosts, &fields(&mut noise), n / hosts)).collect();
@@ -101,7 +104,9 @@ fn measure(criterion: &mut Criterion, name: &str, lanes: u32, bodies: Vec<String
             for body in &bodies {
                 bench.feed(body.as_bytes().chunks(64 << 10), Precision::Nano).expect("the body is valid");
                 for (_, runs) in black_box(bench.builder.take()) {
-                    runs.into_iter().for_each(|run| bench.builder.recycle(run));
+                    for run in runs {
+                        bench.builder.recycle(run);
+                    }
                 }
             }
         });

@@ -100,7 +100,9 @@ impl Builder {
         self.active = 0;
         self.runs.truncate(RUNS_KEPT_MAX);
         self.full = Vec::new();
-        self.counted.drain(..).for_each(|plan| self.counts[plan as usize] = 0);
+        for plan in self.counted.drain(..) {
+            self.counts[plan as usize] = 0;
+        }
         if self.shaped > SHAPES_KEPT_MAX || self.shapes.len() > ORIGINS_KEPT_MAX {
             self.shapes = Vec::new();
             self.shaped = 0;
@@ -112,7 +114,9 @@ impl Builder {
         self.spare.give_ints(run.times);
         self.spare.give_numbers(run.series);
         self.spare.give_numbers(run.ordinals);
-        run.fields.into_iter().for_each(|(_, column)| recycle(column, &mut self.spare));
+        for (_, column) in run.fields {
+            recycle(column, &mut self.spare);
+        }
     }
 
     /// Frees all memory and discards what was collected. For builders that will be idle:

@@ -123,9 +123,10 @@ impl SeriesIndex {
     }
 
     fn search_line(&mut self, rest: &[u8]) -> Option<(u32, usize)> {
-        let (len, hash) = match self.entries.len() > CACHED_MAX {
-            true => self.look_ahead(rest)?,
-            false => key_len(rest).map(|len| (len, self.hash(&rest[..len])))?,
+        let (len, hash) = if self.entries.len() > CACHED_MAX {
+            self.look_ahead(rest)?
+        } else {
+            key_len(rest).map(|len| (len, self.hash(&rest[..len])))?
         };
         // A key found ahead is a hint, perhaps a stale one: it counts only if a space follows.
         let key = rest.get(..len).filter(|_| rest.get(len) == Some(&b' '))?;
@@ -144,9 +145,13 @@ impl SeriesIndex {
         ahead.look(rest, |key| self.hash(key));
         let mask = self.table.len() - 1;
         let places = || ahead.hashes().map(|hash| hash as usize & mask);
-        places().for_each(|at| prefetch(&self.table, at));
+        for at in places() {
+            prefetch(&self.table, at);
+        }
         let entries = || places().map(|at| self.table[at].entry as usize);
-        entries().for_each(|id| prefetch(&self.entries, id));
+        for id in entries() {
+            prefetch(&self.entries, id);
+        }
         for entry in entries().filter_map(|id| self.entries.get(id)) {
             prefetch(&self.keys, entry.start as usize);
         }
@@ -220,7 +225,8 @@ impl SeriesIndex {
         let id = self.entries.len() as u32;
         let hash = self.hash(key);
         self.place(Cell { hash, entry: id });
-        let (start, len) = (self.keys.len() as u32, key.len() as u16);
+        let start = self.keys.len() as u32;
+        let len = key.len() as u16;
         self.keys.extend_from_slice(key);
         self.entries.push(Entry { start, len, plain: is_plain_key(key), next: NONE, slot });
         id
@@ -240,7 +246,9 @@ impl SeriesIndex {
         if (self.entries.len() + 1) * 4 > self.table.len() * 3 {
             let size = (self.table.len() * 2).max(64);
             let old = std::mem::replace(&mut self.table, vec![FREE; size]);
-            old.into_iter().filter(|cell| cell.entry != NONE).for_each(|cell| self.place(cell));
+            for cell in old.into_iter().filter(|cell| cell.entry != NONE) {
+                self.place(cell);
+            }
         }
     }
 

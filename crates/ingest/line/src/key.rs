@@ -110,8 +110,5 @@ fn refuse_duplicates(line: &[u8], tags: &[(Range<usize>, Range<usize>)]) -> Resu
     if !keys.is_sorted() {
         keys.sort_unstable();
     }
-    match keys.windows(2).any(|pair| pair[0] == pair[1]) {
-        true => Err(Reason::DuplicateTags),
-        false => Ok(()),
-    }
+    if keys.windows(2).any(|pair| pair[0] == pair[1]) { Err(Reason::DuplicateTags) } else { Ok(()) }
 }

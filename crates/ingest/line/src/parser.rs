@@ -327,7 +327,9 @@ impl<R: Router> Bench<'_, R> {
             return;
         }
         let mut row = self.builder.row(&slot, &*self.router);
-        fields.iter().for_each(|field| row.add(field));
+        for field in fields.iter() {
+            row.add(field);
+        }
         let full = row.end(time, slot.series, ordinal);
         self.builder.end_row(&slot, full, &*self.router);
     }

@@ -144,7 +144,9 @@ impl Run {
     #[cold]
     pub(crate) fn undo_row(&mut self) {
         let rows = self.times.len();
-        self.columns.iter_mut().for_each(|(_, column)| column.truncate(rows));
+        for (_, column) in self.columns.iter_mut() {
+            column.truncate(rows);
+        }
     }
 
     /// Copies the last row of `from`, a run of the same origin, for another lane.

@@ -22,7 +22,8 @@ pub(crate) fn fields(line: &[u8], key_end: usize) -> Result<Range<usize>, Reason
     let start = skip_space(line, key_end);
     let mut at = start;
     let mut quoted = false;
-    let (mut equals, mut commas) = (0usize, 0usize);
+    let mut equals = 0usize;
+    let mut commas = 0usize;
     while let Some(&byte) = line.get(at) {
         match byte {
             b'\\' if at + 1 < line.len() => {
@@ -74,7 +75,9 @@ fn number(line: &[u8], start: usize) -> Result<usize, Reason> {
     let end = value_end(line, start);
     let text = &line[start..end];
     let negative = text.first() == Some(&b'-');
-    let (mut integer, mut decimal, mut scientific) = (false, false, false);
+    let mut integer = false;
+    let mut decimal = false;
+    let mut scientific = false;
     for (i, &byte) in text.iter().enumerate() {
         let exponent = i > 0 && matches!(text[i - 1], b'e' | b'E');
         match byte {

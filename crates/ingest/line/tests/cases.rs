@@ -48,7 +48,8 @@ fn cases() {
     let text = std::fs::read_to_string(FILE).unwrap();
     let mut parts = text.split("```case");
     let mut out = parts.next().unwrap_or_default().to_owned();
-    let (mut count, mut failed) = (0, Vec::new());
+    let mut count = 0;
+    let mut failed = Vec::new();
     for part in parts {
         let (case, after) = part.split_once("\n```").expect("a case ends with a fence");
         let (precision, case) = case.split_once('\n').expect("a case has a body");

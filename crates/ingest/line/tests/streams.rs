@@ -207,7 +207,9 @@ fn buffers_come_back() {
     let lines: Vec<String> = (0..100).map(|n| format!("m a=1,b=2i {n}")).collect();
     bench.feed([lines.join("\n").as_bytes()], Precision::Nano).unwrap();
     for (_, runs) in bench.builder.take() {
-        runs.into_iter().for_each(|run| bench.builder.recycle(run));
+        for run in runs {
+            bench.builder.recycle(run);
+        }
     }
     assert!(bench.builder.spare_bytes() >= 100 * (8 + 4 + 4 + 8 + 8));
     let points = bench.write([&b"m a=1,b=2i"[..]], Precision::Second).unwrap();

@@ -121,7 +121,8 @@ impl Listeners {
     }
 
     fn add_input(&self, source: &Source, protocol: &'static str, port: Port) {
-        let (address, (database, retention_policy)) = (source.address.clone(), &source.place);
+        let address = source.address.clone();
+        let (database, retention_policy) = &source.place;
         tracing::info!(input = source.kind, protocol, address, database, retention_policy, "listening");
         let input = Input { kind: source.kind, protocol, address, port };
         self.inputs.lock().push(input);

@@ -102,7 +102,8 @@ async fn follow_configuration(listeners: Weak<Listeners>) {
         if before.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &clusters)) {
             running.subscription_ports.close_outdated(&clusters);
             for (name, _) in clusters.iter() {
-                let (name, clusters) = (name.clone(), Arc::downgrade(&clusters));
+                let name = name.clone();
+                let clusters = Arc::downgrade(&clusters);
                 tokio::spawn(watch(Arc::downgrade(effects), clusters.clone(), name.clone()));
                 tokio::spawn(maintain(listeners.clone(), clusters, name));
             }
@@ -202,12 +203,14 @@ impl Listeners {
         settings: &Subscriptions,
         responded: BTreeSet<MemberId>,
     ) -> Topology {
-        let (cluster, membership) = (&call.influxdb, &self.engine.membership);
+        let cluster = &call.influxdb;
+        let membership = &self.engine.membership;
         if settings.of_each_member {
             return Topology { subscribers: self.subscribers(cluster, settings), ..Topology::default() };
         }
         // Read before the calls, so that a change during them causes another synchronization.
-        let (live, reachable) = (membership.peers(), membership.reachable());
+        let live = membership.peers();
+        let reachable = membership.reachable();
         let generations = self.addresses.generations(cluster);
         let responded = self.addresses.refresh(&self.engine, call, responded).await;
         Topology { subscribers: self.subscribers(cluster, settings), live, reachable, generations, responded }
@@ -229,7 +232,8 @@ impl Listeners {
     async fn subscribe_everywhere(&self, wanted: bool) -> Result<(), Failure> {
         self.is_unsubscribed.store(!wanted, Relaxed);
         self.engine.ready().await.map_err(Failure::transient)?;
-        let (mut failed, clusters) = (Ok(()), self.engine.host.effects.influx.load_full());
+        let mut failed = Ok(());
+        let clusters = self.engine.host.effects.influx.load_full();
         for (cluster, named) in clusters.iter() {
             let Some(settings) = &named.subscriptions else { continue };
             if settings.with_tokens {

@@ -128,7 +128,8 @@ impl Lines {
     }
 
     async fn serve(&self, mut stream: BufReader<Box<dyn Stream>>) {
-        let (mut input, mut memory) = (Vec::new(), self.memory.reserve_half());
+        let mut input = Vec::new();
+        let mut memory = self.memory.reserve_half();
         loop {
             let Some(read) = self.connections.idle(read(&mut stream, &mut input)).await else {
                 return self.warn_evicted();
@@ -150,7 +151,8 @@ impl Lines {
             let lines = input[..whole].split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
             memory.release();
             memory.wait(lines.clone().count() * LINE_MEMORY + 2 * whole).await;
-            let (mut points, mut is_disconnected) = (Vec::new(), false);
+            let mut points = Vec::new();
+            let mut is_disconnected = false;
             for line in lines.filter(|line| !line.is_empty()) {
                 let response = (self.source.decode)(line, &mut points).unwrap_or_else(|error| {
                     self.count_unreadable(&error.to_string());

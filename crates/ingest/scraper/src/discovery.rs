@@ -200,7 +200,8 @@ static READING: Mutex<()> = Mutex::const_new(());
 async fn json<T: DeserializeOwned + Send + 'static>(request: RequestBuilder) -> Result<T, String> {
     let sent = async { http_client::send(request).await.map_err(|error| http_client::root_cause(&error)) };
     let answer = in_time(sent).await?;
-    let (status, mut url) = (answer.status(), answer.url().clone());
+    let status = answer.status();
+    let mut url = answer.url().clone();
     url.set_query(None);
     if !status.is_success() {
         let beginning = async { Ok(http_client::beginning(answer, REASON_BYTES_MAX).await) };

@@ -163,7 +163,8 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
             *result.lock() = None;
             continue;
         }
-        let (time, begun) = (engine::clock::wall(), Instant::now());
+        let time = engine::clock::wall();
+        let begun = Instant::now();
         let error = job.scrape(&endpoint, &labels).await.err().unwrap_or_default();
         if !error.is_empty() {
             let instance = endpoint.tags.get("instance");
@@ -184,8 +185,10 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
 impl Job {
     /// The endpoints of the targets that are to be scraped, sorted and without duplicates.
     fn endpoints(&self, targets: Vec<Target>) -> Vec<Endpoint> {
-        let (scraper, found) = (&self.table.name, targets.len());
-        let (mut endpoints, mut errors) = (Vec::new(), Vec::new());
+        let scraper = &self.table.name;
+        let found = targets.len();
+        let mut endpoints = Vec::new();
+        let mut errors = Vec::new();
         for target in targets {
             match Endpoint::new(&self.table, &self.rules, target) {
                 Ok(endpoint) => endpoints.extend(endpoint),
@@ -211,16 +214,16 @@ impl Job {
     async fn scrape(&self, endpoint: &Endpoint, labels: &[(String, String)]) -> Result<(), String> {
         let begun = Instant::now();
         let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
-        let (limit, mut is_short) = (endpoint.timeout, false);
+        let limit = endpoint.timeout;
+        let mut is_short = false;
         let answer = tokio::time::timeout(limit, self.get(endpoint, &mut is_short)).await;
         let took = begun.elapsed().as_secs_f64();
         let Some(engine) = self.engine.upgrade() else { return Ok(()) };
         let answer = answer.unwrap_or_else(|_| {
-            Err(match is_short {
-                true => format!(
-                    "within {limit:?} there was no memory for the response: other targets are using it"
-                ),
-                false => format!("no response within {limit:?}"),
+            Err(if is_short {
+                format!("within {limit:?} there was no memory for the response: other targets are using it")
+            } else {
+                format!("no response within {limit:?}")
             })
         });
         if is_short {
@@ -382,7 +385,8 @@ mod tests {
             scrape_timeout: Duration::from_millis(2500),
             ..Scraper::default()
         };
-        let (job, address) = (job(table, 1), server.address().to_string());
+        let job = job(table, 1);
+        let address = server.address().to_string();
         assert!(get(&job, &address).await.is_err_and(|error| error.starts_with("cannot read")));
         for token in ["first", "rotated"] {
             std::fs::write(&path, format!("{token}\n")).expect("written");
@@ -409,7 +413,9 @@ mod tests {
         let targets = |names: &str| names.split(' ').map(|name| Target::from(name.to_owned())).collect();
         let table =
             Scraper { target_limit: 3, blacklist: vec!["a".into(), "b:80".into()], ..Scraper::default() };
-        let (job, mut scraped, mut other) = (job(table, 4), Scraped::default(), Scraped::default());
+        let job = job(table, 4);
+        let mut scraped = Scraped::default();
+        let mut other = Scraped::default();
         scraped.update(&job, targets("f e d c b a"));
         assert_eq!(addresses(&scraped), "c d e", "a scraper has the first of its targets");
         other.update(&job, targets("g h i"));

@@ -93,7 +93,8 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
             if running.contains_key(&settings) {
                 continue;
             }
-            let (name, service) = (&table.name, &table.discoverer_service);
+            let name = &table.name;
+            let service = &table.discoverer_service;
             match prepare(&config, table) {
                 Ok(Prepared { table, client, rules, metric_rules, discoverer: Some(discoverer) }) => {
                     let job = Job::new(table, client, rules, metric_rules, &engine, &memory);

@@ -70,7 +70,8 @@ impl Memory {
         let is_gzip = encoding.is_some_and(|encoding| encoding.as_bytes().eq_ignore_ascii_case(b"gzip"));
         let mut decoder = is_gzip.then(|| MultiGzDecoder::new(Vec::new()));
         let invalid = |error: std::io::Error| format!("cannot decompress the response: {error}");
-        let (mut body, mut share) = (Vec::new(), Share::default());
+        let mut body = Vec::new();
+        let mut share = Share::default();
         while let Some(chunk) = answer.chunk().await.map_err(|error| http_client::root_cause(&error))? {
             let Some(decoder) = &mut decoder else {
                 self.reserve(&chunk, &mut share, is_short).await?;

@@ -43,7 +43,8 @@ impl Token<'_> {
     /// The value of a text. `None` if it holds expressions, or is no text.
     pub fn value(&self) -> Option<String> {
         let quoted = self.text.strip_prefix('"')?.strip_suffix('"')?;
-        let (mut value, mut chars) = (String::new(), quoted.chars());
+        let mut value = String::new();
+        let mut chars = quoted.chars();
         while let Some(char) = chars.next() {
             match char {
                 '\\' => match chars.next()? {
@@ -85,7 +86,9 @@ pub fn quote(text: &str) -> String {
 
 pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
     let bytes = script.as_bytes();
-    let (mut tokens, mut open, mut at): (Vec<Token<'_>>, Vec<usize>, usize) = (Vec::new(), Vec::new(), 0);
+    let mut tokens: Vec<Token<'_>> = Vec::new();
+    let mut open: Vec<usize> = Vec::new();
+    let mut at: usize = 0;
     let wrong = |at: usize, what: &str| {
         let before = &bytes[..at];
         let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
@@ -156,7 +159,9 @@ fn begins_value(before: Option<&Token<'_>>) -> bool {
 /// The place behind a text. It may hold expressions in `${}`, which may hold texts.
 fn text_end(bytes: &[u8], start: usize) -> Option<usize> {
     // For each open expression, the number of open braces in it.
-    let (mut expressions, mut in_text, mut at): (Vec<usize>, bool, usize) = (Vec::new(), true, start + 1);
+    let mut expressions: Vec<usize> = Vec::new();
+    let mut in_text: bool = true;
+    let mut at: usize = start + 1;
     loop {
         match (*bytes.get(at)?, in_text) {
             (b'"', true) if expressions.is_empty() => return Some(at + 1),

@@ -86,7 +86,8 @@ impl Options {
             None => 0,
             Some(member) => offset(member.value).ok_or_else(|| failed("offset"))??,
         };
-        let (concurrency, retry) = (number("concurrency", CONCURRENCY_MAX)?, number("retry", RETRY_MAX)?);
+        let concurrency = number("concurrency", CONCURRENCY_MAX)?;
+        let retry = number("retry", RETRY_MAX)?;
         Ok(Options { name, every, cron, offset, concurrency, retry })
     }
 }

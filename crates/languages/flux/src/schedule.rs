@@ -20,7 +20,9 @@ const UNITS: [(&str, i64); 9] = [
 
 /// Months and nanoseconds of a duration such as `1h30m`.
 pub(crate) fn duration(text: &str) -> Result<(i64, i64), String> {
-    let (mut months, mut nanos, mut rest) = (0_i64, 0_i64, text);
+    let mut months = 0_i64;
+    let mut nanos = 0_i64;
+    let mut rest = text;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());
         let count: i64 = rest[..digits].parse().map_err(|_| format!("invalid duration {text}"))?;

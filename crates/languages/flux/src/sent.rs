@@ -95,7 +95,8 @@ pub fn sent(
 /// Puts the secrets of the configuration in the place of `secrets.get(key: "…")`. InfluxDB 1.x has none of its own.
 fn with_secrets(script: &str, secrets: &BTreeMap<String, String>) -> Result<String, String> {
     let tokens = tokens(script)?;
-    let (mut out, mut end) = (String::new(), 0);
+    let mut out = String::new();
+    let mut end = 0;
     for call in tokens.windows(8) {
         let is_call = call[0].is_word("secrets")
             && call[1].is_sign(b'.')

@@ -11,7 +11,10 @@ impl Allowed {
     /// A comment holds for its own line, or for the next one if it has a line to itself. Above the first line of code it
     /// holds for the whole script.
     pub fn of(text: &str) -> Allowed {
-        let (mut allowed, mut waiting, mut start, mut has_code) = (Vec::new(), Vec::new(), 0, false);
+        let mut allowed = Vec::new();
+        let mut waiting = Vec::new();
+        let mut start = 0;
+        let mut has_code = false;
         for line in text.split_inclusive('\n') {
             let range = start..start + line.len();
             start = range.end;

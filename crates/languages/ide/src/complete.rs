@@ -261,7 +261,9 @@ fn names(
 
 /// The fields and tags, and the measurements, that a script names anywhere.
 fn named(script: &str) -> (BTreeSet<&str>, BTreeSet<&str>) {
-    let (mut names, mut measurements, mut call) = (BTreeSet::new(), BTreeSet::new(), "");
+    let mut names = BTreeSet::new();
+    let mut measurements = BTreeSet::new();
+    let mut call = "";
     let tokens = tick::tokens(script);
     for (at, token) in tokens.iter().enumerate() {
         let word = &script[token.span.start as usize..token.span.end as usize];

@@ -65,7 +65,8 @@ impl<'a> Cursor<'a> {
 
     /// The innermost call around the place, if the place is in one.
     pub fn open_call(&self) -> Option<OpenCall> {
-        let (mut depth, mut argument) = (0, 0);
+        let mut depth = 0;
+        let mut argument = 0;
         for index in (0..self.tokens.len()).rev() {
             match self.tokens[index].kind {
                 TokenKind::RParen => depth += 1,
@@ -87,7 +88,8 @@ impl<'a> Cursor<'a> {
 
     /// True if the place is in a lambda expression.
     pub fn is_in_lambda(&self) -> bool {
-        let (mut depth, mut is_other_argument) = (0, false);
+        let mut depth = 0;
+        let mut is_other_argument = false;
         for token in self.tokens.iter().rev() {
             match token.kind {
                 TokenKind::RParen => depth += 1,
@@ -105,7 +107,8 @@ impl<'a> Cursor<'a> {
     /// Evaluates the chain before a link, with all statements above.
     pub fn receiver(&self, link: usize) -> Option<Receiver> {
         let chain = self.chain_start(link)?;
-        let (from, to) = (self.tokens[chain].span.start, self.tokens[link].span.start);
+        let from = self.tokens[chain].span.start;
+        let to = self.tokens[link].span.start;
         let chain = self.text.get(from as usize..to as usize)?;
         let mut parsed = syntax::parse(&format!("{}\n{chain}\n.{PROBE}()", &self.text[..self.start]));
         let task_type = tick::task_type(&parsed.program).unwrap_or(TaskType::Stream);

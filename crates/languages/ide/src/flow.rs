@@ -53,7 +53,8 @@ const BYTES_MAX: usize = 8_000;
 
 /// The points that go into each step. Those with several parents have the points of all of them.
 pub fn inputs(script: &Script<'_>) -> Vec<Shape> {
-    let (mut inputs, mut outputs): (Vec<Shape>, Vec<Shape>) = (Vec::new(), Vec::new());
+    let mut inputs: Vec<Shape> = Vec::new();
+    let mut outputs: Vec<Shape> = Vec::new();
     for (at, step) in script.steps.iter().enumerate() {
         let parents: Vec<&Shape> = step.parents.iter().map(|&parent| &outputs[parent]).collect();
         let input = parents.first().map_or_else(Shape::any, |&first| first.clone());
@@ -143,10 +144,14 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
         "stateDuration" => shape.set(&name("state_duration"), float),
         "alert" | "httpPost" => {
             for property in ["levelField", "idField", "messageField", "durationField", "codeField"] {
-                step.text(property).into_iter().for_each(|field| shape.set(field, None));
+                for field in step.text(property) {
+                    shape.set(field, None);
+                }
             }
             for property in ["levelTag", "idTag"] {
-                step.text(property).into_iter().for_each(|tag| shape.tags.add(tag));
+                for tag in step.text(property) {
+                    shape.tags.add(tag);
+                }
             }
         }
         "stats" | "deadman" => return emitted(by),
@@ -224,7 +229,9 @@ fn evaluated(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Shape {
         seen.types.retain(|name, _| kept.contains(&name.as_str()));
         seen.fields = Names::only(kept);
     }
-    tags.iter().for_each(|tag| seen.tags.add(tag));
+    for tag in tags.iter() {
+        seen.tags.add(tag);
+    }
     seen
 }
 

@@ -87,7 +87,8 @@ fn example_call(name: &str, body: &'static str) -> &'static str {
 
 /// The prose and the script of a section, without tables and points.
 fn text(body: &str) -> String {
-    let (mut text, mut block) = (String::new(), None);
+    let mut text = String::new();
+    let mut block = None;
     for line in body.lines() {
         match (block, line.strip_prefix("```")) {
             (None, Some(kind)) => block = Some(kind),

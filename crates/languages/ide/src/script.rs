@@ -102,7 +102,9 @@ impl<'a> Script<'a> {
             Value::Lambda(expr) => Lambda::compile(expr, FunctionSet::Task).err(),
             _ => None,
         });
-        invalid.chain(wrong).take(ERRORS_MAX).for_each(|error| add(&mut errors, error));
+        for error in invalid.chain(wrong).take(ERRORS_MAX) {
+            add(&mut errors, error);
+        }
         let by = groupings(nodes);
         if errors.is_empty() && !has_open_variables(&program) {
             errors.extend(unbuildable(&program, steps, nodes, &by));
@@ -175,7 +177,8 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
         "query" => dbrps.is_empty() && !lacks_schedule(node),
         _ => false,
     };
-    let (task, server) = (Name::from("task"), Server::default());
+    let task = Name::from("task");
+    let server = Server::default();
     let build = |(at, node): (usize, &GraphNode)| {
         let edges: Vec<&str> = node.parents.iter().map(|&parent| nodes[parent].provides.name()).collect();
         if edges.iter().any(|edge| *edge != edges[0]) {

@@ -23,7 +23,8 @@ pub fn parse(text: &str) -> Parsed {
         match tick::parse(&source) {
             Ok(program) => return Parsed { program, ..parsed },
             Err(error) => {
-                let (at, is_too_long) = (error.span.start as usize, error.code == tick::codes::TOO_LONG);
+                let at = error.span.start as usize;
+                let is_too_long = error.code == tick::codes::TOO_LONG;
                 parsed.errors.push(error);
                 if is_too_long {
                     return parsed;

@@ -20,7 +20,9 @@ fn diagnostics(text: &str) -> String {
         let head = format!("{}:{} {} {named}", place.line, place.char, found.code);
         writeln!(shown, "{}", head.trim_end()).unwrap();
         writeln!(shown, "  {}", found.message).unwrap();
-        found.help.iter().for_each(|help| writeln!(shown, "  {help}").unwrap());
+        for help in found.help.iter() {
+            writeln!(shown, "  {help}").unwrap();
+        }
     }
     if shown.is_empty() { "none\n".to_owned() } else { shown }
 }
@@ -63,7 +65,9 @@ fn actual(kind: &str, marked: &str) -> String {
 
 /// Runs a file. Returns its text with the actual results.
 fn run(text: &str) -> String {
-    let (mut result, mut script, mut block) = (String::new(), String::new(), None);
+    let mut result = String::new();
+    let mut script = String::new();
+    let mut block = None;
     for line in text.lines() {
         match (block, line.strip_prefix("```")) {
             (None, Some(kind)) => {

@@ -25,7 +25,8 @@ type Found = (String, String);
 
 /// Files `.tick`, and blocks of them in Markdown.
 static SCRIPTS: LazyLock<Vec<Found>> = LazyLock::new(|| {
-    let (mut paths, mut scripts) = (Vec::new(), Vec::new());
+    let mut paths = Vec::new();
+    let mut scripts = Vec::new();
     files(&root(), &mut paths);
     paths.sort();
     for path in paths {
@@ -55,7 +56,8 @@ fn errors_are_those_of_the_server() {
     let mut wrong = String::new();
     let cases = |name: &str| name.starts_with("crates/tasks/pipeline/cases") && !name.contains("udf.md");
     for (name, script) in SCRIPTS.iter().filter(|(name, _)| cases(name)) {
-        let (started, errors) = (pipeline_cases::server::build(script, 1), errors(script));
+        let started = pipeline_cases::server::build(script, 1);
+        let errors = errors(script);
         match started {
             // The server never looks at this expression.
             Ok(_) if script.contains("critReset(lambda: 1 + 1.0 > 1)") => {}

@@ -6,7 +6,8 @@ use crate::lex::{Lexer, Token};
 /// something else. Only the first two words of a statement are checked.
 pub fn count_creations(query: &str) -> Option<usize> {
     let mut lexer = Lexer { source: query, offset: 0 };
-    let (mut count, mut words) = (0, Vec::new());
+    let mut count = 0;
+    let mut words = Vec::new();
     loop {
         let (_, token) = lexer.next().ok()?;
         let is_last = matches!(token, Token::End);

@@ -32,7 +32,8 @@ impl PreparedQuery {
     /// Returns the statement for the points from `start` until before `stop`, which are nanoseconds since
     /// 1970. InfluxDB applies the range to subqueries too.
     pub fn text(&self, start: i64, stop: i64) -> String {
-        let (first, last) = (timestamp(start), timestamp(stop));
+        let first = timestamp(start);
+        let last = timestamp(stop);
         let time = match &self.time {
             Some(time) if self.aligns_groups => format!(" GROUP BY {}", time.starting_at(start)),
             Some(time) => format!(" GROUP BY {time}"),

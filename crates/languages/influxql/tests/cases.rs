@@ -32,7 +32,8 @@ fn cases() {
     let text = std::fs::read_to_string(FILE).expect("the cases are readable");
     let mut parts = text.split("```case ");
     let mut updated = parts.next().unwrap_or_default().to_owned();
-    let (mut count, mut failed) = (0, Vec::new());
+    let mut count = 0;
+    let mut failed = Vec::new();
     for part in parts {
         let (case, after) = part.split_once("```").expect("a case ends with a fence");
         let (shown, case) = case.split_once('\n').expect("a case has a query");

@@ -17,7 +17,8 @@ fn table() -> SeriesTable {
     let origin = origin();
     let mut table = SeriesTable::default();
     for i in 0..SERIES {
-        let (host, region) = (format!("server{i:06}"), format!("r{}", i % 4));
+        let host = format!("server{i:06}");
+        let region = format!("r{}", i % 4);
         let tags = TagSet::new([("cpu", "cpu-total"), ("host", host.as_str()), ("region", region.as_str())]);
         table.push(Series { origin: origin.clone(), tags });
     }
@@ -28,11 +29,9 @@ fn run(rows: usize, sparse: bool) -> Rows {
     let usage: Vec<f64> = (0..rows).map(|i| (i * 31 % 4096) as f64 / 45.0).collect();
     let state_duration: Vec<i64> = (0..rows).map(|i| i as i64 % 20 - 1).collect();
     let mut maybe = Column::default();
-    (0..rows).for_each(
-        |i| {
-            if sparse && i % 3 == 0 { maybe.push_missing() } else { maybe.push_float(i as f64) }
-        },
-    );
+    for i in 0..rows {
+        if sparse && i % 3 == 0 { maybe.push_missing() } else { maybe.push_float(i as f64) }
+    }
     let field = |name: &str, column: Column| Field { name: name.into(), column: Arc::new(column) };
     Rows {
         origins: OriginColumn::One(origin()),
@@ -70,7 +69,9 @@ fn lambdas(c: &mut Criterion) {
         let rows = run(ROWS, source.contains("maybe"));
         let mut states = vec![State::default(); SERIES];
         let mut binding = Binding::default();
-        let (mut errors, mut column, mut truths) = (Errors::new(), Column::default(), Vec::new());
+        let mut errors = Errors::new();
+        let mut column = Column::default();
+        let mut truths = Vec::new();
         group.bench_function(source, |b| {
             b.iter(|| {
                 errors.clear();
@@ -90,12 +91,16 @@ fn lambdas(c: &mut Criterion) {
 
 /// Measures the fixed cost of a run. Windows of single groups give runs of one point.
 fn short_runs(c: &mut Criterion) {
-    let (table, env, rows) = (table(), Env::utc(0), run(1, false));
+    let table = table();
+    let env = Env::utc(0);
+    let rows = run(1, false);
     let mut group = c.benchmark_group("one row");
     for source in ["\"usage\" > 99.9", "\"sig\" > 30.0 AND \"state_duration\" > 10", "\"host\" == 'a'"] {
         let expr = tick::parse_lambda(source).expect("the sources are valid");
         let lambda = Lambda::compile(&expr, FunctionSet::Task).expect("the sources are valid");
-        let (mut binding, mut errors, mut truths) = (Binding::default(), Errors::new(), Vec::new());
+        let mut binding = Binding::default();
+        let mut errors = Errors::new();
+        let mut truths = Vec::new();
         group.bench_function(source, |b| {
             b.iter(|| {
                 let input = Input::new(black_box(&rows), &table, &env);

@@ -78,7 +78,8 @@ impl Specialiser<'_> {
         if ty == Ty::Bool {
             return Ok(negation(operand));
         }
-        let (free, stateful) = (operand.free, operand.stateful);
+        let free = operand.free;
+        let stateful = operand.stateful;
         Ok(Typed { ty, free, stateful, kind: Kind::Neg(Box::new(operand)) })
     }
 
@@ -141,7 +142,8 @@ fn divides(op: BinaryOp, divisor: &Typed) -> bool {
 }
 
 fn negation(operand: Typed) -> Typed {
-    let (free, stateful) = (operand.free, operand.stateful);
+    let free = operand.free;
+    let stateful = operand.stateful;
     Typed { ty: Ty::Bool, free, stateful, kind: Kind::Not(Box::new(operand)) }
 }
 

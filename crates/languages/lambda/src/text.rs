@@ -62,7 +62,8 @@ fn parse_hex_float(text: &str) -> Result<f64, NotNumber> {
     if whole.len() + part.len() == 0 {
         return Err(NotNumber::Syntax);
     }
-    let (mut mantissa, mut dropped) = (0u64, 0i32);
+    let mut mantissa = 0u64;
+    let mut dropped = 0i32;
     for c in whole.chars().chain(part.chars()) {
         let digit = u64::from(c.to_digit(16).ok_or(NotNumber::Syntax)?);
         if mantissa >> 60 == 0 {

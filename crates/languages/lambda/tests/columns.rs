@@ -240,7 +240,10 @@ fn random_expressions_mostly_have_results() {
     use proptest::test_runner::TestRunner;
     let mut runner = TestRunner::deterministic();
     let env = Env::utc(0);
-    let (mut compiled, mut with_result, mut with_error, mut stateful) = (0, 0, 0, 0);
+    let mut compiled = 0;
+    let mut with_result = 0;
+    let mut with_error = 0;
+    let mut stateful = 0;
     for _ in 0..300 {
         let source = expression().new_tree(&mut runner).expect("a tree").current();
         let points = prop::collection::vec(point(true), 8).new_tree(&mut runner).expect("a tree").current();

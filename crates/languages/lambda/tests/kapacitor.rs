@@ -129,8 +129,11 @@ fn matches(got: &Result<Outcome, String>, want: &str) -> bool {
 
 #[test]
 fn answers_are_those_of_kapacitor() {
-    let (point, env) = (point(), Env::utc(1_700_000_001_000_000_000));
-    let (mut cases, mut wrong, mut fenced) = (0, Vec::new(), false);
+    let point = point();
+    let env = Env::utc(1_700_000_001_000_000_000);
+    let mut cases = 0;
+    let mut wrong = Vec::new();
+    let mut fenced = false;
     for line in CASES.lines() {
         if line.starts_with("```") {
             fenced = !fenced;
@@ -139,7 +142,8 @@ fn answers_are_those_of_kapacitor() {
         let Some((source, want)) = line.split_once(" | ").filter(|_| fenced) else {
             continue;
         };
-        let (source, want) = (source.trim(), want.trim());
+        let source = source.trim();
+        let want = want.trim();
         cases += 1;
         let got = compile(source, FunctionSet::Task).map(|lambda| outcome(&lambda, &point, false, &env));
         let different = DIFFERENT.iter().find(|(part, _)| want.contains(part) || source.contains(part));

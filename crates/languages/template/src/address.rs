@@ -8,7 +8,10 @@ impl Marked {
     /// The text as a URL. In values, `/` and existing `%XX` escapes stay. A value at the very beginning supplies the
     /// URL itself and is not changed.
     pub fn to_url(&self) -> String {
-        let (mut url, mut scanned, mut slashes, mut in_query) = (String::new(), 0, 0, false);
+        let mut url = String::new();
+        let mut scanned = 0;
+        let mut slashes = 0;
+        let mut in_query = false;
         for (origin, text) in self.parts() {
             slashes += url[scanned..].matches('/').count();
             in_query |= url[scanned..].contains(['?', '#']);

@@ -60,7 +60,8 @@ pub(crate) fn eq(first: &Value<'_>, others: &[Value<'_>]) -> Result<bool, String
 }
 
 fn equal(first: &Value<'_>, second: &Value<'_>) -> Result<bool, String> {
-    let (left, right) = (kind(first), kind(second));
+    let left = kind(first);
+    let right = kind(second);
     if integers(left, right) {
         return Ok(wide(first) == wide(second));
     }
@@ -135,7 +136,8 @@ fn fields<'a>(object: &'a dyn Object, slots: &[Slot]) -> Option<Vec<Value<'a>>> 
 }
 
 fn incompatible(first: &Value<'_>, second: &Value<'_>) -> String {
-    let (first, second) = (first.type_name(), second.type_name());
+    let first = first.type_name();
+    let second = second.type_name();
     format!("incompatible types for comparison: {first} and {second}")
 }
 
@@ -155,7 +157,8 @@ fn other_kind(first: &Value<'_>, second: &Value<'_>) -> String {
 }
 
 pub(crate) fn lt(first: &Value<'_>, second: &Value<'_>) -> Result<bool, String> {
-    let (left, right) = (kind(first), kind(second));
+    let left = kind(first);
+    let right = kind(second);
     if left == Kind::Other || right == Kind::Other {
         return Err(BAD_TYPE.into());
     }

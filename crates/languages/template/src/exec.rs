@@ -108,7 +108,8 @@ impl<'r> State<'r, '_> {
             return Err(Box::new(Error::Execute(text)));
         };
         let (line, column) = place(self.source, pos);
-        let (name, tree) = (self.name, gofmt::quote(&self.tree.name));
+        let name = self.name;
+        let tree = gofmt::quote(&self.tree.name);
         Err(Box::new(Error::Execute(format!(
             "template: {name}:{line}:{column}: executing {tree} at <{context}>: {message}"
         ))))

@@ -187,7 +187,8 @@ fn put_offset(out: &mut String, offset: i64, layout: &str) -> std::fmt::Result {
     if offset == 0 && layout.starts_with('Z') {
         return out.write_str("Z");
     }
-    let (sign, seconds) = (if offset < 0 { '-' } else { '+' }, offset.abs());
+    let sign = if offset < 0 { '-' } else { '+' };
+    let seconds = offset.abs();
     let separator = if layout.contains(':') { ":" } else { "" };
     write!(out, "{sign}{:02}", seconds / 3600)?;
     let mut smaller = [seconds / 60 % 60, seconds % 60].into_iter().take(layout.matches("00").count());

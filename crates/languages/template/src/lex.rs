@@ -106,7 +106,8 @@ fn has_right_trim(rest: &str) -> bool {
 pub(crate) fn tokens(source: &str) -> Vec<Token<'_>> {
     let mut lexer = Lexer { source, pos: 0, start: 0, line: 1, parens: 0, out: Vec::new() };
     if let Err(message) = lexer.run() {
-        let (pos, line) = (lexer.start, lexer.line);
+        let pos = lexer.start;
+        let line = lexer.line;
         lexer.out.push(Token { kind: Kind::Error, pos, text: Cow::Owned(message), line });
     }
     lexer.out
@@ -190,9 +191,10 @@ impl<'s> Lexer<'s> {
 
     fn text_before(&mut self, open: usize) {
         let text = &self.source[self.start..open];
-        let kept = match has_left_trim(&self.source[open + 2..]) {
-            true => text.trim_end_matches(SPACES).len(),
-            false => text.len(),
+        let kept = if has_left_trim(&self.source[open + 2..]) {
+            text.trim_end_matches(SPACES).len()
+        } else {
+            text.len()
         };
         self.pos = self.start + kept;
         if kept > 0 {

@@ -85,9 +85,10 @@ fn without_underscores(digits: &str, prefixed: bool) -> Option<String> {
 
 fn float(text: &str) -> Option<f64> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let value = match is_hex(unsigned) {
-        true => hex_float(&unsigned[2..].to_ascii_lowercase())?,
-        false => decimal_float(unsigned)?,
+    let value = if is_hex(unsigned) {
+        hex_float(&unsigned[2..].to_ascii_lowercase())?
+    } else {
+        decimal_float(unsigned)?
     };
     if value.is_infinite() {
         return None;

@@ -62,7 +62,8 @@ impl Marked {
 
     /// The parts in order. None is empty.
     pub fn parts(&self) -> Vec<(Origin, &str)> {
-        let (mut parts, mut end) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut end = 0;
         for (range, origin) in &self.values {
             parts.push((Origin::Author, &self.text[end..range.start]));
             parts.push((*origin, &self.text[range.clone()]));
@@ -90,7 +91,9 @@ impl Marked {
             return Some(self.clone());
         }
         let parts = self.parts();
-        let (mut marked, mut rest, mut after_value) = (Marked::default(), text, false);
+        let mut marked = Marked::default();
+        let mut rest = text;
+        let mut after_value = false;
         for (index, (origin, part)) in parts.iter().enumerate() {
             if matches!(origin, Origin::Value | Origin::UrlEncoded) {
                 after_value = true;
@@ -188,7 +191,8 @@ impl Marker {
 
     /// Notes the result of `printf` with a constant format, whose literal text the author wrote.
     fn formatted(&mut self, format: &str, arguments: &[Value<'_>], result: &str) {
-        let (mut pattern, mut rest) = (Marked::default(), format);
+        let mut pattern = Marked::default();
+        let mut rest = format;
         while let Some((literal, verb)) = rest.split_once('%') {
             pattern.push(Origin::Author, literal);
             let end =

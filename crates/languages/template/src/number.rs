@@ -124,7 +124,8 @@ fn put_short<S: Sink>(out: &mut S, value: f64) -> bool {
 /// Appends `scaled / 10^places` without trailing zeros in the fraction, which must not be zero.
 fn put_scaled<S: Sink>(out: &mut S, negative: bool, scaled: u64, places: usize) {
     let mut text = [b'0'; 24];
-    let (mut rest, mut start) = (scaled, text.len());
+    let mut rest = scaled;
+    let mut start = text.len();
     while rest > 0 || start > text.len() - places - 2 {
         start -= 1;
         if start == text.len() - places - 1 {
@@ -207,7 +208,8 @@ impl<'t> Decimal<'t> {
         let body = &mut text[usize::from(negative)..];
         let mark = body.iter().position(|byte| *byte == b'e').unwrap_or(body.len());
         let (mantissa, exponent) = body.split_at_mut(mark);
-        let (mut power, mut below) = (0i32, false);
+        let mut power = 0i32;
+        let mut below = false;
         for byte in exponent.iter().skip(1) {
             match byte {
                 b'-' => below = true,
@@ -361,7 +363,8 @@ pub(crate) fn append_float(out: &mut String, value: f64, verb: char, precision: 
         'b' => append_binary(out, value),
         'x' | 'X' => append_hex(out, value, precision, verb == 'X'),
         'e' | 'E' => {
-            let (mut short, mut long) = (Scratch::default(), Vec::new());
+            let mut short = Scratch::default();
+            let mut long = Vec::new();
             let decimal = match precision {
                 Some(fraction) => Decimal::rounded(value, fraction + 1, &mut long),
                 None => Decimal::shortest(value, &mut short),

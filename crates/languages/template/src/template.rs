@@ -178,7 +178,8 @@ impl Template {
     /// # Errors
     /// [`Error::Execute`] or [`Error::Limit`].
     pub fn render_marked_with(&self, data: &dyn Object, given: &[(&str, Marked)]) -> Result<Marked, Error> {
-        let (mut text, mut marker) = (String::new(), Marker::new(given));
+        let mut text = String::new();
+        let mut marker = Marker::new(given);
         self.run(Value::Object(data), &mut text, Some(&mut marker))?;
         Ok(marker.finish(text))
     }

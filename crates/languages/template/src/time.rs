@@ -45,7 +45,8 @@ impl Time {
 
     #[inline]
     pub fn from_unix_nanos(nanos: i64) -> Time {
-        let (seconds, nanos) = (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000) as u32);
+        let seconds = nanos.div_euclid(1_000_000_000);
+        let nanos = nanos.rem_euclid(1_000_000_000) as u32;
         Time { seconds, nanos, local: None }
     }
 
@@ -54,7 +55,9 @@ impl Time {
         let local = zone.zip(Timestamp::from_second(self.seconds).ok()).map(|(zone, moment)| {
             let info = zone.to_offset_info(moment);
             let mut abbreviation = [0; 6];
-            abbreviation.iter_mut().zip(info.abbreviation().bytes()).for_each(|(slot, byte)| *slot = byte);
+            for (slot, byte) in abbreviation.iter_mut().zip(info.abbreviation().bytes()) {
+                *slot = byte;
+            }
             Local { offset: info.offset().seconds(), is_dst: info.dst().is_dst(), abbreviation }
         });
         Time { local, ..self }

@@ -242,7 +242,8 @@ impl<'a> Span<'a> {
     /// Returns the elements `from..to`, which must be in order. As in Go, `to` may reach beyond
     /// this part to the end of the list.
     pub(crate) fn part(&self, from: usize, to: usize) -> Span<'a> {
-        let (from, to) = (from.min(self.capacity()), to.min(self.capacity()));
+        let from = from.min(self.capacity());
+        let to = to.min(self.capacity());
         Span { list: self.list, start: self.start + from as u32, len: to.saturating_sub(from) as u32 }
     }
 

@@ -94,7 +94,8 @@ fn run(case: &Case, data: &dyn Object) -> (&'static str, String) {
         Ok(template) => template,
         Err(error) => return ("parse", error.to_string()),
     };
-    let (mut fast, mut slow) = (String::new(), String::new());
+    let mut fast = String::new();
+    let mut slow = String::new();
     let fast_result = template.render(data, &mut fast);
     let slow_result = template.render_value(Value::Object(data), &mut slow);
     assert_eq!(fast_result, slow_result, "the two paths disagree on {}", case.source);

@@ -356,7 +356,8 @@ fn never_panics(source: &str) {
     ] {
         let Ok(template) = template else { continue };
         let template = template.with_limits(limits);
-        let (mut fast, mut slow) = (String::new(), String::new());
+        let mut fast = String::new();
+        let mut slow = String::new();
         let fast_result = template.render(&data, &mut fast);
         let slow_result = template.render_value(Value::Object(&data), &mut slow);
         assert_eq!(fast_result, slow_result);

@@ -103,7 +103,8 @@ fn raw_inserts_html() {
 
 #[test]
 fn local_times_follow_the_zone() {
-    let (india, newfoundland) = (Some("Asia/Kolkata"), Some("America/St_Johns"));
+    let india = Some("Asia/Kolkata");
+    let newfoundland = Some("America/St_Johns");
     for (zone, source, expected) in [
         (india, r#".Time.Local.Format "15:04 MST""#, "17:30 IST"),
         (india, ".Time", "2025-07-01 12:00:00 +0000 UTC"),

@@ -61,7 +61,8 @@ pub fn evaluate(
             scope.set(name, Value::Object(root));
         }
     }
-    let (vars, placeholders) = (BTreeMap::new(), BTreeSet::new());
+    let vars = BTreeMap::new();
+    let placeholders = BTreeSet::new();
     let mut evaluator =
         Evaluator { host, scope, supplied, mode, vars, placeholders, measures: Measures::default() };
     for statement in &program.statements {
@@ -137,10 +138,11 @@ impl Evaluator<'_> {
         let result = constant::check(&resolved).and_then(|_| constant::eval(&resolved, &mut *self.host));
         let value = result.map_err(|error| {
             let diagnostic = Diagnostic::plain(codes::BINARY, op_span, error);
-            match constant::reads_reference(&resolved) {
-                true => diagnostic
-                    .with_help("fields and tags are read in lambda expressions: write lambda: before it"),
-                false => diagnostic,
+            if constant::reads_reference(&resolved) {
+                diagnostic
+                    .with_help("fields and tags are read in lambda expressions: write lambda: before it")
+            } else {
+                diagnostic
             }
         })?;
         self.scope.spend(value.copied_bytes(), expr.span)?;

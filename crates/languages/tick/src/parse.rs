@@ -114,7 +114,8 @@ impl<'a> Parser<'a> {
             TokenKind::Dbrp => self.dbrp(),
             _ => {
                 let expr = self.expression()?.expr;
-                let (span, kind) = (expr.span, StatementKind::Expression(expr));
+                let span = expr.span;
+                let kind = StatementKind::Expression(expr);
                 Ok(Statement { comment: None, span, kind })
             }
         }

@@ -98,7 +98,9 @@ impl Measures {
                 add(self.tree(right));
             }
             ExprKind::Call(Call { args: parts, .. }) | ExprKind::List(parts) => {
-                parts.iter().for_each(|part| add(self.tree(part)));
+                for part in parts.iter() {
+                    add(self.tree(part));
+                }
             }
             ExprKind::Chain { receiver, member, .. } => {
                 add(self.tree(receiver));

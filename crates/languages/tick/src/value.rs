@@ -211,7 +211,8 @@ impl fmt::Display for Value {
             }
             Value::Reference(name) => write!(f, "\"{name}\""),
             Value::TimeDimension { every, offset } => {
-                let (every, offset) = (duration::format_influx(*every), duration::format_influx(*offset));
+                let every = duration::format_influx(*every);
+                let offset = duration::format_influx(*offset);
                 write!(f, "time({every}, {offset})")
             }
             Value::Object(_) => f.write_str("node"),

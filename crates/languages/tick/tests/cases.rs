@@ -119,7 +119,9 @@ fn supplied(text: &str) -> BTreeMap<String, Value> {
 fn run(path: &Path) -> usize {
     let update = std::env::var_os("UPDATE").is_some();
     let text = fs::read_to_string(path).expect("case file is readable");
-    let (mut case, mut rewritten, mut checked) = (Case::default(), String::new(), 0);
+    let mut case = Case::default();
+    let mut rewritten = String::new();
+    let mut checked = 0;
     for part in parts(&text) {
         let block = match part {
             Part::Prose(line) => {

@@ -201,7 +201,8 @@ impl Jobs {
     pub async fn cancel_flux_run(&self, id: u64, run: u64) -> Result<(), FluxError> {
         let (_, runs) = self.flux_task(id).await?;
         let mut run = runs.open().find(|open| open.id == run).cloned().ok_or(FluxError::NoRun)?;
-        let (before, now) = (Some((run.status, run.member)), wall());
+        let before = Some((run.status, run.member));
+        let now = wall();
         (run.status, run.finished) = (FluxStatus::Canceled, Some(now));
         run.log.push(FluxLog { time: now, message: "Run canceled".to_owned() });
         self.engine.propose(Command::PutFluxRun { task: id, run: run.clone(), before }).await?;

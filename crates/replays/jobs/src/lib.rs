@@ -37,7 +37,8 @@ pub struct Jobs {
 impl Jobs {
     /// Starts the background tasks, which end with the engine, and registers the recordings on this member's disk.
     pub async fn start(engine: &Arc<Engine>) -> Arc<Jobs> {
-        let (host, options) = (&engine.host, engine.options());
+        let host = &engine.host;
+        let options = engine.options();
         let local = Local::new(options.recordings_dir.clone(), options.recordings_bytes_max);
         let jobs = Jobs::new(engine.clone(), local.clone());
         host.calls.serve(&jobs, |jobs, order: Order| async move {

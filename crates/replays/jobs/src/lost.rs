@@ -53,7 +53,9 @@ impl Jobs {
     }
 
     fn lost_jobs(&self) -> BTreeSet<Lost> {
-        let (catalog, me, local) = (self.engine.catalog(), self.engine.host.replicated.me, &self.local);
+        let catalog = self.engine.catalog();
+        let me = self.engine.host.replicated.me;
+        let local = &self.local;
         let is_lost =
             |member, status, is_running: bool| member == me && status == JobStatus::Running && !is_running;
         let recordings = catalog
@@ -84,7 +86,8 @@ mod tests {
         let jobs = Jobs::start(&engine).await;
         jobs.recordings_folder().await.expect("a folder");
         // Simulates jobs that were committed although their proposer saw an unknown outcome.
-        let (member, status) = (engine.host.replicated.me, JobStatus::Running);
+        let member = engine.host.replicated.me;
+        let status = JobStatus::Running;
         let recording = Recording {
             id: "r".into(),
             kind: TaskKind::Stream,

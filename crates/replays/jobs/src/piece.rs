@@ -101,7 +101,8 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
     let since = numbered_since.max(*since);
     let mut reading = Reading { received, place, since, directory, taken, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
-    let (mut decoder, mut read) = (Decoder::new(), 0);
+    let mut decoder = Decoder::new();
+    let mut read = 0;
     for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {
         let record = match record {
             Ok(record) => record,
@@ -203,7 +204,8 @@ impl Reading {
                 // The newline.
                 line.pop();
                 self.bytes += line.len();
-                let (db, rp) = (run.origin.db.clone(), run.origin.rp.clone());
+                let db = run.origin.db.clone();
+                let rp = run.origin.rp.clone();
                 self.points.push(PastPoint { clock: entry.clock, ordinal, db, rp, line });
             }
         }

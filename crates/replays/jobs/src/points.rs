@@ -68,7 +68,8 @@ pub fn in_order(runs: &[SourceRun]) -> Vec<(u32, usize, usize)> {
 pub fn of_write(runs: &[SourceRun], series: &SeriesTable) -> (Vec<Points>, u64) {
     let Some(first) = runs.first() else { return (Vec::new(), 0) };
     let place = || Points { db: first.origin.db.clone(), rp: first.origin.rp.clone(), ..Points::default() };
-    let (mut parts, mut missed) = (vec![place()], 0);
+    let mut parts = vec![place()];
+    let mut missed = 0;
     for (_, run, row) in in_order(runs) {
         let run = &runs[run];
         let fields = run.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));

@@ -52,7 +52,8 @@ impl Jobs {
 
     /// True if the catalog has a recording or a replay of this member.
     fn has_jobs(&self) -> bool {
-        let (catalog, me) = (self.engine.catalog(), self.engine.host.replicated.me);
+        let catalog = self.engine.catalog();
+        let me = self.engine.host.replicated.me;
         catalog.recordings().any(|recording| recording.member == me)
             || catalog.replays().any(|replay| replay.member == me)
     }
@@ -67,7 +68,8 @@ impl Jobs {
             let _ = std::fs::remove_dir_all(local.path.join(TEMPORARY_DIR));
             let found = folder.list().map_err(unavailable)?.into_iter().map(found).collect::<Vec<_>>();
             if self.has_jobs() || !found.is_empty() {
-                let (member, now) = (self.engine.host.replicated.me, shard::clock::wall());
+                let member = self.engine.host.replicated.me;
+                let now = shard::clock::wall();
                 self.engine.propose(Command::FoundRecordings { member, found, now }).await?;
             }
             Ok(folder)
@@ -166,8 +168,9 @@ impl Jobs {
 
     /// The catalog entry of a recording that starts now on this member.
     fn new_recording(&self, id: &Name, kind: TaskKind) -> Recording {
-        let (member, date, status) =
-            (self.engine.host.replicated.me, shard::clock::wall(), JobStatus::Running);
+        let member = self.engine.host.replicated.me;
+        let date = shard::clock::wall();
+        let status = JobStatus::Running;
         Recording {
             id: id.clone(),
             kind,

@@ -109,7 +109,8 @@ impl Registry {
                 "{RUNNING_MAX} {what} are already running on this server: wait until one has ended, or delete one"
             )));
         }
-        let (id, job): (Name, Arc<Job>) = (id.into(), Arc::default());
+        let id: Name = id.into();
+        let job: Arc<Job> = Arc::default();
         jobs.insert(id.clone(), job.clone());
         Ok(Running { job, id, registry: self.clone() })
     }
@@ -137,7 +138,9 @@ impl Registry {
     }
 
     pub fn stop_all(&self) {
-        self.0.lock().values().for_each(|job| job.stop());
+        for job in self.0.lock().values() {
+            job.stop();
+        }
     }
 }
 

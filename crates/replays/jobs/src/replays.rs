@@ -228,7 +228,8 @@ impl Jobs {
             }
             ReplayData::Query { text, cluster } => {
                 check_query(text, stored.kind)?;
-                let (text, cluster) = (text.clone(), cluster.clone());
+                let text = text.clone();
+                let cluster = cluster.clone();
                 Data::Queries(Queries::Query { text, cluster, kind: stored.kind })
             }
         };

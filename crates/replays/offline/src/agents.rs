@@ -16,7 +16,8 @@ pub type Configured = BTreeMap<String, Function>;
 /// Reads the functions of a `kapacitor.conf`.
 pub fn functions(path: &Path) -> Result<Configured, String> {
     // The folders of a server do not matter here, so a file need not name them.
-    let (environment, home) = (Environment::default(), Some(Path::new("/")));
+    let environment = Environment::default();
+    let home = Some(Path::new("/"));
     let search = Search { paths_at_home: true, ..Search::new(Some(path), &environment, home) };
     let loaded = Config::load(&search).map_err(|error| format!("cannot use the configuration: {error}"))?;
     Ok(loaded.config.udf.functions)

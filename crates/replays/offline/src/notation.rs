@@ -123,7 +123,8 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
 
 /// The text before and after the first separator that is neither escaped nor in quotes, if these count.
 pub fn cut(text: &str, separator: u8, quotes: bool) -> (&str, Option<&str>) {
-    let (mut quoted, mut escaped) = (false, false);
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, byte) in text.bytes().enumerate() {
         match byte {
             _ if escaped => escaped = false,

@@ -58,7 +58,8 @@ impl Past {
         };
         let selections: Vec<&Selection> = selections.iter().filter(|selection| !is_all(selection)).collect();
         let mut writer = StreamWriter::create(path).map_err(|error| Error::Data(error.to_string()))?;
-        let (mut from, mut slice) = (self.start, SLICE);
+        let mut from = self.start;
+        let mut slice = SLICE;
         while from < self.stop {
             let to = from.saturating_add(slice).min(self.stop);
             let mut points: Vec<(Time, usize, Vec<u8>)> = Vec::new();
@@ -108,7 +109,8 @@ async fn ask(cluster: &Cluster, what: &Influx) -> Result<Vec<Series>, Error> {
 
 fn question((db, rp, name): &Selection, from: Time, to: Time) -> String {
     let measurement = name.as_ref().map_or_else(|| "/.*/".to_owned(), |name| tick::quote(name));
-    let (db, rp) = (tick::quote(db), tick::quote(rp));
+    let db = tick::quote(db);
+    let rp = tick::quote(rp);
     format!("SELECT * FROM {db}.{rp}.{measurement} WHERE time >= {from} AND time < {to} GROUP BY *")
 }
 

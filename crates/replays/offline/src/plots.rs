@@ -156,7 +156,9 @@ impl Node for Operator {
             Message::None => {}
             Message::Stream(run) => self.record(cx, states, &run.rows, &|row| run.groups[row]),
             Message::Batches(batches) => {
-                batches.iter().for_each(|batch| self.record(cx, states, &batch.rows, &|_| batch.group));
+                for batch in batches.iter() {
+                    self.record(cx, states, &batch.rows, &|_| batch.group);
+                }
             }
         }
         Message::None

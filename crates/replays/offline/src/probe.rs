@@ -103,7 +103,8 @@ pub fn attach(graph: &mut Graph, node: usize, definition: Box<dyn Definition>) {
 impl Probe {
     fn rows(&self, cx: &Cx<'_>, rows: &Rows) {
         for row in 0..rows.len() {
-            let (time, tags) = (rows.times[row], rows.tags.get(row, cx.series));
+            let time = rows.times[row];
+            let tags = rows.tags.get(row, cx.series);
             if let Some(outbox) = &self.outbox {
                 let fact = Fact::point(rows.name(row), tags, rows.values(row), time);
                 outbox.lock().push(Happened { time, node: self.of.clone(), what: What::Result(fact) });

@@ -126,7 +126,8 @@ impl Script {
         // An invalid script is reported when it is prepared.
         let Ok(program) = tick::parse(&self.text) else { return Vec::new() };
         let warnings = tick::declared_vars(&program).into_iter().filter_map(|declared| {
-            let (name, kind) = (&declared.name.name, declared.value_type.map(|kind| kind.declared_name()));
+            let name = &declared.name.name;
+            let kind = declared.value_type.map(|kind| kind.declared_name());
             config::task_file::read_var(name, vars.get_mut(name)?, kind, &spelling[name])
         });
         warnings.collect()
@@ -164,7 +165,8 @@ impl Script {
         let task_type = tick::task_type(&program).map_err(|diagnostic| self.error(diagnostic))?;
         let mut graph = self.compile(&program, task_type)?.graph;
         let server = server(&graph);
-        let (outbox, mut seen) = (Outbox::default(), BTreeMap::<usize, Arc<Mutex<Seen>>>::new());
+        let outbox = Outbox::default();
+        let mut seen = BTreeMap::<usize, Arc<Mutex<Seen>>>::new();
         let told = self.told(&graph, watched)?;
         let weighed = if watched.conditions { around_conditions(&graph) } else { BTreeSet::new() };
         let names = graph.names();
@@ -189,7 +191,8 @@ impl Script {
 
     fn compile(&self, program: &Program, task_type: TaskType) -> Result<Compiled, ScriptError> {
         let vars = values(program, &self.vars).map_err(|why| self.refused(why))?;
-        let (settings, handlers) = (deadman::Settings::default(), handler::inline_kinds());
+        let settings = deadman::Settings::default();
+        let handlers = handler::inline_kinds();
         let functions = agents::ask(&self.functions, &self.text);
         let compiled = compile_with(program, task_type, &vars, Mode::Task, &settings, &handlers, &functions);
         compiled.map_err(|mut diagnostic| {

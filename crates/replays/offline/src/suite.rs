@@ -44,11 +44,12 @@ const ENDINGS: [&str; 2] = ["_test.yaml", "_test.yml"];
 pub fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     let mut found = Vec::new();
     for path in paths {
-        match path.is_dir() {
-            true => found.extend(
+        if path.is_dir() {
+            found.extend(
                 files::find(path, is_test).map_err(|error| format!("cannot read the directory {error}"))?,
-            ),
-            false => found.push(path.clone()),
+            )
+        } else {
+            found.push(path.clone())
         }
     }
     Ok(found)

@@ -111,7 +111,9 @@ fn roles(
         others.into_iter().partition(|column| table.cells(*column).all(|(_, cell)| is_string(cell)));
     // A point needs a field.
     if defaults.strings_are_tags && columns.tags.is_empty() && !(numeric.is_empty() && mixed.is_empty()) {
-        strings.into_iter().for_each(|column| roles[column] = Role::Tag);
+        for column in strings {
+            roles[column] = Role::Tag;
+        }
     }
     Ok(roles)
 }
@@ -123,7 +125,9 @@ fn point(
     measurement: &str,
     time: i64,
 ) -> Result<Option<Line>, String> {
-    let (mut measurement, mut tags, mut fields) = (measurement, BTreeMap::new(), BTreeMap::new());
+    let mut measurement = measurement;
+    let mut tags = BTreeMap::new();
+    let mut fields = BTreeMap::new();
     let field_name = roles.iter().position(|role| *role == Role::FieldName).map(|column| &row.cells[column]);
     for ((name, role), cell) in header.iter().zip(roles).zip(&row.cells).filter(|(_, cell)| !cell.is_empty())
     {

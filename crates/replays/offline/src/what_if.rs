@@ -28,7 +28,8 @@ pub fn what_if(
         Data::Past(past) => {
             // Both versions see the same points, and InfluxDB is asked once for them.
             let streams = prepared.iter().map(|one| &one.task).filter(|task| task.queries.is_empty());
-            let (streams, path) = (streams.collect::<Vec<_>>(), folder.path().join("points.srpl"));
+            let streams = streams.collect::<Vec<_>>();
+            let path = folder.path().join("points.srpl");
             if !streams.is_empty() {
                 past.record(&streams, &path)?;
             }
@@ -60,6 +61,7 @@ pub fn what_if(
         run.finish()?;
         Ok((timeline, doubt))
     };
-    let ((before, doubt), (after, other)) = (play(&prepared[0], old)?, play(&prepared[1], new)?);
+    let (before, doubt) = play(&prepared[0], old)?;
+    let (after, other) = play(&prepared[1], new)?;
     Ok(([before, after], doubt.or(other)))
 }

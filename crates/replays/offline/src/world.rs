@@ -165,7 +165,8 @@ impl World for Watch<'_> {
                 let mut text = Vec::new();
                 // The node has compressed it a moment ago.
                 let _ = GzDecoder::new(&**lines).read_to_end(&mut text);
-                let (to, precision) = (format!("{db}.{rp}"), Precision::parse(precision));
+                let to = format!("{db}.{rp}");
+                let precision = Precision::parse(precision);
                 let lines = String::from_utf8_lossy(&text).into_owned();
                 self.happened(self.now, &call.node, What::Written { to, precision, lines });
             }

@@ -61,7 +61,8 @@ fn lines(script: &str, at: usize) -> Vec<usize> {
     };
     let is_word = |char: char| char.is_alphanumeric() || char == '_';
     let uses = script.match_indices(name).map(|(found, _)| found).filter(|found| {
-        let (before, after) = (&script[..*found], &script[found + name.len()..]);
+        let before = &script[..*found];
+        let after = &script[found + name.len()..];
         *found > at && !before.ends_with(is_word) && !after.starts_with(is_word)
     });
     uses.flat_map(|found| lines(script, found)).collect()
@@ -75,7 +76,9 @@ fn run(suite: &Suite) -> Result<Vec<Outcome>, Error> {
 fn broken_rules_are_noticed_and_explained() {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/examples");
     let dir = tempfile::tempdir().expect("a folder");
-    let (mut unnamed, mut noticed, mut all) = (String::new(), 0, 0);
+    let mut unnamed = String::new();
+    let mut noticed = 0;
+    let mut all = 0;
     for path in find(std::slice::from_ref(&examples)).expect("the examples") {
         let tests = fs::read_to_string(&path).expect("a test file");
         let name = tests.lines().find_map(|line| line.strip_prefix("script: ")).expect("it names a script");
@@ -98,7 +101,8 @@ fn broken_rules_are_noticed_and_explained() {
             let is_named = cause.contains(bare)
                 || lines(&broken, part.start).iter().any(|line| cause.contains(&format!("(line {line})")));
             if !is_named {
-                let (old, line) = (&script[part.clone()], tick::position(&broken, part.start).line);
+                let old = &script[part.clone()];
+                let line = tick::position(&broken, part.start).line;
                 unnamed += &format!("{name} line {line}: {old} -> {new}\n{}\n", failed.explain());
             }
         }

@@ -50,16 +50,22 @@ fn run(case: &Case) -> Vec<(String, String)> {
             fs::write(path, text).expect("it is written");
         }
     }
-    let (mut report, mut updated, mut files) = (String::new(), String::new(), Vec::new());
+    let mut report = String::new();
+    let mut updated = String::new();
+    let mut files = Vec::new();
     let mut coverage = Coverage::default();
     for path in find(&[dir.path().to_owned()]).expect("a folder") {
         match outcomes(&path, &mut coverage) {
             Ok((suite, outcomes)) => {
-                suite.warnings.iter().for_each(|warning| report += &format!("{warning}\n"));
+                for warning in suite.warnings.iter() {
+                    report += &format!("{warning}\n");
+                }
                 for outcome in &outcomes {
                     let result = if outcome.passed() { "ok" } else { "FAIL" };
                     report += &format!("{result} {}\n{}", outcome.name, outcome.explain());
-                    outcome.warnings.iter().for_each(|warning| report += &format!("  warning: {warning}\n"));
+                    for warning in outcome.warnings.iter() {
+                        report += &format!("  warning: {warning}\n");
+                    }
                 }
                 updated = suite.updated(&outcomes);
                 files.push((path.display().to_string(), outcomes));
@@ -97,7 +103,9 @@ fn cases() {
         for case in &cases {
             let came = run(case);
             text += &format!("\n\n## {}\n", case.heading);
-            came.iter().for_each(|(tag, block)| text += &format!("\n{FENCE}{tag}\n{block}{FENCE}\n"));
+            for (tag, block) in came.iter() {
+                text += &format!("\n{FENCE}{tag}\n{block}{FENCE}\n");
+            }
             text = text.trim_end().to_owned();
             for ((tag, expected), (_, came)) in case.blocks.iter().zip(&came).filter(|_| !update) {
                 assert_eq!(came, expected, "{tag} of {}", case.heading);

@@ -61,7 +61,9 @@ fn files_of_all_kinds_say_the_same() {
     let more = zstd::encode_all(&b"\ncpu,host=c usage=1 1700000061000000000"[..], 1).expect("compressed");
     fs::write(path("lines.zst"), [zstd, more].concat()).expect("written");
     let mut writer = StreamWriter::create(path("lines.srpl")).expect("a file");
-    lines().iter().for_each(|line| writer.write("d", "autogen", line.as_bytes()).expect("written"));
+    for line in lines().iter() {
+        writer.write("d", "autogen", line.as_bytes()).expect("written");
+    }
     writer.finish().expect("written");
     for name in ["plain.lp", "lines.gz", "lines.zst", "lines.srpl"] {
         assert_eq!(compared(path(name)), EXPECTED, "{name}");
@@ -82,7 +84,9 @@ fn test_file(dir: &Path, script: &str, rest: &str) -> String {
 fn recordings_are_input_of_tests() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut writer = StreamWriter::create(dir.path().join("r.srpl")).expect("a file");
-    lines().iter().for_each(|line| writer.write("d", "autogen", line.as_bytes()).expect("written"));
+    for line in lines().iter() {
+        writer.write("d", "autogen", line.as_bytes()).expect("written");
+    }
     writer.finish().expect("written");
     let rest = "    input: {file: r.srpl}
     expect:

@@ -54,7 +54,8 @@ struct Moment<'a> {
 impl Moment<'_> {
     fn write_at(&mut self, seconds: i64, measurement: &'static str, tags: &str, fields: &str) {
         let tag = if measurement.starts_with("docker") { "engine_host" } else { "host" };
-        let (host, time) = (self.host, START + self.minute * 60 + seconds);
+        let host = self.host;
+        let time = START + self.minute * 60 + seconds;
         let text = self.lines.entry(measurement).or_default();
         writeln!(text, "{measurement},{tag}=h{host},team=t{}{tags} {fields} {time}000000000", host % 3)
             .unwrap();
@@ -78,7 +79,8 @@ impl Moment<'_> {
         // A reboot, with a busy shutdown and start.
         let is_rebooting = self.since(100) < 8;
         // The input stalls for 20 minutes between two busy spells. Its points arrive an hour late, the newest first.
-        let (is_around_stall, is_stalled) = (self.since(200) < 36, (8..28).contains(&self.since(200)));
+        let is_around_stall = self.since(200) < 36;
+        let is_stalled = (8..28).contains(&self.since(200));
         let idle =
             if self.has(0) || is_rebooting || is_around_stall { 0.5 } else { 40.0 + 30.0 * self.noise };
         if self.since(100) != 4 && !is_stalled {
@@ -86,7 +88,9 @@ impl Moment<'_> {
             self.write("cpu", ",cpu=cpu0", "usage_idle=0");
         }
         if self.since(290) == 0 {
-            (62..82).for_each(|age| self.write_at(-60 * age, "cpu", ",cpu=cpu-total", "usage_idle=0.5"));
+            for age in 62..82 {
+                self.write_at(-60 * age, "cpu", ",cpu=cpu-total", "usage_idle=0.5");
+            }
         }
         if self.since(100) == 4 || self.has(6) {
             return;
@@ -121,7 +125,8 @@ impl Moment<'_> {
     }
 
     fn containers(&mut self) {
-        let (now, is_looping) = ((START + self.minute * 60) * 1_000_000_000, self.has(9));
+        let now = (START + self.minute * 60) * 1_000_000_000;
+        let is_looping = self.has(9);
         let status = if self.has(7) { "exited" } else { "running" };
         let tags = format!(",container_name=app,container_status={status}");
         // It has restarted a few times in its life, and does so once a day.
@@ -145,7 +150,8 @@ impl Fleet {
         // After the last day's backups, with four hours left.
         let since = minute - (self.minutes - 240);
         for host in 0..self.hosts {
-            let (incident, noise) = ((since >= 0).then_some(since), self.chance.below(1000) as f64 / 1000.0);
+            let incident = (since >= 0).then_some(since);
+            let noise = self.chance.below(1000) as f64 / 1000.0;
             let mut moment = Moment { lines: &mut lines, host, minute, incident, noise };
             moment.system();
             moment.disks();
@@ -187,7 +193,9 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
             input.feed(lines.get(&*measurement).map_or("", String::as_str).as_bytes(), run.player()).unwrap();
         }
     }
-    runs.into_iter().for_each(|run| run.finish().unwrap());
+    for run in runs {
+        run.finish().unwrap();
+    }
     for (prepared, script) in &prepared {
         let failures = offline::failures(&prepared.task);
         assert!(

@@ -63,7 +63,8 @@ fn zip(entries: &[&[u8]], method: CompressionMethod) -> Vec<u8> {
 
 #[test]
 fn streams() {
-    let (stream, batches) = (files::bytes("points.srpl"), files::bytes("batches.brpl"));
+    let stream = files::bytes("points.srpl");
+    let batches = files::bytes("batches.brpl");
     let half = &gzip(b"db\nrp\ncpu n=1 1\ndb\nrp\n");
     let open_quote = &gzip(b"db\nrp\ncpu text=\"a 1\ndb\nrp\ncpu n=1 1\n");
     let not_utf8 = &gzip(b"db\nrp\ncpu n=1 1\nd\xff\nrp\ncpu n=1 1\n");
@@ -87,7 +88,8 @@ fn streams() {
 
 #[test]
 fn batches() {
-    let (stream, batches) = (files::bytes("points.srpl"), files::bytes("batches.brpl"));
+    let stream = files::bytes("points.srpl");
+    let batches = files::bytes("batches.brpl");
     let deflated = |text: &str| zip(&[text.as_bytes()], CompressionMethod::DEFLATE);
     let head = r#"{"name":"cpu","tmax":"2020-01-01T00:00:00Z","points":["#;
     let point = r#"{"fields":{"n":1},"time":"1970-01-01T00:00:00Z"}"#;

@@ -26,7 +26,8 @@ impl Query {
 
 /// Plays a recording to its end: the batches of all queries in the order of their times.
 pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>) -> Result<(), Error> {
-    let (recorded, wanted) = (readers.len(), player.task().queries.len());
+    let recorded = readers.len();
+    let wanted = player.task().queries.len();
     if recorded != wanted {
         return Err(Error::Queries { recorded, wanted });
     }
@@ -45,7 +46,9 @@ pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>)
         let Some((_, at)) = waiting.min() else { return Ok(()) };
         if let Some(mut batch) = queries[at].advance()? {
             batch.time = player.shifted(batch.time);
-            batch.series.times.iter_mut().for_each(|time| *time = player.shifted(*time));
+            for time in batch.series.times.iter_mut() {
+                *time = player.shifted(*time);
+            }
             player.batch(at, &batch)?;
         }
         let done: f64 = queries.iter().map(|query| query.reader.progress()).sum();
@@ -80,7 +83,9 @@ fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
         }
     }
     let rows = series.times.len();
-    series.fields.iter_mut().for_each(|(_, column)| column.pad(rows));
+    for (_, column) in series.fields.iter_mut() {
+        column.pad(rows);
+    }
     let last = series.times.iter().max().copied();
     // A batch with neither a time nor points says nothing, and its time does not matter.
     Ok(Recorded { time: head.time.or(last).unwrap_or_default(), series })

@@ -122,7 +122,8 @@ impl LinePlayer {
     /// Length of the lines with a time before `until`, and of the first line in any case. The lines are expected in the
     /// order of their times.
     fn lines_before(&self, text: &[u8], until: Time) -> usize {
-        let (mut low, mut high) = (line_end(text), text.len());
+        let mut low = line_end(text);
+        let mut high = text.len();
         if high > low && self.time(&text[memrchr(b'\n', &text[..high - 1]).map_or(0, |at| at + 1)..]) < until
         {
             return high;
@@ -144,8 +145,10 @@ impl LinePlayer {
 
 /// Number of the first line that is refused or has no end. It may have line breaks in a string.
 fn first_odd_line(text: &[u8], precision: Precision, task: &Arc<Task>) -> u64 {
-    let (mut router, mut index) = (Router::new(task.clone()), SeriesIndex::default());
-    let (mut parser, mut builder) = (Parser::new(precision, 0, Limits::default()), Builder::new());
+    let mut router = Router::new(task.clone());
+    let mut index = SeriesIndex::default();
+    let mut parser = Parser::new(precision, 0, Limits::default());
+    let mut builder = Builder::new();
     let mut odd = 1;
     for (number, line) in (1..).zip(text.split_inclusive(|&byte| byte == b'\n')) {
         if parser.is_between_lines() {

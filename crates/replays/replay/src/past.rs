@@ -74,7 +74,8 @@ where
 
 async fn read(mut answer: Answer) -> Result<Result<Vec<Series>, String>, Error> {
     let mut all: Vec<Series> = Vec::new();
-    let (mut bytes, mut continues) = (0, false);
+    let mut bytes = 0;
+    let mut continues = false;
     while let Some(part) = answer.next().await? {
         let partial = part.partial;
         let series = of_series(part, continues);

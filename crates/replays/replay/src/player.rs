@@ -63,7 +63,9 @@ impl<W: World> Player<W> {
         let first = *times.first()?;
         let shift = self.shifted(first).saturating_sub(first);
         if shift != 0 {
-            times.iter_mut().for_each(|time| *time = time.saturating_add(shift));
+            for time in times.iter_mut() {
+                *time = time.saturating_add(shift);
+            }
         }
         times.iter().max().copied()
     }

@@ -136,7 +136,8 @@ impl<W: World> Recorder<W> {
     }
 
     fn event(&mut self, event: Event, now: Time) {
-        let (event, limits) = (Arc::new(event), OutboxLimits::default());
+        let event = Arc::new(event);
+        let limits = OutboxLimits::default();
         let published = self.apply(&Command::PublishEvents { events: vec![event.clone()], now, limits });
         let Some(decision) = published.decisions.first() else { return };
         // An inhibited recovery still reaches the receivers that know of the failure.
@@ -162,7 +163,8 @@ impl<W: World> Recorder<W> {
     fn apply(&mut self, command: &Command) -> Published {
         let outcome = self.catalog.apply(self.catalog.applied() + 1, command);
         self.catalog.forget_changes();
-        let (changes, state) = (self.catalog.take_plan_inputs(), self.catalog.alerting());
+        let changes = self.catalog.take_plan_inputs();
+        let state = self.catalog.alerting();
         self.planner.note(state, changes, state.clock, &mut Planned::default());
         match outcome {
             Ok(Outcome::Published(published)) => published,

@@ -25,8 +25,10 @@ pub(crate) struct Router {
 impl Router {
     pub(crate) fn new(task: Arc<Task>) -> Router {
         let place = (Name::default(), Name::default());
-        let (origins, new) = (Vec::new(), Vec::new());
-        let (origin_numbers, numbers) = (HashMap::new(), HashMap::new());
+        let origins = Vec::new();
+        let new = Vec::new();
+        let origin_numbers = HashMap::new();
+        let numbers = HashMap::new();
         Router { task, place, origins, origin_numbers, numbers, new, names_bytes: 0 }
     }
 

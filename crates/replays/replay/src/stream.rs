@@ -20,14 +20,17 @@ pub(crate) const SERIES_MAX: &str =
 
 /// Plays a recording to its end.
 pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -> Result<(), Error> {
-    let (mut router, mut indexes) = (Router::new(player.task().clone()), Indexes::default());
+    let mut router = Router::new(player.task().clone());
+    let mut indexes = Indexes::default();
     let mut builder = Builder::new();
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     let mut points: u64 = 0;
     // The time of the first point that waits in `builder`, and the bytes of all.
-    let (mut first, mut waiting) = (Time::MIN, 0);
+    let mut first = Time::MIN;
+    let mut waiting = 0;
     while let Some(point) = reader.next_point()? {
-        let (time, point_bytes) = (player.shifted(stamp(point.line).unwrap_or(0)), point.line.len());
+        let time = player.shifted(stamp(point.line).unwrap_or(0));
+        let point_bytes = point.line.len();
         if time.saturating_sub(first) > TOGETHER || waiting >= TOGETHER_BYTES_MAX {
             play(&mut builder, &mut router, player)?;
             (first, waiting) = (time, 0);

@@ -43,9 +43,12 @@ struct Agent {
 
 impl Agent {
     fn answer(&mut self, output: &[Data]) -> Answer {
-        let (mut part, Call { identity, task, node, .. }) = (Part::only(End::Taken(0)), &self.start);
+        let mut part = Part::only(End::Taken(0));
+        let Call { identity, task, node, .. } = &self.start;
         part.end = End::Taken(self.input.len() as u64);
-        output.iter().for_each(|data| data.encode(&mut part.output));
+        for data in output.iter() {
+            data.encode(&mut part.output);
+        }
         self.input.clear();
         let call = (identity.index, identity.sequence);
         Answer { task: task.clone(), node: node.clone(), call, last: false, bytes: part.encode() }
@@ -124,7 +127,8 @@ impl World for Remembering {
 fn task(script: &str) -> Arc<Task> {
     let program = tick::parse(script).expect("a script");
     let kind = tick::task_type(&program).expect("a type");
-    let (settings, handlers) = (deadman::Settings::default(), handler::inline_kinds());
+    let settings = deadman::Settings::default();
+    let handlers = handler::inline_kinds();
     let echo = Info { wants: EdgeKind::Stream, provides: EdgeKind::Stream, options: BTreeMap::new() };
     let functions = Functions::from([("echo".to_owned(), Ok(echo))]);
     let compiled =

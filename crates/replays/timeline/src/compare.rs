@@ -69,7 +69,8 @@ pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
     let mut all = Vec::new();
     for id in ids {
         let mut left = new.episodes(id).into_iter().peekable();
-        let (mut last_old, mut last_new): (Option<Episode>, Option<Episode>) = (None, None);
+        let mut last_old: Option<Episode> = None;
+        let mut last_new: Option<Episode> = None;
         for one in old.episodes(id) {
             while let Some(earlier) = left.next_if(|other| other.from < one.from && !other.meets(&one)) {
                 all.push(Compared::new(id, meeting(&last_old, &earlier), Some(earlier)));
@@ -95,7 +96,9 @@ mod tests {
 
     fn timeline(changes: &[(&str, Time, Level)]) -> Timeline {
         let mut timeline = Timeline::default();
-        changes.iter().for_each(|(id, time, level)| timeline.change(id, *time, *level));
+        for (id, time, level) in changes.iter() {
+            timeline.change(id, *time, *level);
+        }
         timeline
     }
 

@@ -62,7 +62,9 @@ impl Plot {
         while series.intervals.len() > limit {
             series.shift += 1;
             let points = std::mem::take(&mut series.intervals).into_values().flatten();
-            points.for_each(|point| series.insert(point));
+            for point in points {
+                series.insert(point);
+            }
         }
         Some(series)
     }
@@ -73,9 +75,10 @@ impl Plot {
         if series.changes.last().map_or(Level::Ok, |(_, last)| *last) == level {
             return;
         }
-        match series.changes.len() < CHANGES_MAX {
-            true => series.changes.push((time, level)),
-            false => self.is_partial = true,
+        if series.changes.len() < CHANGES_MAX {
+            series.changes.push((time, level))
+        } else {
+            self.is_partial = true;
         }
     }
 
@@ -124,9 +127,12 @@ pub fn worst_changes(series: &[&Series]) -> Vec<(Time, Level)> {
         all.extend(one.changes.iter().map(|(time, level)| (*time, at, *level)));
     }
     all.sort_by_key(|(time, ..)| *time);
-    let (mut levels, mut changes) = (vec![Level::Ok; series.len()], Vec::<(Time, Level)>::new());
+    let mut levels = vec![Level::Ok; series.len()];
+    let mut changes = Vec::<(Time, Level)>::new();
     for moment in all.chunk_by(|one, other| one.0 == other.0) {
-        moment.iter().for_each(|(_, at, level)| levels[*at] = *level);
+        for (_, at, level) in moment.iter() {
+            levels[*at] = *level;
+        }
         let worst = levels.iter().copied().max().unwrap_or_default();
         if changes.last().map_or(Level::Ok, |(_, last)| *last) != worst {
             changes.push((moment[0].0, worst));

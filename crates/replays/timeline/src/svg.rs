@@ -41,7 +41,9 @@ pub fn svg(compared: &[Compared], names: [&str; 2], zone: &TimeZone) -> String {
 /// The same for a page, whose own stylesheet has the colours if `style` is empty.
 pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: &str) -> String {
     let mut rows: BTreeMap<&str, Vec<&Compared>> = BTreeMap::new();
-    compared.iter().for_each(|one| rows.entry(one.id.as_str()).or_default().push(one));
+    for one in compared.iter() {
+        rows.entry(one.id.as_str()).or_default().push(one);
+    }
     let left_out = rows.len().saturating_sub(ROWS_MAX);
     let scale = Scale::of(compared);
     let has_old = !names[0].is_empty();
@@ -49,9 +51,10 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
     let row = LABEL + second_bar + BAR + GAP;
     let height = TOP + row * rows.len().clamp(1, ROWS_MAX) as f64 + if left_out > 0 { 40.0 } else { 20.0 };
     let [old, new] = names.map(escape);
-    let (title, legend) = match old.is_empty() {
-        true => (format!("Alerts of {new}"), String::new()),
-        false => (format!("Alerts of {old} and {new}"), format!("Above: {old}. Below: {new}.")),
+    let (title, legend) = if old.is_empty() {
+        (format!("Alerts of {new}"), String::new())
+    } else {
+        (format!("Alerts of {old} and {new}"), format!("Above: {old}. Below: {new}."))
     };
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" \
@@ -93,14 +96,17 @@ fn shortened(id: &str) -> String {
     if chars.len() <= ID_CHARS_MAX {
         return id.to_owned();
     }
-    let (head, tail) = (&chars[..ID_CHARS_MAX / 3], &chars[chars.len() - ID_CHARS_MAX * 2 / 3..]);
+    let head = &chars[..ID_CHARS_MAX / 3];
+    let tail = &chars[chars.len() - ID_CHARS_MAX * 2 / 3..];
     head.iter().chain(&['…']).chain(tail).collect()
 }
 
 /// The picture in a sentence.
 fn summary(compared: &[Compared]) -> String {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-    compared.iter().for_each(|one| *counts.entry(one.difference).or_default() += 1);
+    for one in compared.iter() {
+        *counts.entry(one.difference).or_default() += 1;
+    }
     let counts: Vec<String> =
         counts.iter().map(|(difference, count)| format!("{}: {count}", difference.name())).collect();
     if counts.is_empty() {
@@ -141,7 +147,8 @@ impl Scale {
         );
         for part in 0..PARTS {
             let time = self.from + (self.to - self.from) / PARTS * part;
-            let (x, text) = (self.x(time), shown(time, zone, "%H:%M:%S"));
+            let x = self.x(time);
+            let text = shown(time, zone, "%H:%M:%S");
             let _ = writeln!(
                 out,
                 "<line class=\"line\" x1=\"{x}\" x2=\"{x}\" y1=\"{}\" y2=\"{}\"/>",
@@ -201,7 +208,9 @@ mod tests {
         let usual = "disk_used_percent:device=nvme0n1p2,fstype=ext4,host=db17.example.com,mode=rw,path=/var";
         let huge = format!("{}:host=db18", "x".repeat(300));
         let mut new = Timeline::default();
-        [usual, &huge].into_iter().for_each(|id| new.change(id, 1, Level::Critical));
+        for id in [usual, &huge] {
+            new.change(id, 1, Level::Critical);
+        }
         let picture = svg(&compare(&Timeline::default(), &new), ["", "new"], &TimeZone::UTC);
         assert!(picture.contains(&format!(">{usual}</text>")), "{picture}");
         assert!(picture.contains("x…x") && picture.contains("x:host=db18</text>"), "{picture}");
@@ -209,12 +218,15 @@ mod tests {
 
     #[test]
     fn pictures_are_xml_whatever_ids_hold() {
-        let (mut old, mut new) = (Timeline::default(), Timeline::default());
+        let mut old = Timeline::default();
+        let mut new = Timeline::default();
         let hostile = "</svg><script>alert('\u{1b}&')</script>";
         old.change(hostile, 1_000_000_000, Level::Critical);
         new.change(hostile, 2_000_000_000, Level::Warning);
         new.change(hostile, 9_000_000_000, Level::Ok);
-        (0..250).for_each(|n| new.change(&format!("host{n}"), n, Level::Info));
+        for n in 0..250 {
+            new.change(&format!("host{n}"), n, Level::Info);
+        }
         let picture = svg(&compare(&old, &new), ["<old>", "new"], &TimeZone::UTC);
         assert!(!picture.contains("<script") && !picture.contains('\u{1b}') && !picture.contains("<old>"));
         for part in [

@@ -80,7 +80,9 @@ impl Catalog {
 
     fn execute(&mut self, command: &Command) -> Result<Outcome, Rejection> {
         let (outcome, changes) = self.define(command)?;
-        changes.into_iter().for_each(|change| self.alerting.follow_task(change));
+        for change in changes {
+            self.alerting.follow_task(change);
+        }
         match command {
             Command::Found { .. } if self.definitions.tasks.is_empty() => {
                 *self.roster.prefers_locality.edit() = true

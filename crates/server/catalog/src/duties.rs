@@ -91,7 +91,8 @@ mod tests {
 
     #[test]
     fn a_stalled_member_owns_nothing_and_stays_alive() {
-        let (mut catalog, duty) = (cluster(&[1, 2, 3]), Duty::Topic("cpu"));
+        let mut catalog = cluster(&[1, 2, 3]);
+        let duty = Duty::Topic("cpu");
         let owner = catalog.owner(duty).expect("an owner");
         catalog.roster.set_stalled(&[owner].into());
         assert_ne!(catalog.owner(duty), Some(owner));
@@ -107,7 +108,8 @@ mod tests {
             let target = format!("web{number}:9100");
             let owner =
                 |alive: &[MemberId]| cluster(alive).owner(Duty::ScrapeTarget(&target)).expect("an owner");
-            let (before, after) = (owner(&[1, 2, 3]), owner(&[1, 2]));
+            let before = owner(&[1, 2, 3]);
+            let after = owner(&[1, 2]);
             shares[before as usize - 1] += 1;
             assert_eq!(owner(&[1, 2, 3, 4]), before, "a witness gets no target");
             assert!(

@@ -124,8 +124,8 @@ impl Catalog {
     fn value(&self, key: &Key) -> Option<Vec<u8>> {
         match key {
             Key::Meta => {
-                let (next_event, next_delivery) =
-                    (self.alerting.outbox.next_event, self.alerting.outbox.next_delivery);
+                let next_event = self.alerting.outbox.next_event;
+                let next_delivery = self.alerting.outbox.next_delivery;
                 Some(codec::encode(&Meta { applied: self.applied, next_event, next_delivery }))
             }
             Key::Task(id) => self.definitions.tasks.get(id).map(codec::encode),
@@ -166,7 +166,8 @@ impl Catalog {
         pairs: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Catalog, Error> {
         let mut catalog = Catalog::default();
-        let (mut deliveries, mut unreadable) = (Vec::new(), None);
+        let mut deliveries = Vec::new();
+        let mut unreadable = None;
         for (key, value) in pairs {
             match Key::decode(key.as_ref()) {
                 Ok(key @ Key::Delivery(_)) => deliveries.push((key, value)),

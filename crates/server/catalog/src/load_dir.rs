@@ -145,7 +145,9 @@ impl LoadDir {
     }
 
     pub(crate) fn end_load(&mut self, member: MemberId, files: &[LoadedFile]) -> Outcome {
-        files.iter().for_each(|file| self.loaded(member, file));
+        for file in files.iter() {
+            self.loaded(member, file);
+        }
         self.turn.take_if(|(loading, _)| *loading == member);
         Outcome::Done
     }

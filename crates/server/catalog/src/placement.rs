@@ -29,7 +29,8 @@ impl Roster {
             return Err(Rejection::Stale { epoch, current: cluster.epoch });
         }
         if shards.len() != cluster.shards as usize {
-            let (placed, shards) = (shards.len(), cluster.shards);
+            let placed = shards.len();
+            let shards = cluster.shards;
             return Err(Rejection::BadPlacement(format!("it places {placed} shards of {shards}")));
         }
         for (shard, (replicas, leader)) in shards.iter().enumerate() {

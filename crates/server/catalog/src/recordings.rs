@@ -177,7 +177,9 @@ impl Jobs {
         for FoundRecording { id, kind, size, date } in found.iter().cloned() {
             let is_known = self.recordings.get(&id).is_some_and(|known| known.status != JobStatus::Failed);
             if !is_known && self.recordings.len() < RECORDINGS_MAX {
-                let (status, error, reads) = (JobStatus::Finished, String::new(), Vec::new());
+                let status = JobStatus::Finished;
+                let error = String::new();
+                let reads = Vec::new();
                 self.put_recording(Recording { id, kind, member, date, size, status, error, reads });
             }
         }

@@ -97,7 +97,8 @@ impl Definitions {
                 starts.push((&task.id, start, self.check_start(alerting, &task.id, &start.topics)?));
             }
         }
-        let (created, modified) = (before.created, later(now, before.modified));
+        let created = before.created;
+        let modified = later(now, before.modified);
         self.templates.remove(id);
         self.put_template(Template { created, modified, ..template.clone() });
         for task in tasks {

@@ -36,7 +36,8 @@ pub fn undeclared<'n>(script: &str, names: impl IntoIterator<Item = &'n String>)
 
 fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
     let wrong = || {
-        let (kind, value) = (var.kind.name(), &var.value);
+        let kind = var.kind.name();
+        let value = &var.value;
         format!("invalid var {name}: value {value} is not of type {kind}")
     };
     let text = || var.value.as_str().ok_or_else(wrong);

@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn the_history_moves_from_rows_to_blocks_when_the_version_rises() {
-        let (mut catalog, mut store) = (Catalog::default(), std::collections::BTreeMap::new());
+        let mut catalog = Catalog::default();
+        let mut store = std::collections::BTreeMap::new();
         let mut add_and_save = |catalog: &mut Catalog| {
             // Each round also evicts changes.
             for _ in 0..alert_types::history::CHANGES_OF_ALERT_MAX - 10 {
@@ -117,7 +118,8 @@ mod tests {
 
     #[test]
     fn the_version_rises_when_all_members_support_it_and_then_keeps_older_ones_out() {
-        let (old, new) = ("0.1.0", &*advertise("0.2.0"));
+        let old = "0.1.0";
+        let new = &*advertise("0.2.0");
         let mut catalog = Catalog::new();
         let mut apply = |command| catalog.apply(catalog.applied() + 1, &command).map(|_| catalog.version());
         let put = |id, version| Command::PutMember { member: member(id, version), now: 0 };

@@ -241,7 +241,8 @@ fn damaged_records_are_named() {
 
 #[test]
 fn logs_of_earlier_versions_still_mean_the_same() {
-    let (id, now) = (1, 0);
+    let id = 1;
+    let now = 0;
     let cases = [
         (Command::DeleteTask { id: "a".into() }, 2),
         (Command::Delivered { ids: vec![] }, 9),

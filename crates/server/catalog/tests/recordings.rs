@@ -114,7 +114,8 @@ fn their_number_is_limited() {
     let error = member.apply(&replay("more", 1, 1)).unwrap_err().to_string();
     assert_eq!(error, "200 replays are running: wait, or delete some");
     for id in ["9", "7"] {
-        let (end, outcome) = (finished(id.parse().expect("a number")), Arc::default());
+        let end = finished(id.parse().expect("a number"));
+        let outcome = Arc::default();
         member.apply(&Command::EndReplay { id: id.into(), end, outcome }).expect("it runs");
     }
     member.apply(&replay("more", 1, 1)).expect("the oldest one that has ended makes room");

@@ -54,7 +54,8 @@ impl Envelope {
         if bytes.len() < Self::BYTES {
             return Err("a relayed request has no envelope".to_owned());
         }
-        let (from, to) = (bytes.get_u64_le(), bytes.get_u64_le());
+        let from = bytes.get_u64_le();
+        let to = bytes.get_u64_le();
         Ok((Envelope { from, to, kind: bytes.get_u32_le(), millis: bytes.get_u32_le() }, bytes))
     }
 }

@@ -131,7 +131,8 @@ async fn three_find_each_other_through_one_seed() {
 #[tokio::test]
 async fn members_that_have_no_peers_are_greeted() {
     let net = Arc::new(Net::default());
-    let (one, two) = (start(&net, 1, &[], plain), start(&net, 2, &[], plain));
+    let one = start(&net, 1, &[], plain);
+    let two = start(&net, 2, &[], plain);
     one.set_members(vec!["n2:9090".to_owned()]);
     until_all_see_all(&[(1, &one), (2, &two)]).await;
 }

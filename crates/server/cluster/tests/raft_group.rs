@@ -156,7 +156,8 @@ impl Home {
             Timing { heartbeat: Duration::from_millis(20), election, patience: Duration::from_millis(2) };
         let spool = self.dir.path().join("spool");
         let options = Options { me: ME, group, timing, sync: group == 0, spool, joins: false };
-        let (log, state) = (Arc::clone(&self.log), Arc::clone(&self.state));
+        let log = Arc::clone(&self.log);
+        let state = Arc::clone(&self.state);
         Group::start(options, log, state, Arc::new(Nobody), notes.clone()).await
     }
 
@@ -189,7 +190,8 @@ fn proposal(text: &str) -> Proposal {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_of_one_takes_proposals_in_order_and_again_after_a_restart() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.founded(0, &notes).await;
     let answers: Vec<_> = (0..500).map(|number| group.propose(proposal(&format!("p{number}")))).collect();
     let answers = futures::future::join_all(answers).await;
@@ -237,7 +239,8 @@ async fn a_group_of_one_takes_proposals_in_order_and_again_after_a_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_from_before_raft_goes_on_as_a_group_of_one() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     for index in 10..50 {
         home.log.append(&[Record { group: 3, index, kind: 1, parts: &[b"points"] }]).unwrap();
     }
@@ -262,7 +265,9 @@ async fn a_log_from_before_raft_goes_on_as_a_group_of_one() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
-    let (home, notes, other_notes) = (home(), Notes::default(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
+    let other_notes = Notes::default();
     let group = home.founded(1, &notes).await;
     let other = home.founded(2, &other_notes).await;
     let mut changes = group.changes();
@@ -282,7 +287,8 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_makes_no_sense_is_refused() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.start(4, &notes).await.unwrap();
     let refused = group.propose(proposal("too early")).await;
     assert_eq!(refused, Err(ProposeError::NotLeader { leader: None }));
@@ -313,7 +319,8 @@ async fn what_makes_no_sense_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_power_failure_takes_entries_but_not_the_members_of_a_group_without_sync() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.founded(8, &notes).await;
     group.propose(proposal("points")).await.unwrap();
     home.log.power_off();
@@ -333,7 +340,8 @@ async fn a_power_failure_takes_entries_but_not_the_members_of_a_group_without_sy
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the_group() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.start(6, &notes).await.unwrap();
     assert_eq!(group.has_let_go(77).await, Err(ProposeError::NotLeader { leader: None }));
     group.found(BTreeSet::from([ME])).await.unwrap();
@@ -361,7 +369,8 @@ async fn what_is_for_no_group_here_is_refused_with_a_reason() {
     assert!(Groups::handles(topic.kind) && !Groups::handles(cluster::carrier::kind::INGEST));
     let refused = groups.call(1, topic, Bytes::new()).await;
     assert_eq!(refused, Err("this member is not in Raft group 12".to_owned()));
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.start(12, &notes).await.unwrap();
     groups.add(&group);
     let refused = groups.call(1, topic, Bytes::from_static(b"\x01noise")).await.unwrap_err();
@@ -380,7 +389,8 @@ async fn what_is_for_no_group_here_is_refused_with_a_reason() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_machine_that_waits_is_dropped_when_its_group_stops() {
-    let (home, notes) = (home(), Notes::default());
+    let home = home();
+    let notes = Notes::default();
     let group = home.founded(1, &notes).await;
     group.propose(proposal("applied")).await.unwrap();
     let _closed = notes.gate.lock().await;

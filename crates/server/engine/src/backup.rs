@@ -51,9 +51,11 @@ impl Engine {
     pub async fn backup(&self) -> Option<Backup> {
         let only = self.backing_up.clone().try_lock_owned().ok()?;
         self.membership.save_all().await;
-        let (host, (sender, chunks)) = (&self.host, mpsc::channel(CHUNKS_MAX));
+        let host = &self.host;
+        let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
         let missing = (0..host.options.shards).filter(|shard| host.replica(*shard).is_none()).collect();
-        let (state, shards) = (host.recovery.state.clone(), host.options.shards);
+        let state = host.recovery.state.clone();
+        let shards = host.options.shards;
         let replicated = host.replicated.clone();
         let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
         tokio::task::spawn_blocking(move || write(&state, shards, &replicated, out));

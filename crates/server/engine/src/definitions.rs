@@ -32,8 +32,10 @@ impl Engine {
         if now <= before {
             return Ok(());
         }
-        let (all, max) = (description(share), self.memory_for(share));
-        let (mut bytes, mut longest) = (now, None);
+        let all = description(share);
+        let max = self.memory_for(share);
+        let mut bytes = now;
+        let mut longest = None;
         for (name, length) in existing {
             bytes += length;
             if longest.as_ref().is_none_or(|(_, longest)| length > *longest) {
@@ -71,7 +73,8 @@ impl Engine {
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,
     ) -> Result<(), TaskError> {
         let router = &self.host.router;
-        let (mut before, mut now) = (0, 0);
+        let mut before = 0;
+        let mut now = 0;
         for task in tasks {
             now += task.bytes;
             before += router.task(&task.id).map_or(0, |running| running.bytes);

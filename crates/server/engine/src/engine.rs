@@ -104,7 +104,8 @@ impl Engine {
 
     /// True if this member scrapes a target. Without quorum, the members that reach each other divide all targets.
     pub fn scrapes(&self, target: &str) -> bool {
-        let (duty, me) = (Duty::ScrapeTarget(target), self.host.replicated.me);
+        let duty = Duty::ScrapeTarget(target);
+        let me = self.host.replicated.me;
         if self.membership.lost().is_none() {
             return self.catalog().is_owner(me, duty);
         }
@@ -287,7 +288,9 @@ impl Drop for Engine {
         self.host.end_workers();
         self.membership.abort();
         // Breaks the reference cycle between in-flight writes and their intakes, which would keep the log open.
-        self.host.replicas().iter().for_each(|replica| replica.intake.close());
+        for replica in self.host.replicas().iter() {
+            replica.intake.close();
+        }
         let deliverer = self.deliverer.clone();
         self.runtime.spawn(async move { deliverer.drain(Duration::ZERO).await });
         std::mem::take(&mut *self.threads.lock()).into_iter().for_each(join);

@@ -49,7 +49,9 @@ fn keep_until(run: &mut SourceRun, latest: Time) -> Vec<u32> {
     run.times = kept.iter().map(|&row| run.times[row as usize]).collect();
     run.series = kept.iter().map(|&row| run.series[row as usize]).collect();
     run.ordinals = kept.iter().map(|&row| run.ordinals[row as usize]).collect();
-    run.fields.iter_mut().for_each(|(_, column)| *column = column.gather(&kept));
+    for (_, column) in run.fields.iter_mut() {
+        *column = column.gather(&kept);
+    }
     run.fields.retain(|(_, column)| column.mask.count() > 0);
     ordinals
 }

@@ -223,7 +223,8 @@ impl GroupCommit {
     /// Opens a batch, and schedules its submission.
     fn open(self: &Arc<Self>, number: u64, first: &Points, wait: Wait) -> OpenBatch {
         // A shard without a leader holds its permits, and must not slow the others much.
-        let (in_flight, wait_max) = (self.in_flight.clone(), self.window_max / 2);
+        let in_flight = self.in_flight.clone();
+        let wait_max = self.window_max / 2;
         let this = Arc::downgrade(self);
         tokio::spawn(async move {
             let mut permit = None;

@@ -40,7 +40,8 @@ impl Counts {
     }
 
     pub fn view(&self, kind: &'static str, protocol: &'static str, address: &str, dropped: u64) -> InputView {
-        let (points, lost) = (self.points.load(Relaxed), self.lost(dropped));
+        let points = self.points.load(Relaxed);
+        let lost = self.lost(dropped);
         InputView { kind, protocol, address: address.to_owned(), points, lost }
     }
 }

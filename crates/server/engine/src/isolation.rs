@@ -134,7 +134,9 @@ impl Engine {
             self.resume_without_isolation();
             close(isolated).await;
         } else {
-            isolated.host.replicas().iter().for_each(|replica| replica.intake.admit_points());
+            for replica in isolated.host.replicas().iter() {
+                replica.intake.admit_points();
+            }
             *isolated.on_call.lock().await = None;
             isolated.host.replicated.set_delivering(true);
             self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
@@ -187,7 +189,9 @@ impl Engine {
     /// Opens the isolated engine, first forking it from the committed state if it does not exist. With `quiet` it is opened
     /// only to backfill its data.
     async fn open_isolated(&self, settings: &Alone, quiet: bool) -> Result<Arc<Engine>, Failure> {
-        let (settings, host, dir) = (settings.clone(), self.host.clone(), self.data_dir.alone_dir());
+        let settings = settings.clone();
+        let host = self.host.clone();
+        let dir = self.data_dir.alone_dir();
         let lost = self.membership.lost().unwrap_or_default();
         let opening = tokio::task::spawn_blocking(move || {
             if !fork::exists(&dir) {

@@ -45,8 +45,8 @@ impl Engine {
         let mut overrides = configuration.overrides(&replicated).unwrap_or_default();
         let there: Vec<(String, usize)> = overrides.sizes().collect();
         overrides.change(&configuration.base, section, element, change).map_err(TaskError::Invalid)?;
-        let (before, now) =
-            (there.iter().map(|(_, bytes)| bytes).sum(), overrides.sizes().map(|(_, bytes)| bytes).sum());
+        let before = there.iter().map(|(_, bytes)| bytes).sum();
+        let now = overrides.sizes().map(|(_, bytes)| bytes).sum();
         self.check_memory(limits::Share::Overrides, there.into_iter(), before, now)?;
         let element = element.unwrap_or_default();
         block_in_place(|| self.host.try_overrides(&overrides, section, element))?;

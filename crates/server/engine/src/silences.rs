@@ -84,7 +84,8 @@ impl Engine {
 
     /// When a received alert expires unless it is renewed. A restart loses the latest renewals, and suspends the expiry.
     pub fn expiry_of(&self, catalog: &catalog::Catalog, id: &str) -> Option<Time> {
-        let (deadline, now) = (self.host.replicated.leases.deadline(catalog, id)?, self.now());
+        let deadline = self.host.replicated.leases.deadline(catalog, id)?;
+        let now = self.now();
         Some(if deadline > now { deadline } else { now + member::leases::TERM_MAX })
     }
 

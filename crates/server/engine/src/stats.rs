@@ -65,7 +65,8 @@ impl Waiting {
 impl Engine {
     /// Accepted points, by measurement, over all members.
     pub async fn ingress(&self) -> Vec<Ingress> {
-        let (mut all, mut positions) = (Vec::<Ingress>::new(), BTreeMap::new());
+        let mut all = Vec::<Ingress>::new();
+        let mut positions = BTreeMap::new();
         for one in self.ingress_by_member().await.into_iter().flat_map(|(_, ingress)| ingress) {
             let key = (one.db.clone(), one.rp.clone(), one.measurement.clone());
             let position = *positions.entry(key).or_insert(all.len());

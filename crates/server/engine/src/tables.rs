@@ -113,7 +113,8 @@ impl Engine {
     }
 
     fn unread(&self, name: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let (tasks, table) = (self.host.router.tasks(), self.catalog().tables().get(name).cloned());
+        let tasks = self.host.router.tasks();
+        let table = self.catalog().tables().get(name).cloned();
         let readers = Readers::of(tasks.iter().map(|task| &**task), name);
         let Some(table) = table.filter(|_| !readers.exact.is_empty() || !readers.by_prefix.is_empty()) else {
             return Vec::new();

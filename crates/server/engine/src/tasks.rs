@@ -91,7 +91,8 @@ impl Engine {
     /// Commits a catalog change and waits until it is applied locally.
     pub async fn propose(&self, command: Command) -> Result<Applied, TaskError> {
         // A standalone server applies the same limit as a cluster.
-        let (bytes, limit) = (command.encode().len(), PROPOSAL_BYTES_MAX);
+        let bytes = command.encode().len();
+        let limit = PROPOSAL_BYTES_MAX;
         if bytes > limit {
             return Err(TaskError::TooLarge { bytes, limit });
         }
@@ -172,7 +173,8 @@ impl Engine {
         let options = &self.host.options;
         let mut functions = self.functions_for(&task.script).await;
         functions.retain(|name, _| task.script.contains(name));
-        let (deadman, time_zone) = (options.deadman.clone(), options.time_zone.clone());
+        let deadman = options.deadman.clone();
+        let time_zone = options.time_zone.clone();
         let memory_max = options.task_memory().map(|limit| limit.bytes);
         Definition { deadman, time_zone, memory_max, ..view::definition(task, functions) }
     }
@@ -231,7 +233,8 @@ impl Engine {
         let inhibits = self.catalog().inhibitors().of_task(id).next().is_some();
         if inhibits {
             // Its inhibitions fade from the catalog's clock, which only commands with a time advance.
-            let (now, limits) = (shard::clock::wall(), self.host.replicated.outbox_limits());
+            let now = shard::clock::wall();
+            let limits = self.host.replicated.outbox_limits();
             self.propose(Command::PublishEvents { events: Vec::new(), now, limits }).await?;
         }
         let index = self.enforce(Command::StopTask { id: id.into() }).await?;

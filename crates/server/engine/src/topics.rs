@@ -66,15 +66,19 @@ impl Engine {
         let bytes = |topic: &alerting::Topic| Some(topic.handler(id)?.spec.bytes());
         let before = self.catalog().topic(topic).and_then(bytes);
         self.check_handler_memory(before.unwrap_or_default(), &handler)?;
-        let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (self.now(), self.host.replicated.outbox_limits());
+        let topic = topic.into();
+        let id = id.into();
+        let now = self.now();
+        let limits = self.host.replicated.outbox_limits();
         self.propose(Command::ReplaceHandler { topic, id, handler, now, limits }).await.map(|_| ())
     }
 
     /// Removes a handler from a topic; a missing one is no error. Its queued deliveries are still sent.
     pub async fn delete_handler(&self, topic: &str, id: &str) -> Result<(), TaskError> {
-        let (topic, id) = (topic.into(), id.into());
-        let (now, limits) = (self.now(), self.host.replicated.outbox_limits());
+        let topic = topic.into();
+        let id = id.into();
+        let now = self.now();
+        let limits = self.host.replicated.outbox_limits();
         self.propose(Command::DeleteHandler { topic, id, now, limits }).await.map(|_| ())
     }
 

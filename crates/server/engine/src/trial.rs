@@ -80,7 +80,9 @@ impl Engine {
     pub async fn end_trial(&self, mut shown: Vec<(Name, EventState)>) -> Result<Cutover, TaskError> {
         shown.retain(|(_, state)| state.level != Level::Ok);
         // Most of the size, and only for display until the alert's next event.
-        shown.iter_mut().for_each(|(_, state)| state.details = String::new());
+        for (_, state) in shown.iter_mut() {
+            state.details = String::new();
+        }
         self.follow_renames(&mut shown);
         let mut cutover = self.preview_cutover(&shown)?;
         let index = self.propose(Command::EndTrial { shown, now: self.now() }).await?.index;

@@ -89,7 +89,8 @@ impl Write<'_> {
         let is_first = self.bytes == 0;
         self.bytes += chunk.len() as u64;
         if database.sampling.is_due() {
-            let (db, policy) = (database.name().clone(), database.policy().clone());
+            let db = database.name().clone();
+            let policy = database.policy().clone();
             drop(database);
             // A later chunk may begin within a line.
             let lines = if is_first { Some(chunk) } else { chunk.splitn(2, |byte| *byte == b'\n').nth(1) };
@@ -199,14 +200,16 @@ impl Write<'_> {
     /// Counts the accepted points. Returns the number of those whose series were refused.
     fn count(&self, counts: Vec<(u32, u64)>) -> u64 {
         let mut database = self.database.lock();
-        let (mut all, mut without_number) = (0, 0);
+        let mut all = 0;
+        let mut without_number = 0;
         for (plan, points) in counts {
             if !database.count(plan, points) {
                 without_number += points;
             }
             all += points;
         }
-        let (db, default) = (database.name().clone(), database.policy().clone());
+        let db = database.name().clone();
+        let default = database.policy().clone();
         drop(database);
         let router = &self.engine.host.router;
         let missed = (self.lacks_policy && all > 0).then(|| router.policy_read(&db, &default)).flatten();

@@ -65,7 +65,8 @@ async fn open_clustered(dir: &Path) -> Member {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_a_member_alone_has_becomes_its_cluster() {
-    let (dir, whole) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let whole = tempfile::tempdir().unwrap();
     let never = Member::open(whole.path()).await;
     never.define("t", COUNT).await;
     let alone = Member::open_with(dir.path(), identity).await;
@@ -140,7 +141,8 @@ async fn a_backup_has_the_shards_that_other_members_lead() {
     };
     // A shard shows no rows while a new leader restores it.
     until_async("the restored member to have the rows of the cluster", async || {
-        let (rows, expected) = (sorted(&member).await, sorted(&members[0]).await);
+        let rows = sorted(&member).await;
+        let expected = sorted(&members[0]).await;
         if rows.len() == 3 && rows == expected { Ok(()) } else { Err((rows, expected)) }
     })
     .await;
@@ -205,8 +207,8 @@ async fn a_backup_goes_on_as_a_cluster_and_alone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
-    let (dirs, addresses) =
-        ([(); 3].map(|()| tempfile::tempdir().expect("a folder")), support::cluster::three());
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let addresses = support::cluster::three();
     let open = |number: usize, shards: u32| {
         let addresses = &addresses;
         Member::open_with(dirs[number - 1].path(), move |options| {
@@ -236,7 +238,8 @@ async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_page_that_was_pending_in_a_backup_is_sent_after_the_restore() {
-    let (dirs, receivers) = ([(); 2].map(|()| tempfile::tempdir().unwrap()), Receivers::start());
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let receivers = Receivers::start();
     let member = Member::open_with(dirs[0].path(), identity).await;
     receivers.set_down(true);
     member.define("t", &format!("{}.post('{}')", alert_script("m", ""), receivers.url("script"))).await;

@@ -158,7 +158,8 @@ async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dead_receiver_holds_nothing_up() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let sink = Sink::start(SILENT);
     let member = Member::open(&data).await;
     member.define("dead", &alert(&format!(".post('http://{}').timeout(1h)", sink.address))).await;
@@ -182,7 +183,8 @@ async fn a_dead_receiver_holds_nothing_up() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopping_delivers_what_was_written_just_before() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     for round in 1..=3 {
         let member = Member::open(&data).await;
         if round == 1 {
@@ -200,7 +202,8 @@ async fn stopping_delivers_what_was_written_just_before() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_started_again_finds_the_levels_it_left() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     member.define("t", &alert(&format!(".stateChangesOnly(){}", log_to(&file)))).await;
     for round in 0..5 {

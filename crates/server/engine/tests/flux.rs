@@ -22,7 +22,8 @@ fn with(url: &str, history: Option<&str>) -> impl Fn(&mut Options) + use<> {
         credentials: Credentials::Token("of the server".to_owned()),
         ..Settings::default()
     };
-    let (tasks, history) = (settings(url), history.map(settings));
+    let tasks = settings(url);
+    let history = history.map(settings);
     move |options| {
         let fluxtask = Fluxtask {
             enabled: true,
@@ -99,7 +100,8 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn runs_fail_are_tried_again_and_are_canceled() {
-    let (influxdb, named) = (FakeInfluxdb::start(), FakeInfluxdb::start());
+    let influxdb = FakeInfluxdb::start();
+    let named = FakeInfluxdb::start();
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let jobs = &member.jobs;
@@ -172,7 +174,8 @@ async fn an_answer_without_end_fails_its_run_and_no_other() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_influxdb_that_hangs_stops_no_tasks_of_others() {
-    let (influxdb, hanging) = (FakeInfluxdb::start(), FakeInfluxdb::start());
+    let influxdb = FakeInfluxdb::start();
+    let hanging = FakeInfluxdb::start();
     hanging.state().silent = true;
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
@@ -265,7 +268,8 @@ const HISTORY: &str = "\
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_history_can_be_a_bucket_of_an_organisation() {
-    let (influxdb, history) = (FakeInfluxdb::start(), FakeInfluxdb::start());
+    let influxdb = FakeInfluxdb::start();
+    let history = FakeInfluxdb::start();
     let dir = tempfile::tempdir().expect("a folder");
     let in_org = |options: &mut Options| {
         with(&influxdb.url, Some(&history.url))(options);

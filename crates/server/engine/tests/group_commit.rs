@@ -17,7 +17,8 @@ fn entries(members: &[Member]) -> u64 {
 /// Writes without waiting for responses until most writes have shared an entry, then checks the results.
 async fn write_as_a_fleet(members: Vec<Member>) {
     members[0].define("t", SUM_OF_STEPS).await;
-    let (mut pending, mut time) = (FuturesUnordered::new(), 0u64);
+    let mut pending = FuturesUnordered::new();
+    let mut time = 0u64;
     let rounds = async {
         loop {
             let before = entries(&members);
@@ -52,7 +53,8 @@ async fn write_as_a_fleet(members: Vec<Member>) {
     tokio::time::timeout(support::LIMIT, rounds).await.expect("writes share entries");
     drop(pending);
     futures::future::join_all(members.iter().map(|member| member.engine.settle())).await;
-    let (rows, sum) = (members[0].rows("t", "sum").await, format!(",{}]", time * time - 1));
+    let rows = members[0].rows("t", "sum").await;
+    let sum = format!(",{}]", time * time - 1);
     assert!(rows.len() == HOSTS && rows.iter().all(|row| row.contains(&sum)), "{sum}: {rows:?}");
     futures::future::join_all(members.into_iter().map(Member::stop)).await;
 }

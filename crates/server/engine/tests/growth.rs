@@ -52,7 +52,8 @@ async fn costs(tasks: usize) -> [isize; 3] {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ten_times_the_tasks_make_no_operation_and_no_task_more_expensive() {
     let _exclusive = allocator::exclusive().await;
-    let (few, many) = (costs(FEW).await, costs(10 * FEW).await);
+    let few = costs(FEW).await;
+    let many = costs(10 * FEW).await;
     for (at, what) in ["defining a task", "writing", "a task's memory"].into_iter().enumerate() {
         assert!(many[at] * 10 < few[at] * 12, "{what}: {} bytes instead of {}", many[at], few[at]);
     }
@@ -82,7 +83,8 @@ async fn costs_of_series(series: usize, value: u32) -> [isize; 3] {
 async fn ten_times_the_series_or_firing_alerts_make_no_write_and_no_series_more_expensive() {
     let _exclusive = allocator::exclusive().await;
     for value in [1, 99] {
-        let (few, many) = (costs_of_series(500, value).await, costs_of_series(5000, value).await);
+        let few = costs_of_series(500, value).await;
+        let many = costs_of_series(5000, value).await;
         for (at, what) in ["known series", "new series", "a series' memory"].into_iter().enumerate() {
             assert!(
                 many[at] * 10 < few[at] * 15,

@@ -192,7 +192,8 @@ async fn a_summary_ends_with_its_aggregate() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_reminder_has_the_latest_value() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (member, file) = (open(&dir.path().join("data")).await, dir.path().join("events"));
+    let member = open(&dir.path().join("data")).await;
+    let file = dir.path().join("events");
     let log = handler("h", "log", json!({ "path": file, "repeat-interval": "1s" }));
     member.engine.define_handler("t", log).await.expect("a valid handler");
     member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
@@ -206,7 +207,8 @@ async fn a_reminder_has_the_latest_value() {
 async fn a_task_that_replaces_another_continues_its_alert() {
     for (has_topic, has_handler) in [(true, false), (true, true), (false, true)] {
         let dir = tempfile::tempdir().expect("a folder");
-        let (member, file) = (open(&dir.path().join("data")).await, dir.path().join("events"));
+        let member = open(&dir.path().join("data")).await;
+        let file = dir.path().join("events");
         let mut rule = if has_topic { script("t") } else { script("t").replace(".topic('t')", "") };
         if has_handler {
             rule += &format!(".log('{}')", file.display());
@@ -278,7 +280,8 @@ async fn a_copy_whose_handler_is_deleted_ends_after_its_original() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_routed_reminder_has_the_latest_value() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (member, webhook) = (open(dir.path()).await, Server::start(|_| Response::status(200)));
+    let member = open(dir.path()).await;
+    let webhook = Server::start(|_| Response::status(200));
     let tree = json!({
         "route": {"receiver": "ops", "group_wait": "0s", "group_interval": "1s", "repeat_interval": "1s"},
         "receivers": [{"name": "ops", "webhook_configs": [{"url": webhook.url()}]}],
@@ -294,7 +297,8 @@ async fn a_routed_reminder_has_the_latest_value() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_that_is_recreated_in_time_sends_no_recovery() {
     let dir = tempfile::tempdir().expect("a directory");
-    let (data, file) = (dir.path().join("data"), dir.path().join("events"));
+    let data = dir.path().join("data");
+    let file = dir.path().join("events");
     let rule = format!("{}.log('{}')", script("t"), file.display());
     let member = Member::open(&data).await;
     member.define("deleted", &script("deleted")).await;

@@ -65,7 +65,8 @@ fn url(sink: &Sink) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alerts_of_running_tasks_go_where_the_configuration_says_now() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (first, second) = (Sink::start(200), Sink::start(200));
+    let first = Sink::start(200);
+    let second = Sink::start(200);
     let member = open(dir.path(), &url(&first)).await;
     member.define("t", SCRIPT).await;
     member.write("m v=1 1\n").await;
@@ -94,7 +95,8 @@ async fn alerts_of_running_tasks_go_where_the_configuration_says_now() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alerts_wait_for_a_file_that_is_gone_when_the_server_starts() {
-    let (dir, files) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = tempfile::tempdir().expect("a folder");
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
@@ -125,7 +127,8 @@ async fn alerts_wait_for_a_file_that_is_gone_when_the_server_starts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn overrides_that_were_refused_at_the_start_are_tried_again() {
-    let (dir, files) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+    let dir = tempfile::tempdir().expect("a folder");
+    let files = tempfile::tempdir().expect("a folder");
     let path = files.path().join("template");
     std::fs::write(&path, "").expect("it is written");
     let member = open(dir.path(), "http://127.0.0.1:1/").await;

@@ -24,10 +24,11 @@ const VARIABLE: &str = "FARAD_TEST_PIECE_MAX";
 // SAFETY: all work is the system allocator's; a null pointer says that there is no memory.
 unsafe impl GlobalAlloc for Scarce {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        match layout.size() > PIECE_MAX.load(Relaxed) {
-            true => std::ptr::null_mut(),
+        if layout.size() > PIECE_MAX.load(Relaxed) {
+            std::ptr::null_mut()
+        } else {
             // SAFETY: the caller keeps the contract.
-            false => unsafe { System.alloc(layout) },
+            unsafe { System.alloc(layout) }
         }
     }
 
@@ -37,10 +38,11 @@ unsafe impl GlobalAlloc for Scarce {
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        match size > PIECE_MAX.load(Relaxed) {
-            true => std::ptr::null_mut(),
+        if size > PIECE_MAX.load(Relaxed) {
+            std::ptr::null_mut()
+        } else {
             // SAFETY: the caller keeps the contract.
-            false => unsafe { System.realloc(pointer, layout, size) },
+            unsafe { System.realloc(pointer, layout, size) }
         }
     }
 }
@@ -150,7 +152,9 @@ fn tasks_that_only_run_at_the_same_time_are_not_blamed() {
     member.apply(&Op::Define("doubling".into(), doubling()));
     // At least one is on the other thread.
     let ids = ["a", "b", "c", "d"];
-    ids.iter().for_each(|id| member.apply(&Op::Define((*id).into(), slow.clone())));
+    for id in ids.iter() {
+        member.apply(&Op::Define((*id).into(), slow.clone()));
+    }
     member.die_of(&Op::Write(format!("m s=\"x\" 1\n{}", "n v=1 1\n".repeat(POINTS))));
     let (mut member, died) = start_again(dir.path(), PIECE);
     assert_eq!(died, 1);

@@ -99,7 +99,8 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
     let body: String = (0..200).map(|at| format!("m v=1 {}\n", 1_000_000 + at)).collect();
     let writers: Vec<_> = (0..50)
         .map(|_| {
-            let (member, body) = (member.clone(), body.clone());
+            let member = member.clone();
+            let body = body.clone();
             tokio::spawn(async move { member.write(&body).await })
         })
         .collect();
@@ -176,7 +177,8 @@ async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
 async fn changes_overtake_events() {
     const EVENTS: usize = 100;
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     // A change cannot overtake the events of the command that is already submitted.
     let member = Member::open_with(&data, |options| options.events_per_turn = 1).await;
     member.define("t", SCRIPT).await;
@@ -249,7 +251,8 @@ async fn a_stopped_engine_answers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_that_is_behind_when_it_is_stopped_says_everything() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     let script =
         format!("stream|from().measurement('m')|alert().crit(lambda: TRUE).log('{}')", file.display());

@@ -208,7 +208,8 @@ async fn an_alert_keeps_its_receiver_when_another_alert_node_takes_its_number() 
             let own = server.script("", &format!(".topic('{TOPIC}')"));
             if has_other { other + &own } else { own }
         };
-        let (before, after) = (script(!is_inserted), script(is_inserted));
+        let before = script(!is_inserted);
+        let after = script(is_inserted);
         server.member.define("t", &before).await;
         server.write(CRITICAL).await;
         server.write_to("m", "b", CRITICAL).await;

@@ -83,7 +83,8 @@ async fn batches_and_queries_are_recorded_and_replayed() {
     let expected = ["CRITICAL host=a", "OK host=a", "CRITICAL host=a", "OK host=a", "CRITICAL host=a"]
         .map(str::to_owned);
 
-    let (start, stop) = (begin, begin + 6 * MINUTE);
+    let start = begin;
+    let stop = begin + 6 * MINUTE;
     member.jobs.record_batches("batch".into(), "b", start, stop).await.expect("it begins");
     let view = member.recorded("batch").await;
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));

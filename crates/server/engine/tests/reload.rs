@@ -51,7 +51,8 @@ async fn count(member: &Member) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unchanged_nodes_go_on_and_alerts_keep_their_levels() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     member.define("t", &script(&file, "", "one")).await;
     member.write("m,host=a v=9 1\n").await;

@@ -73,7 +73,9 @@ fn uninterrupted(ops: &[Op], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>
     runtime.expect("a runtime").block_on(async {
         let dir = tempfile::tempdir().expect("a folder");
         tokio::spawn({
-            let (ops, dir, log) = (ops.to_vec(), dir.path().to_owned(), log.to_owned());
+            let ops = ops.to_vec();
+            let dir = dir.path().to_owned();
+            let log = log.to_owned();
             async move {
                 let member = Member::open(&dir).await;
                 for op in definitions(&log).iter().chain(&ops) {
@@ -179,7 +181,8 @@ proptest! {
 #[test]
 fn dying_after_each_operation() {
     let line = |at: i64| {
-        let (host, value) = (at % 3, (at * 37) % 100);
+        let host = at % 3;
+        let value = (at * 37) % 100;
         format!("cpu,host=h{host} v={value} {at}\nmem,host=h{host} v={at} {at}\n")
     };
     let mut ops: Vec<Op> = (0..12).map(|at| Op::Write(line(at))).collect();

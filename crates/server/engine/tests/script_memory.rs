@@ -77,7 +77,8 @@ async fn many_scripts_take_the_memory_of_one() {
         let before = allocator::reset_peak();
         let templates = BTreeMap::new();
         let checks = tasks.into_iter().map(|task| {
-            let (engine, templates) = (member.engine.clone(), templates.clone());
+            let engine = member.engine.clone();
+            let templates = templates.clone();
             tokio::spawn(async move { engine.check_task(task, &templates).await })
         });
         for checked in join_all(checks).await {
@@ -103,7 +104,8 @@ async fn many_checks_do_not_hold_up_a_definition() {
     let done = Arc::new(AtomicUsize::new(0));
     let checks: Vec<_> = (0..CHECKS)
         .map(|_| {
-            let (engine, done) = (member.engine.clone(), done.clone());
+            let engine = member.engine.clone();
+            let done = done.clone();
             tokio::spawn(async move {
                 let checked = engine.check_task(task(&doubling(17)), &BTreeMap::new()).await;
                 done.fetch_add(1, Relaxed);

@@ -55,7 +55,9 @@ async fn count(member: &Member, task: &str, endpoint: &str) -> i64 {
 /// Everything about templates and tasks that a change could have touched.
 fn defined(member: &Member) -> String {
     let catalog = member.engine.catalog();
-    let (templates, tasks, runs) = (catalog.templates(), catalog.tasks(), catalog.runs());
+    let templates = catalog.templates();
+    let tasks = catalog.tasks();
+    let runs = catalog.runs();
     format!(
         "{:?} {:?} {:?}",
         templates.collect::<Vec<_>>(),

@@ -49,7 +49,8 @@ fn script(measurement: &str, category: &str, inhibits: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alerts_of_two_tasks_hold_each_other_back() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     define(&member, "t", log_to("h", &file)).await;
     member.define("hosts", &script("m", "host", "svc")).await;
@@ -103,7 +104,9 @@ async fn what_is_held_back_is_not_counted_as_triggered() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_go_through_chains_of_topics() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (first, last, data) = (dir.path().join("first"), dir.path().join("last"), dir.path().join("data"));
+    let first = dir.path().join("first");
+    let last = dir.path().join("last");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     define(&member, "a", handler("p", "publish", json!({"topics": ["b"]}))).await;
     define(&member, "a", log_to("h", &first)).await;
@@ -146,7 +149,8 @@ async fn events_go_through_chains_of_topics() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_become_one_across_a_restart() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (file, data) = (dir.path().join("events"), dir.path().join("data"));
+    let file = dir.path().join("events");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     let long = Duration::from_secs(3600).as_nanos() as u64;
     define(&member, "a", handler("g", "aggregate", json!({"id": "agg", "interval": long, "topic": "sum"})))
@@ -188,7 +192,9 @@ async fn reload(member: &Member, task: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
     let dir = tempfile::tempdir().expect("a folder");
-    let (own, file, data) = (dir.path().join("own"), dir.path().join("topic"), dir.path().join("data"));
+    let own = dir.path().join("own");
+    let file = dir.path().join("topic");
+    let data = dir.path().join("data");
     let member = Member::open(&data).await;
     define(&member, "t", log_to("h", &file)).await;
     let alert = |measurement: &str, more: &str| {

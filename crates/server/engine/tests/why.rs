@@ -134,9 +134,10 @@ fn influxdb() -> Server {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_member_names_each_cause_and_still_does_after_a_restart() {
-    let (dirs, addresses) = ([(); 3].map(|()| tempfile::tempdir().expect("a directory")), cluster::three());
-    let (accepting, refusing) =
-        (Server::start(|_| Response::status(200)), Server::start(|_| Response::status(503)));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
+    let addresses = cluster::three();
+    let accepting = Server::start(|_| Response::status(200));
+    let refusing = Server::start(|_| Response::status(503));
     let influxdb = influxdb();
     let configure = |options: &mut Options, number: usize, offset: i64| {
         cluster::clustered(options, number + 1, &addresses);
@@ -158,7 +159,8 @@ async fn every_member_names_each_cause_and_still_does_after_a_restart() {
     };
 
     let members = start(0).await;
-    let (first, now) = (&members[0], engine::clock::wall());
+    let first = &members[0];
+    let now = engine::clock::wall();
     for (topic, receiver) in [("cpu", &accepting), ("refused", &refusing)] {
         let post = handler("pager", "post", json!({ "url": receiver.url() }));
         first.engine.define_handler(topic, post).await.expect("a valid handler");

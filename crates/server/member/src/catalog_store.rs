@@ -147,9 +147,11 @@ impl CatalogStore {
 
     fn take_checkpoint(&self, catalog: &RwLock<Catalog>, logged: &mut Vec<u64>) -> Option<Checkpoint> {
         let mut catalog = catalog.write();
-        let (changes, encoding) = (catalog.take_changes(), encoding(&catalog));
-        let (Positions { applied, saved }, index, version) =
-            (self.positions(), catalog.applied(), catalog.version());
+        let changes = catalog.take_changes();
+        let encoding = encoding(&catalog);
+        let Positions { applied, saved } = self.positions();
+        let index = catalog.applied();
+        let version = catalog.version();
         drop(catalog);
         let mut changes = batch_of(changes, encoding);
         for command in logged.extract_if(.., |command| *command <= index) {

@@ -153,7 +153,8 @@ impl Member {
         options: ClusterOptions,
         adopts_shard_count: bool,
     ) -> Result<Arc<Member>, Error> {
-        let (me, uuid) = (host.replicated.me, host.options.server.server_id.clone());
+        let me = host.replicated.me;
+        let uuid = host.options.server.server_id.clone();
         let cluster = host.catalog().cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let name = options.rpc_advertise.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
         let identity = Identity::new(me, name, cluster.clone());
@@ -170,7 +171,8 @@ impl Member {
             spool: spool(&host),
             joins: false,
         };
-        let (log, state) = (host.recovery.log.clone(), host.recovery.state.clone());
+        let log = host.recovery.log.clone();
+        let state = host.recovery.state.clone();
         let promise = Promise::open(state.clone())?;
         let machine = ControlMachine::new(host.replicated.clone());
         let control =

@@ -83,7 +83,8 @@ impl WriteError {
 
     /// Returns an error if the entry is too large for a shard's log.
     pub fn too_large(entry_bytes: usize) -> Option<WriteError> {
-        let (bytes, limit) = (entry_bytes as u64, POINTS_BYTES_MAX as u64);
+        let bytes = entry_bytes as u64;
+        let limit = POINTS_BYTES_MAX as u64;
         (bytes > limit).then_some(WriteError::Log(store::Error::TooLarge { bytes, limit }))
     }
 }

@@ -34,7 +34,8 @@ pub(crate) fn serve(host: &Arc<Host>) {
 
 impl ForgetGroups {
     async fn log(&self, host: &Host) -> Vec<u32> {
-        let (entry, mut logged) = (TaskEntry::Forget(self.selector.clone()), Vec::new());
+        let entry = TaskEntry::Forget(self.selector.clone());
+        let mut logged = Vec::new();
         for replica in host.replicas().iter().filter(|replica| self.shards.contains(&replica.shard)) {
             if let Ok(Ok(())) = tokio::time::timeout(TIMEOUT, replica.log_task(&entry)).await {
                 logged.push(replica.shard);
@@ -51,7 +52,8 @@ pub async fn forget(
     selector: GroupSelector,
 ) -> Result<(), Failure> {
     let mut call = ForgetGroups { selector, shards: (0..host.options.shards).collect() };
-    let (deadline, mut backoff) = (Instant::now() + TIMEOUT, Backoff::millis(50, 1000));
+    let deadline = Instant::now() + TIMEOUT;
+    let mut backoff = Backoff::millis(50, 1000);
     loop {
         let (own, others) = tokio::join!(call.log(host), membership.call_all(&call));
         for shard in own.into_iter().chain(others.values().flatten()) {

@@ -98,7 +98,8 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
             .marks
             .forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
-    let (member, now) = (host.replicated.me, wall());
+    let member = host.replicated.me;
+    let now = wall();
     frozen::upgrade_copy(&mut catalog, now);
     data_dir.format().raise(catalog.version())?;
     let name = catalog
@@ -106,7 +107,8 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
         .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
     let delivered: Vec<_> =
         host.replicated.deliverer.unreported().iter().map(|delivery| delivery.id).collect();
-    let (limits, results) = (host.replicated.outbox_limits(), host.replicated.notifier.results());
+    let limits = host.replicated.outbox_limits();
+    let results = host.replicated.notifier.results();
     let mut commands = vec![Command::Isolate { member: name, now, limits }];
     commands.extend((!results.is_empty()).then_some(Command::RecordPlans { member, results, now, limits }));
     commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
@@ -136,7 +138,8 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
 
 /// The series that deadmen may watch, as far as they were written to this member.
 fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
-    let (tasks, lost_at) = (host.router.tasks(), host.recovery.clock.now() - lost.as_nanos() as Time);
+    let tasks = host.router.tasks();
+    let lost_at = host.recovery.clock.now() - lost.as_nanos() as Time;
     let deadmen = tasks.iter().filter(|task| task.graph.deadmen().next().is_some());
     let watched: BTreeSet<_> =
         deadmen.flat_map(|task| task.selections()).map(|(.., measurement)| measurement).collect();
@@ -161,7 +164,8 @@ pub(crate) fn isolation(state: &State) -> Result<Isolation, Failure> {
 /// Copies a shard's log after its checkpoint, including entries not known to be committed: they may have been acknowledged.
 /// Returns the next index.
 fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<u64, Error> {
-    let (me, shard) = (host.replicated.me, replica.shard);
+    let me = host.replicated.me;
+    let shard = replica.shard;
     let number = group(shard);
     let saved = SavedShard::new(state, shard).position().map_err(Error::cluster)?;
     let mut next = 0;
@@ -171,7 +175,8 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
     }
     for record in host.recovery.log.read(number, next..u64::MAX) {
         let record = record?;
-        let (index, content) = (record.index, read_committed(record).map(|entry| entry.content));
+        let index = record.index;
+        let content = read_committed(record).map(|entry| entry.content);
         // Entries that only matter for replication become no-ops.
         let (kind, bytes) = match &content {
             Ok(Content::Proposal(proposal)) if !kind::is_checkpoint(proposal.kind) => {
@@ -188,7 +193,8 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
 
 /// Starts the log of a shard without a local replica. Events at or before `last` would be treated as duplicates.
 fn begin_log(host: &Host, state: &State, log: &Log, shard: u32, last: u64) -> Result<u64, Error> {
-    let (id, membership) = (EntryId { term: LOCAL_TERM, index: last }, Membership::default().encode());
+    let id = EntryId { term: LOCAL_TERM, index: last };
+    let membership = Membership::default().encode();
     let mut batch = Batch::new();
     batch.delete_prefix(Family::Checkpoints, prefix(shard));
     batch.put(

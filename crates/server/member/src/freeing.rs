@@ -114,7 +114,8 @@ pub struct Collector {
 impl Collector {
     /// Frees the series that are due, and decides whether the router may exceed its limit until the next poll.
     pub async fn poll(&mut self, host: &Host) {
-        let (periods, memory) = (&mut self.periods, &host.router.memory);
+        let periods = &mut self.periods;
+        let memory = &host.router.memory;
         if host.is_isolated() {
             memory.series.set_reclaimable(false);
             return;
@@ -125,7 +126,8 @@ impl Collector {
         let mut due = BTreeMap::new();
         for &shard in &led {
             let Some(directory) = host.directory(shard) else { continue };
-            let (figures, directory) = (host.statuses.series_use(shard), directory.lock());
+            let figures = host.statuses.series_use(shard);
+            let directory = directory.lock();
             let period = periods.entry(shard).or_insert_with(|| Period::new(Vec::new()));
             if period.evidence(&directory, figures, is_at_limit).is_due() {
                 due.insert(shard, Period::after_freeing(&directory));

@@ -33,7 +33,8 @@ impl<T> Default for HeldReports<T> {
 impl<T> HeldReports<T> {
     /// Returns what the caller must submit, in order. A report that is missing there was returned to another caller.
     pub async fn batch(&self, command: T, is_report: bool) -> Vec<T> {
-        let (now, released) = (Instant::now(), self.released.notified());
+        let now = Instant::now();
+        let released = self.released.notified();
         let hold_until = {
             let mut state = self.state.lock();
             state.held.push(command);

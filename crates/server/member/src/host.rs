@@ -129,7 +129,9 @@ impl Host {
 
     /// Stops the threads that run the shards.
     pub fn end_workers(&self) {
-        self.workers.iter().for_each(|worker| worker.push(Job::End));
+        for worker in self.workers.iter() {
+            worker.push(Job::End);
+        }
     }
 
     /// Stops the background tasks.
@@ -180,7 +182,8 @@ impl Host {
     /// Waits until all entries committed so far are processed and their events published. The future does not keep the host
     /// alive.
     pub fn published(&self) -> impl Future<Output = ()> + Send + use<> {
-        let (passed, publisher) = (self.passed(), self.publisher.clone());
+        let passed = self.passed();
+        let publisher = self.publisher.clone();
         async move {
             passed.await;
             let (done, wait) = oneshot::channel();

@@ -238,7 +238,8 @@ impl Intake {
             self.define_unlogged(open)?;
         }
         swap_series(&mut entry.runs, &mut columns);
-        let (clock, first_series) = (entry.clock, entry.first_series);
+        let clock = entry.clock;
+        let first_series = entry.first_series;
         let pending =
             self.propose(open, identity, clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX)), entry);
         (entry.clock, entry.first_series, entry.new_series) = (clock, first_series, Vec::new());
@@ -373,7 +374,8 @@ mod tests {
 
     fn open(log: &Arc<TestLog>) -> Intake {
         let intake = Intake::new(Arc::default());
-        let (directory, taken) = (Directory::default(), Taken::default());
+        let directory = Directory::default();
+        let taken = Taken::default();
         let led = Led { directory, taken, runs: BTreeMap::new(), clock: 0 };
         intake.open(log.clone(), 1, led, Room::new(usize::MAX));
         intake.admit_points();
@@ -384,7 +386,8 @@ mod tests {
     fn no_entry_builds_on_one_that_the_log_refused() {
         let log = Arc::new(TestLog::default());
         let intake = open(&log);
-        let (mut session, mut entry) = (intake.session().unwrap(), Entry::default());
+        let mut session = intake.session().unwrap();
+        let mut entry = Entry::default();
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         let series = [Series { origin, tags: TagSet::empty() }];
         log.is_full.store(true, Relaxed);

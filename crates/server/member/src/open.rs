@@ -126,11 +126,14 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let (published, messages) = mpsc::channel(publisher::MESSAGES_MAX);
     let outlet =
         Outlet::new(published.clone(), backlog.clone(), options.queue_bytes_max.saturating_add(burst));
-    let (shards, bytes_max) = (options.shards, options.queue_bytes_max);
+    let shards = options.shards;
+    let bytes_max = options.queue_bytes_max;
     let router = Arc::new(Router::new(shards, SeriesMemory::new(options.memory.max(Share::Series))));
-    let (for_templates, for_effects) = (router.clone(), router.clone());
+    let for_templates = router.clone();
+    let for_effects = router.clone();
     deliverer.set_message_templates(move |task, node| for_templates.message_template(task, node));
-    let (stopping, (to_server, requests)) = (watch::Sender::new(false), mpsc::unbounded_channel());
+    let stopping = watch::Sender::new(false);
+    let (to_server, requests) = mpsc::unbounded_channel();
     let find_task = Box::new(move |id: &str| for_effects.task(id));
     let for_tables = Arc::downgrade(&replicated);
     let find_table = Box::new(move |name: &str| {
@@ -234,7 +237,8 @@ fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
         0 => options.past_log_bytes_max,
         max => options.past_log_bytes_max.min(max / 2),
     };
-    let (sync, segment_bytes) = (options.sync, options.log_segment_bytes);
+    let sync = options.sync;
+    let segment_bytes = options.log_segment_bytes;
     let log_options = store::log::Options { sync, segment_bytes, purged_bytes_max };
     let (log, found) = Log::open(data_dir.log_dir(), log_options)?;
     tracing::info!(entries = found.entries, segments = found.segments, took = ?found.took, "opened the log");
@@ -261,7 +265,8 @@ fn tasks(
     configuration: &Arc<Configuration>,
     isolation: Option<Arc<pipeline::node::Isolation>>,
 ) -> Tasks {
-    let (configuration, replicated) = (configuration.clone(), replicated.clone());
+    let configuration = configuration.clone();
+    let replicated = replicated.clone();
     let tasks = Tasks::new(options.shards, move || {
         let mut server = Server::clone(&configuration.server.load());
         server.isolation.clone_from(&isolation);

@@ -153,7 +153,8 @@ pub(crate) fn cores() -> usize {
 /// A default [`Configure`] that uses only the handler sections.
 fn only_handlers(config: &Config, server: &Server) -> Result<Configured, Failure> {
     let services = handler::Services { config: Arc::new(config.clone()), ..handler::Services::default() };
-    let (influx, scalers) = (Clusters::default(), Scalers::default());
+    let influx = Clusters::default();
+    let scalers = Scalers::default();
     Ok(Configured { server: server.clone(), services, influx, scalers })
 }
 

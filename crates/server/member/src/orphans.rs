@@ -73,7 +73,8 @@ async fn propose(host: &Host, membership: &dyn Membership, judged: &Definitions,
         if Definitions::of(&host.catalog()) != *judged {
             return;
         }
-        let (now, limits) = (host.options.clock.wall(), host.replicated.outbox_limits());
+        let now = host.options.clock.wall();
+        let limits = host.replicated.outbox_limits();
         if let Err(why) =
             membership.change(Command::EndOrphans { orphans: batch.to_vec(), now, limits }).await
         {
@@ -123,7 +124,8 @@ struct Timers {
 impl Timers {
     /// Returns `None` if it is not yet time for a search.
     fn search(&mut self, host: &Host) -> Option<Vec<Candidate>> {
-        let (now, grace) = (Instant::now(), host.options.orphan_grace);
+        let now = Instant::now();
+        let grace = host.options.orphan_grace;
         let tasks = host.runs.known.lock().tasks.clone();
         let catalog = host.catalog();
         self.periods.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
@@ -146,7 +148,8 @@ impl Timers {
 
     /// Returns the orphans that all searches have found for long enough. Unless all shards have responded, no expiry starts or ends.
     fn due(&mut self, mut candidates: Vec<Candidate>, all_responded: bool, grace: Duration) -> Vec<Orphan> {
-        let (now, before) = (Instant::now(), std::mem::take(&mut self.since));
+        let now = Instant::now();
+        let before = std::mem::take(&mut self.since);
         candidates.retain(|Candidate { orphan, expiry }| {
             let delay = expiry.as_ref().map_or(Duration::ZERO, |expiry| expiry.ttl);
             let key = (orphan.key.clone(), orphan.revision, delay);

@@ -31,7 +31,8 @@ pub async fn publish(
     membership: Arc<dyn Membership>,
     mut messages: mpsc::Receiver<Published>,
 ) {
-    let (mut queue, turn) = (Queue::default(), host.options.events_per_turn);
+    let mut queue = Queue::default();
+    let turn = host.options.events_per_turn;
     let mut refreshes = refreshes::Refreshes::default();
     loop {
         if queue.is_empty() && refreshes.receive(&host, &mut messages, &mut queue).await.is_none() {
@@ -66,7 +67,9 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
         events.retain(|one| !catalog.alerting().marks.is_taken(&one.event));
     }
     let alerts = events.iter().filter(|one| one.event.purpose == Purpose::Alert);
-    alerts.for_each(|one| log_triggered(&one.event));
+    for one in alerts {
+        log_triggered(&one.event);
+    }
     for events in command_parts(events, |one| &one.event) {
         let applied = retry_until_applied(membership, command(host, order, &events), "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
@@ -74,13 +77,16 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
         let held = applied.map(|applied| applied.inhibited).unwrap_or_default();
         for RunEvent { event, superseded, .. } in held.iter().filter_map(|at| events.get(*at as usize)) {
             let task = host.router.task(&event.task);
-            (0..=*superseded).for_each(|_| count_inhibited(task.as_deref(), &event.node, event.state.level));
+            for _ in 0..=*superseded {
+                count_inhibited(task.as_deref(), &event.node, event.state.level);
+            }
         }
     }
 }
 
 fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
-    let (now, limits) = (host.recovery.clock.wall(), host.replicated.outbox_limits());
+    let now = host.recovery.clock.wall();
+    let limits = host.replicated.outbox_limits();
     let superseded: Vec<u32> = events.iter().map(|one| one.superseded).collect();
     let events = events.iter().map(|one| (one.event.clone(), one.revision)).collect();
     if superseded.iter().any(|count| *count > 0) {
@@ -95,7 +101,8 @@ fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
 /// Logs an alert for users who watch its task.
 fn log_triggered(event: &Event) {
     let EventState { id, message, level, .. } = &event.state;
-    let (task, node) = (&*event.task, &*event.node);
+    let task = &*event.task;
+    let node = &*event.node;
     tracing::debug!(
         service = "kapacitor",
         task_master = "main",

@@ -27,7 +27,8 @@ pub(crate) fn serve(host: &Arc<Host>) {
 
 /// Grants leases if no report changes anything else. Returns false if the reports must be logged.
 pub async fn renew(host: &Host, membership: &dyn Membership, reports: &[Report]) -> bool {
-    let (leases, now) = (&host.replicated.leases, host.recovery.clock.wall());
+    let leases = &host.replicated.leases;
+    let now = host.recovery.clock.wall();
     let are_renewals = || reports.iter().all(|report| leases.suffices_for(&host.catalog(), report, now));
     let grant = async {
         // The sender may have just resolved an alert through another member.

@@ -121,14 +121,16 @@ impl ReplicatedState {
         saves_later: bool,
         locked: impl FnOnce(&mut Catalog),
     ) -> Vec<Result<Applied, Failure>> {
-        let (mut follow_ups, mut responses) = (FollowUps::default(), Vec::with_capacity(commands.len()));
+        let mut follow_ups = FollowUps::default();
+        let mut responses = Vec::with_capacity(commands.len());
         let is_merge = |command: &Command| matches!(command, Command::MergeReports { .. });
         let has_merge = commands.iter().any(|(_, command)| is_merge(command));
         let unrecorded = if has_merge { self.deliverer.in_flight_or_unreported() } else { Vec::new() };
         // Raft's threads call this, and must not wait for a long read.
         let mut catalog =
             self.catalog.try_write().unwrap_or_else(|| tokio::task::block_in_place(|| self.catalog.write()));
-        let (resets, version) = (catalog.resets().clone(), catalog.version());
+        let resets = catalog.resets().clone();
+        let version = catalog.version();
         // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
         for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
             responses.push(

@@ -82,8 +82,11 @@ pub async fn report(
     mut reports: mpsc::Receiver<Report>,
     mut flush_requests: mpsc::Receiver<oneshot::Sender<()>>,
 ) {
-    let (replicated, mut results, mut read_at) = (&host.replicated, Results::default(), 0);
-    let (mut proposing, mut is_proposing) = (std::pin::pin!(Fuse::terminated()), false);
+    let replicated = &host.replicated;
+    let mut results = Results::default();
+    let mut read_at = 0;
+    let mut proposing = std::pin::pin!(Fuse::terminated());
+    let mut is_proposing = false;
     loop {
         tokio::select! {
             biased;
@@ -124,8 +127,9 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
     let commit = |command| retry_until_applied(membership, command, "reports of deliveries");
     // These come first: a planned notification precedes the queued events of its alert.
     for results in sized_parts(take(&mut results.planned), PlanResult::bytes) {
-        let (count, now, limits) =
-            (results.len(), replicated.notifier.clock.wall(), replicated.outbox_limits());
+        let count = results.len();
+        let now = replicated.notifier.clock.wall();
+        let limits = replicated.outbox_limits();
         if let Some(applied) =
             commit(Command::RecordPlans { member: replicated.me, results, now, limits }).await
         {
@@ -178,7 +182,9 @@ mod tests {
         let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
         let reports = vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped];
         let mut results = Results::default();
-        reports.into_iter().for_each(|report| results.add(report));
+        for report in reports {
+            results.add(report);
+        }
         results.add(Report::Delivered { id: two });
         let commands = results.commands(1, 0);
         let [Command::DeliveredAt { ids, .. }, failed, dropped] = &commands[..] else {

@@ -111,7 +111,9 @@ impl Router {
         let previous = std::mem::replace(&mut *self.directories.write(), directories.clone());
         // A slow write must not keep later ones from adding series.
         let room = Room::new(self.memory.series.bytes_max().saturating_mul(2));
-        previous.iter().for_each(|directory| directory.lock().charge_to(&room));
+        for directory in previous.iter() {
+            directory.lock().charge_to(&room);
+        }
         for database in databases.values_mut() {
             let successor = database.lock().successor(directories.clone(), &self.memory);
             *database = Arc::new(Mutex::new(successor));
@@ -179,7 +181,9 @@ impl Router {
         // Created under the lock, so that it misses no update of tasks or recordings.
         let fresh = || {
             let mut database = Database::new(db, rp, self.directories(), &self.memory);
-            self.tasks.read().of_database(db, rp).for_each(|task| database.replace_task(None, Some(task)));
+            for task in self.tasks.read().of_database(db, rp) {
+                database.replace_task(None, Some(task));
+            }
             database.set_taps(self.taps());
             Arc::new(Mutex::new(database))
         };
@@ -359,7 +363,8 @@ impl line::Router for Routes {
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
         let number = self.number(measurement);
         let origin = self.origins[number as usize].origin.clone();
-        let (shards, lanes) = (self.directories.len() as u32, self.destinations.shards(measurement, tags));
+        let shards = self.directories.len() as u32;
+        let lanes = self.destinations.shards(measurement, tags);
         // There was no memory for the measurement's name.
         let unknown = *origin.name != *measurement;
         let places = lanes.iter().filter(|_| !unknown);

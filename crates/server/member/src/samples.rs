@@ -40,7 +40,9 @@ impl Watched {
         watched.retain(|other| !Arc::ptr_eq(other, stats));
         watched.push_back(stats.clone());
         let unwatched = if watched.len() > NODES_MAX { watched.pop_front() } else { None };
-        unwatched.iter().for_each(|stats| stats.recent.unwatch());
+        for stats in unwatched.iter() {
+            stats.recent.unwatch();
+        }
         stats.recent.watch(wall().saturating_add(WATCH_NANOS));
     }
 }
@@ -88,9 +90,10 @@ impl Arrivals {
     }
 
     fn learn_lines(&self, db: &Name, rp: &Name, lines: &[u8]) {
-        let (mut index, mut router) = (SeriesIndex::default(), SingleLane::default());
-        let (mut parser, mut builder) =
-            (Parser::new(Precision::parse("n"), 0, Limits::default()), Builder::new());
+        let mut index = SeriesIndex::default();
+        let mut router = SingleLane::default();
+        let mut parser = Parser::new(Precision::parse("n"), 0, Limits::default());
+        let mut builder = Builder::new();
         parser.feed(lines, &mut index, &mut router, &mut builder);
         if parser.finish(&mut index, &mut router, &mut builder).is_err() {
             return;
@@ -176,7 +179,8 @@ mod tests {
         let known = learned("cpu,host=a idle=1,user=2i\ncpu,host=b idle=3\nm s=\"x\",b=true 5\nhalf,a=b f");
         let names: Vec<&str> = known.iter().map(|((_, _, name), _)| &**name).collect();
         assert_eq!(names, ["cpu", "m"]);
-        let (cpu, m) = (&known[0].1, &known[1].1);
+        let cpu = &known[0].1;
+        let m = &known[1].1;
         assert_eq!(cpu.tags, BTreeMap::from([("host".into(), "b".into())]));
         assert_eq!(
             cpu.fields,

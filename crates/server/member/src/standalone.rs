@@ -99,9 +99,11 @@ impl Standalone {
         let mut shards = Vec::new();
         for shard in 0..host.options.shards {
             let next = begin_local(&recovery.log, group(shard), me)?;
-            let (worker, backlog) = (host.worker(shard).clone(), host.backlog.clone());
+            let worker = host.worker(shard).clone();
+            let backlog = host.backlog.clone();
             let feed = Arc::new(Feed::new(shard, worker, backlog, next - 1));
-            let (log, state) = (recovery.log.clone(), recovery.state.clone());
+            let log = recovery.log.clone();
+            let state = recovery.state.clone();
             let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
             let next_index = AtomicU64::new(next);
             let is_sync = host.options.sync == store::Sync::Always;
@@ -112,7 +114,8 @@ impl Standalone {
             shards.push(Shard { replica, journal });
         }
         let (changes, waiting) = mpsc::channel(CHANGES_MAX);
-        let (replicated, log) = (host.replicated.clone(), recovery.log.clone());
+        let replicated = host.replicated.clone();
+        let log = recovery.log.clone();
         let thread = std::thread::Builder::new().name("catalog".into());
         threads.push(thread.spawn(move || {
             apply_changes(&replicated, &log, waiting);
@@ -120,7 +123,8 @@ impl Standalone {
             drop(data_dir);
         })?);
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
-        let (number, changes) = (AtomicU64::new(0), Mutex::new(Some(changes)));
+        let number = AtomicU64::new(0);
+        let changes = Mutex::new(Some(changes));
         Ok(Arc::new(Standalone {
             host: host.clone(),
             shards,
@@ -179,7 +183,8 @@ impl Standalone {
     async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
         let changes = self.changes.lock().clone()?;
         let (reply, response) = oneshot::channel();
-        let (permit, is_report) = (changes.reserve().await.ok()?, command.is_report());
+        let permit = changes.reserve().await.ok()?;
+        let is_report = command.is_report();
         let batch = self.held_reports.batch(Change { command, reply }, is_report).await;
         if !batch.is_empty() {
             permit.send(batch);

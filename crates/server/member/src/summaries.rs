@@ -172,9 +172,13 @@ impl TaskSummary {
         self.since = self.since.into_iter().chain(other.since).min();
         self.is_partial |= other.is_partial;
         for (own, other) in [(&mut self.arrived, other.arrived), (&mut self.passed, other.passed)] {
-            other.iter().for_each(|(node, activity)| own.entry(*node).or_default().merge(activity));
+            for (node, activity) in other.iter() {
+                own.entry(*node).or_default().merge(activity);
+            }
         }
-        other.counts.into_iter().for_each(|(state, count)| *self.counts.entry(state).or_default() += count);
+        for (state, count) in other.counts {
+            *self.counts.entry(state).or_default() += count;
+        }
         self.groups.extend(other.groups);
         let rank = |one: &GroupSummary| request.rank(&one.readings, one.state);
         self.groups
@@ -239,7 +243,9 @@ impl Selection {
         if self.request.purpose == Purpose::Explain {
             let passed = found.passed.entry(node).or_default();
             let matching = records.iter().filter(|(group, _)| self.has_group(groups, *group));
-            matching.for_each(|(_, record)| passed.merge(record.activity()));
+            for (_, record) in matching {
+                passed.merge(record.activity());
+            }
         }
     }
 
@@ -250,7 +256,8 @@ impl Selection {
         groups: &GroupTable,
         latency: i64,
     ) -> TaskSummary {
-        let (mut found, mut ranked) = (TaskSummary::default(), Vec::new());
+        let mut found = TaskSummary::default();
+        let mut ranked = Vec::new();
         for (group, readings) in records.iter().filter(|(group, _)| self.has_group(groups, *group)) {
             let state = self.request.state(readings, latency);
             *found.counts.entry(state).or_default() += 1;
@@ -309,6 +316,8 @@ pub(crate) fn serve(host: &Arc<Host>) {
 /// Asks all members. The matchers must be valid.
 pub async fn gather(host: &Host, membership: &dyn Membership, request: &GetSummary) -> TaskSummary {
     let (mut all, responses) = join(of_shards(host, request), membership.call_all(request)).await;
-    responses.values().for_each(|found| all.add(found, request));
+    for found in responses.values() {
+        all.add(found, request);
+    }
     all
 }

@@ -55,9 +55,10 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
                 tracing::error!(shard = replica.shard, %why, "cannot restore the shard; retrying");
             }
         }
-        let wait = match replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
-            true => POLL_INTERVAL,
-            false => RETRY_DELAY,
+        let wait = if replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
+            POLL_INTERVAL
+        } else {
+            RETRY_DELAY
         };
         let _ = tokio::time::timeout(wait, routed.changed()).await;
     }
@@ -175,7 +176,8 @@ async fn pad_log(host: &Host, replica: &Replica) -> bool {
 
 async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let differences = replica.intake.with(|open| {
-        let (mut gone, mut missing) = (Vec::new(), Vec::new());
+        let mut gone = Vec::new();
+        let mut missing = Vec::new();
         if changes.is_complete {
             gone.extend(open.runs.keys().filter(|id| !changes.tasks.contains_key(id.as_str())).cloned());
         }

@@ -55,12 +55,11 @@ impl Tap {
         let points = runs.iter().map(|run| run.times.len() as u64).sum();
         // Clients must not wait for a recording that does not keep up.
         let is_late = self.missed.load(Relaxed) > 0;
-        let taken = match is_late {
-            true => self.writes.try_send(Item::Write(runs)).is_ok(),
-            false => {
-                let sent = tokio::time::timeout(SEND_TIMEOUT, self.writes.send(Item::Write(runs))).await;
-                sent.is_ok_and(|sent| sent.is_ok())
-            }
+        let taken = if is_late {
+            self.writes.try_send(Item::Write(runs)).is_ok()
+        } else {
+            let sent = tokio::time::timeout(SEND_TIMEOUT, self.writes.send(Item::Write(runs))).await;
+            sent.is_ok_and(|sent| sent.is_ok())
         };
         if !taken {
             self.missed.fetch_add(points, Relaxed);

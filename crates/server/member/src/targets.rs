@@ -38,7 +38,8 @@ pub type Slot = Mutex<Option<Scrape>>;
 impl Targets {
     /// The target is listed until its slot is dropped.
     pub fn add(&self) -> Arc<Slot> {
-        let (slot, mut all) = (Arc::default(), self.0.lock());
+        let slot = Arc::default();
+        let mut all = self.0.lock();
         if all.len() == all.capacity() {
             all.retain(|slot| slot.strong_count() > 0);
         }

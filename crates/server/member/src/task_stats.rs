@@ -40,7 +40,8 @@ impl TaskStats {
     /// `throughput` is in points per second.
     pub fn of(task: &Task, throughput: f64) -> TaskStats {
         let nodes = (0..task.names.len()).map(|node| {
-            let (mut numbers, verdict) = (NodeCounters::of(task.stats(node)), task.stats(node).verdict());
+            let mut numbers = NodeCounters::of(task.stats(node));
+            let verdict = task.stats(node).verdict();
             numbers
                 .counters
                 .extend([Verdict::Working, Verdict::Failing].map(|wanted| u64::from(verdict == wanted)));

@@ -26,7 +26,8 @@ const EVICTION_FRACTION_MIN: f64 = 0.05;
 
 /// Runs until the server stops.
 pub async fn tick(host: Arc<Host>) {
-    let (mut checked_at, mut cooldown_until) = (Instant::now(), Instant::now());
+    let mut checked_at = Instant::now();
+    let mut cooldown_until = Instant::now();
     let mut ticked_at = Instant::now();
     loop {
         let sleep = crate::timers::sleep_before(host.statuses.next_due(), host.recovery.clock.wall());

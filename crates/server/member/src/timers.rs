@@ -26,7 +26,8 @@ pub struct Timers {
 
 /// The pending commands, each with the time at which it is due.
 pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
-    let (alerting, limits) = (catalog.alerting(), outbox_limits(catalog));
+    let alerting = catalog.alerting();
+    let limits = outbox_limits(catalog);
     let mut timers: Vec<_> =
         catalog.rejoin_timers().map(|(_, due)| (due, Command::Reconcile { now, limits })).collect();
     timers.extend(

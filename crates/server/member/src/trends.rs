@@ -72,7 +72,8 @@ impl Trend {
         let sum = |interval| match (at(self, interval), at(other, interval)) {
             (None, None) => None,
             (one, two) => {
-                let (one, two) = (one.unwrap_or_default(), two.unwrap_or_default());
+                let one = one.unwrap_or_default();
+                let two = two.unwrap_or_default();
                 Some(Sample { points: one.points + two.points, errors: one.errors + two.errors })
             }
         };
@@ -130,7 +131,9 @@ mod tests {
 
     fn trend(samples: &[(i64, f32)]) -> Trend {
         let mut trend = Trend::default();
-        samples.iter().for_each(|&(interval, points)| trend.push(interval, Sample { points, errors: 1.0 }));
+        for &(interval, points) in samples.iter() {
+            trend.push(interval, Sample { points, errors: 1.0 });
+        }
         trend
     }
 

@@ -151,7 +151,9 @@ impl<T: Decode> Decode for Option<T> {
 impl Encode for BTreeSet<u64> {
     fn put(&self, out: &mut Vec<u8>) {
         put_len(self.len(), out);
-        self.iter().for_each(|number| number.put(out));
+        for number in self.iter() {
+            number.put(out);
+        }
     }
 }
 
@@ -165,7 +167,9 @@ impl Decode for BTreeSet<u64> {
 impl Encode for Vec<BTreeSet<u64>> {
     fn put(&self, out: &mut Vec<u8>) {
         put_len(self.len(), out);
-        self.iter().for_each(|set| set.put(out));
+        for set in self.iter() {
+            set.put(out);
+        }
     }
 }
 

@@ -202,7 +202,8 @@ pub(crate) fn remove_dir(path: &Path) -> Result<()> {
 
 /// Replaces log and state as [`DataDir::replace_at_next_open`] has ordered. It may have been interrupted before.
 fn replace(path: &Path) -> Result<()> {
-    let (alone, replaced) = (path.join(ALONE), path.join(REPLACED));
+    let alone = path.join(ALONE);
+    let replaced = path.join(REPLACED);
     if !alone.join(REPLACES).exists() {
         return Ok(());
     }

@@ -358,10 +358,12 @@ impl Log {
     }
 
     pub fn stats(&self) -> LogStats {
-        let (written, durable) = (self.around.syncer.written(), self.around.syncer.durable());
-        let pending_bytes = match written.segment() == durable.segment() {
-            true => u64::from(written.offset().saturating_sub(durable.offset())),
-            false => u64::from(written.offset()),
+        let written = self.around.syncer.written();
+        let durable = self.around.syncer.durable();
+        let pending_bytes = if written.segment() == durable.segment() {
+            u64::from(written.offset().saturating_sub(durable.offset()))
+        } else {
+            u64::from(written.offset())
         };
         let index = self.around.index.lock();
         LogStats {

@@ -121,7 +121,9 @@ impl Marks {
 
     pub fn clear(&self) {
         let (magic, rest) = self.0.words().split_first().expect("the file has a header");
-        rest.iter().for_each(|word| word.store(0, Ordering::Release));
+        for word in rest.iter() {
+            word.store(0, Ordering::Release);
+        }
         magic.store(MAGIC, Ordering::Release);
     }
 

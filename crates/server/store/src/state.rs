@@ -407,7 +407,8 @@ mod tests {
     #[test]
     fn a_large_batch_is_written_once_and_survives_a_crash() {
         let dir = tempfile::tempdir().unwrap();
-        let (running, crashed) = (dir.path().join("running"), dir.path().join("crashed"));
+        let running = dir.path().join("running");
+        let crashed = dir.path().join("crashed");
         let state = State::open(&running).unwrap();
         put(&state, "replaced").unwrap();
         put(&state, "earlier").unwrap();

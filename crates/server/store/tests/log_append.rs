@@ -225,7 +225,9 @@ fn callers_are_combined_and_each_group_keeps_its_order() {
             })
         })
         .collect();
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     let verify = |log: &Log| {
         for group in 0..8 {
             let read = entries(log, group);

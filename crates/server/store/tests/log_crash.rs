@@ -104,7 +104,9 @@ fn examine(dir: &Path, count: u64, len: usize) -> Result<u64, Error> {
 
 #[test]
 fn no_flipped_byte_passes_unnoticed() {
-    let (dir, len, count) = (tempfile::tempdir().unwrap(), 150, 40);
+    let dir = tempfile::tempdir().unwrap();
+    let len = 150;
+    let count = 40;
     let log = open(dir.path(), 4096);
     fill(&log, 1, 1..=count, len);
     drop(log);

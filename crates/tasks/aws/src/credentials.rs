@@ -39,7 +39,8 @@ impl Cache {
             return Ok(keys.clone());
         }
         let of_role = renewal.await?;
-        let (access_key, secret_key) = (of_role.access_key_id, of_role.secret_access_key);
+        let access_key = of_role.access_key_id;
+        let secret_key = of_role.secret_access_key;
         let keys = Keys { access_key, secret_key, session_token: of_role.token };
         // Without an end that can be read they are used once.
         *known = of_role.expiration.parse().ok().map(|end| (keys.clone(), end));
@@ -94,7 +95,8 @@ impl Credentials {
     pub async fn get(&self, client: &Client) -> Result<Keys, String> {
         let Settings { access_key, secret_key, profile, .. } = &self.settings;
         if !access_key.is_empty() {
-            let (access_key, secret_key) = (access_key.clone(), secret_key.clone());
+            let access_key = access_key.clone();
+            let secret_key = secret_key.clone();
             return Ok(Keys { access_key, secret_key, ..Keys::default() });
         }
         if !profile.is_empty() {

@@ -135,10 +135,7 @@ fn text(answer: &Fetched) -> Result<String, Failure> {
     }
     let code = element(&text, "Code").unwrap_or_default();
     let message = format!("{code}: {}", element(&text, "Message").unwrap_or(&text));
-    match PASSING.contains(&code) {
-        true => Err(Failure::Transient(message)),
-        false => Err(answer.failure(&message)),
-    }
+    if PASSING.contains(&code) { Err(Failure::Transient(message)) } else { Err(answer.failure(&message)) }
 }
 
 /// The text of the first element with that name. The answers of this API are plain enough for it.

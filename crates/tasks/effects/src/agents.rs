@@ -43,7 +43,8 @@ impl Agents {
     pub fn new(configured: BTreeMap<String, Function>) -> Agents {
         let unknown = |name: &String| (name.clone(), Err("it was not asked yet".to_owned()));
         let known = Mutex::new(configured.keys().map(unknown).collect());
-        let (asked, running) = (Mutex::default(), Mutex::default());
+        let asked = Mutex::default();
+        let running = Mutex::default();
         Agents { configured, known, asked, running, sessions: Arc::default() }
     }
 
@@ -139,10 +140,12 @@ mod tests {
     #[tokio::test]
     async fn agent_info_is_cached_between_refreshes() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (program, starts) = (dir.path().join("agent.sh"), dir.path().join("starts"));
+        let program = dir.path().join("agent.sh");
+        let starts = dir.path().join("starts");
         let text = format!(r"printf '\2\12\0'; echo >> {}; exec cat > /dev/null", starts.display());
         std::fs::write(&program, text).expect("written");
-        let (prog, args) = ("sh".to_owned(), vec![program.display().to_string()]);
+        let prog = "sh".to_owned();
+        let args = vec![program.display().to_string()];
         let function = Function { prog, args, timeout: Duration::from_secs(20), ..Function::default() };
         let agents = Agents::new([("f".to_owned(), function)].into());
         for _ in 0..50 {

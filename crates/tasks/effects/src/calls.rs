@@ -27,7 +27,9 @@ impl Effects {
             if matches!(call.request, Request::Agent { .. }) {
                 self.call_agent(call);
             } else if let Request::Influx { cluster, what: Influx::Dropped { points } } = &call.request {
-                self.influx.load().find(cluster).into_iter().for_each(|named| named.count_dropped(*points));
+                for named in self.influx.load().find(cluster) {
+                    named.count_dropped(*points);
+                }
             } else if let Some(refused) = self.admit(call) {
                 self.spawn(|effects| async move { effects.reject(&refused, QUEUE_FULL).await });
             }
@@ -117,7 +119,9 @@ impl Effects {
         }
         let Some(home) = self.home() else { return false };
         let identity = call.identity;
-        let (task, node, call) = (call.task.clone(), call.node.clone(), (identity.index, identity.sequence));
+        let task = call.task.clone();
+        let node = call.node.clone();
+        let call = (identity.index, identity.sequence);
         let logged = home.answer(identity.shard, Answer { task, node, call, last, bytes }).await;
         if let Err(why) = &logged {
             tracing::debug!(shard = identity.shard, %why, "the response to a call could not be logged");

@@ -80,13 +80,16 @@ pub fn failure(error: Error) -> Failure {
 pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
     let mut share = answers.reserve();
     let free = free.min(share.bytes_max() / UNCOUNTED_BUDGET_DIVISOR);
-    Box::new(move |bytes| match share.take_share(bytes.saturating_sub(free)) {
-        true => Ok(()),
-        false => Err(format!(
-            "there is no memory for the response from InfluxDB: {} MB are shared by all concurrent \
+    Box::new(move |bytes| {
+        if share.take_share(bytes.saturating_sub(free)) {
+            Ok(())
+        } else {
+            Err(format!(
+                "there is no memory for the response from InfluxDB: {} MB are shared by all concurrent \
              responses; query less data, or give the server more memory (an eighth of it is for responses)",
-            share.bytes_max() >> 20
-        )),
+                share.bytes_max() >> 20
+            ))
+        }
     })
 }
 
@@ -153,9 +156,10 @@ impl Clusters {
 
     pub fn find(&self, name: &str) -> Result<&Named, Failure> {
         let name = if name.is_empty() { &self.default } else { name };
-        self.by_name.get(name).ok_or_else(|| match self.by_name.is_empty() {
-            true => permanent!("no InfluxDB is configured: add an [[influxdb]] section to the configuration"),
-            false => {
+        self.by_name.get(name).ok_or_else(|| {
+            if self.by_name.is_empty() {
+                permanent!("no InfluxDB is configured: add an [[influxdb]] section to the configuration")
+            } else {
                 permanent!("no InfluxDB is called {name:?}: the names are those of the [[influxdb]] sections")
             }
         })

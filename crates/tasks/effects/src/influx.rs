@@ -49,9 +49,10 @@ fn failed(why: impl ToString) -> Vec<u8> {
 /// Fails for a part that is too large for the log, which would never accept it.
 fn encode(part: &Part) -> Result<Vec<u8>, Error> {
     let bytes = part.encode();
-    match bytes.len() <= POINTS_BYTES_MAX {
-        true => Ok(bytes),
-        false => Err(Error::Answer(format!("one row has more than {} MB", POINTS_BYTES_MAX >> 20))),
+    if bytes.len() <= POINTS_BYTES_MAX {
+        Ok(bytes)
+    } else {
+        Err(Error::Answer(format!("one row has more than {} MB", POINTS_BYTES_MAX >> 20)))
     }
 }
 
@@ -117,7 +118,9 @@ impl Effects {
     /// Logs the rows of a response as they arrive.
     async fn log_response(&self, call: &Call, mut answer: Answer) -> Result<(), Error> {
         let mut part = Part { first: true, series: Vec::new(), end: End::More };
-        let (mut rows, mut bytes, mut continues) = (0, 0, false);
+        let mut rows = 0;
+        let mut bytes = 0;
+        let mut continues = false;
         while let Some(series) = answer.next().await? {
             rows += series.times.len();
             bytes += series.bytes();

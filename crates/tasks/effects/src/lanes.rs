@@ -109,9 +109,13 @@ impl Lanes {
         };
         for lane in self.waiting.lock().lanes.values() {
             if let Some((calls, since)) = &lane.in_flight {
-                calls.iter().for_each(|call| add(call, since.elapsed()));
+                for call in calls.iter() {
+                    add(call, since.elapsed());
+                }
             }
-            lane.calls.iter().for_each(|call| add(call, Duration::ZERO));
+            for call in lane.calls.iter() {
+                add(call, Duration::ZERO);
+            }
         }
         found
     }

@@ -138,7 +138,8 @@ impl Effects {
                 tracing::warn!(lines, "log lines about errors of tasks suppressed: too many per second");
             }
         }
-        let (task, node) = (&*line.task, &*line.node);
+        let task = &*line.task;
+        let node = &*line.node;
         let (message, pairs) = line.parts();
         // The order of Kapacitor's lines, which people filter and parse.
         macro_rules! line {
@@ -157,7 +158,8 @@ impl Effects {
     /// Counts an external error against a node, and logs it as Kapacitor does.
     fn report_error(&self, call: &Call, message: String, pairs: String) {
         let Some(home) = self.home() else { return };
-        let (task, node) = (call.task.clone(), call.node.clone());
+        let task = call.task.clone();
+        let node = call.node.clone();
         if let Some(running) = (home.find_task)(&task)
             && let Some(at) = running.names.iter().position(|name| *name == node)
         {
@@ -197,11 +199,15 @@ impl World for Effects {
 
     fn begin(&self, shard: u32, writes: &VecDeque<Arc<Write>>, calls: Vec<Arc<Call>>) {
         self.end(shard);
-        writes.iter().for_each(|write| self.add_write(shard, write.clone()));
+        for write in writes.iter() {
+            self.add_write(shard, write.clone());
+        }
         let is_agent = |call: &Arc<Call>| matches!(call.request, Request::Agent { .. });
         let (agents, calls) = calls.into_iter().partition(is_agent);
         self.make_calls(calls);
-        agents.into_iter().for_each(|start| self.lose_agent(start));
+        for start in agents {
+            self.lose_agent(start);
+        }
     }
 
     fn end(&self, shard: u32) {

@@ -38,7 +38,9 @@ impl LoopbackQueue {
     /// Drops the queued writes.
     pub fn forget(&self, backlog: &Backlog) {
         let writes = std::mem::take(&mut self.waiting.lock().writes);
-        writes.iter().for_each(|write| backlog.remove(bytes(write)));
+        for write in writes.iter() {
+            backlog.remove(bytes(write));
+        }
         self.written.store(0, Relaxed);
     }
 }
@@ -74,11 +76,13 @@ impl Effects {
 
 /// Drains the queue of a shard.
 async fn drain_queue(effects: Arc<Effects>, shard: u32) {
-    let (mut backoff, mut warnings) = (WRITE_BACKOFF, LogThrottle::default());
+    let mut backoff = WRITE_BACKOFF;
+    let mut warnings = LogThrottle::default();
     while let Some(write) = effects.first(shard) {
         // The remaining writes are in the checkpoint that the server takes at shutdown.
         let Some(home) = effects.home().filter(|home| !home.is_stopping()) else { return };
-        let (task, node) = (&*write.task, &*write.node);
+        let task = &*write.task;
+        let node = &*write.node;
         match home.write_back(&write, (loopback_sender(shard), loopback_number(write.identity))).await {
             Ok(()) => {
                 effects.complete_write(shard, &write);

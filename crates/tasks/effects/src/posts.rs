@@ -44,9 +44,10 @@ impl Effects {
         match post(&self.clients, request).await {
             Ok(Posted { status, .. }) if (200..300).contains(&status) => (status, None),
             Ok(Posted { status, body }) => {
-                let why = match capture {
-                    true => String::from_utf8_lossy(&body).into_owned(),
-                    false => "unknown error, use .captureResponse() to capture the HTTP response".to_owned(),
+                let why = if capture {
+                    String::from_utf8_lossy(&body).into_owned()
+                } else {
+                    "unknown error, use .captureResponse() to capture the HTTP response".to_owned()
                 };
                 let mut pairs = String::new();
                 pair(&mut pairs, "code", &status.to_string());

@@ -65,7 +65,8 @@ impl Effects {
         if let (Ok(now), Some((old, new))) = (&outcome, change)
             && *now == new
         {
-            let (task, node) = (&*call.task, &*call.node);
+            let task = &*call.task;
+            let node = &*call.node;
             tracing::info!(task, node, %resource, old, new, "set the number of replicas");
         }
         self.answer(call, true, answer_bytes(&outcome)).await;

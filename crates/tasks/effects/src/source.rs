@@ -62,7 +62,8 @@ impl Effects {
                 sideload::table(&(self.home.find_table)(name).unwrap_or_default(), sideload)
             }
             Source::Folder(path) => {
-                let (path, node) = (path.clone(), sideload.clone());
+                let path = path.clone();
+                let node = sideload.clone();
                 let read = tokio::task::spawn_blocking(move || sideload::folder(Path::new(&path), &node));
                 read.await.map_err(Failure::permanent)?.map_err(Failure::permanent)?
             }

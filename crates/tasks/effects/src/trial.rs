@@ -26,9 +26,10 @@ impl Effects {
 
     /// Fails for a query of a recording or a replay that the trial does not allow.
     pub fn check_query(&self, what: &Influx) -> Result<(), Failure> {
-        match self.home.gate.is_closed() && influx_effect(what).is_some() {
-            true => Err(Failure::permanent(format!("the query may write, and {}", handler::trial::REFUSAL))),
-            false => Ok(()),
+        if self.home.gate.is_closed() && influx_effect(what).is_some() {
+            Err(Failure::permanent(format!("the query may write, and {}", handler::trial::REFUSAL)))
+        } else {
+            Ok(())
         }
     }
 }

@@ -12,10 +12,13 @@ impl Cluster {
         retention_policy: &str,
         measurement: &str,
     ) -> Result<BTreeSet<String>, Error> {
-        let (database, policy, measurement) = (name(database), name(retention_policy), name(measurement));
+        let database = name(database);
+        let policy = name(retention_policy);
+        let measurement = name(measurement);
         let listings =
             self.execute(&format!("SHOW FIELD KEYS ON {database} FROM {policy}.{measurement}")).await?;
-        let (mut integers, mut others) = (BTreeSet::new(), BTreeSet::new());
+        let mut integers = BTreeSet::new();
+        let mut others = BTreeSet::new();
         for [key, kind] in listings.iter().flat_map(|listing| listing.rows(["fieldKey", "fieldType"])) {
             let fields = if kind == "integer" || kind == "unsigned" { &mut integers } else { &mut others };
             fields.extend(key.as_str().map(str::to_owned));

@@ -172,7 +172,8 @@ cpu {"_field": "v", "host": "b,\"\n"}
     #[test]
     fn a_row_has_a_limit() {
         for byte in *b"x," {
-            let (mut csv, mut bytes) = (Csv::new(0), 0);
+            let mut csv = Csv::new(0);
+            let mut bytes = 0;
             let error = (0..100).find_map(|_| {
                 bytes = csv.bytes();
                 csv.feed(&mut &vec![byte; 1 << 20][..], &mut VecDeque::new()).err()
@@ -190,7 +191,9 @@ cpu {"_field": "v", "host": "b,\"\n"}
             "#datatype,string,long,string\n#group,false,false,false\n#default,,,{long}\n,result,table,a\n"
         );
         let text = header + &",,0,\n".repeat(1000);
-        let (mut csv, mut left, mut rows) = (Csv::new(0), text.as_bytes(), 0);
+        let mut csv = Csv::new(0);
+        let mut left = text.as_bytes();
+        let mut rows = 0;
         while !left.is_empty() {
             let mut series = VecDeque::new();
             csv.feed(&mut left, &mut series).expect("valid");
@@ -199,7 +202,9 @@ cpu {"_field": "v", "host": "b,\"\n"}
         }
         assert!((990..1000).contains(&rows), "{rows}");
 
-        let (mut csv, mut left, mut series) = (Csv::new(0), text.as_bytes(), VecDeque::new());
+        let mut csv = Csv::new(0);
+        let mut left = text.as_bytes();
+        let mut series = VecDeque::new();
         csv.drop_rows();
         csv.feed(&mut left, &mut series).expect("valid");
         csv.finish(&mut series).expect("valid");

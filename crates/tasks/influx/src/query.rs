@@ -144,9 +144,10 @@ impl ObjectScanner {
                 at += 1;
                 continue;
             }
-            at += match self.in_string {
-                true => memchr2(b'"', b'\\', &bytes[at..])?,
-                false => memchr3(b'"', b'{', b'}', &bytes[at..])?,
+            at += if self.in_string {
+                memchr2(b'"', b'\\', &bytes[at..])?
+            } else {
+                memchr3(b'"', b'{', b'}', &bytes[at..])?
             };
             match bytes[at] {
                 b'"' => self.in_string = !self.in_string,
@@ -263,11 +264,14 @@ cpu {"host": "b"}
     #[test]
     fn what_a_line_becomes_counts_before_it_is_read() {
         // The name of a column takes far more memory than its text.
-        let (columns, values) = (",\"\"".repeat(10_000), ",1".repeat(10_000));
+        let columns = ",\"\"".repeat(10_000);
+        let values = ",1".repeat(10_000);
         let text = format!(
             r#"{{"results":[{{"series":[{{"columns":["time"{columns}],"values":[[1{values}]]}}]}}]}}"#
         );
-        let (mut lines, mut left, mut series) = (Chunks::default(), text.as_bytes(), VecDeque::new());
+        let mut lines = Chunks::default();
+        let mut left = text.as_bytes();
+        let mut series = VecDeque::new();
         lines.feed(&mut left, &mut series).expect("it has an end");
         assert!(left.is_empty() && lines.last.is_none(), "it waits for room");
         let expected = lines.bytes();

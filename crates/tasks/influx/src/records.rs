@@ -36,7 +36,8 @@ impl Records {
     /// text, which completes the last record.
     pub fn next(&mut self, bytes: &mut &[u8]) -> Result<Option<Vec<&str>>, String> {
         loop {
-            let (text, ends) = (&mut self.text[self.text_len..], &mut self.ends[self.ends_len..]);
+            let text = &mut self.text[self.text_len..];
+            let ends = &mut self.ends[self.ends_len..];
             let (result, read, written, ended) = self.reader.read_record(bytes, text, ends);
             *bytes = &bytes[read..];
             self.text_len += written;

@@ -119,10 +119,10 @@ impl<'a> Text<'a> {
         while let Some(len) = memchr2(b'"', b'\\', &self.text.as_bytes()[self.at..]) {
             self.at += len + 1;
             if self.text.as_bytes()[self.at - 1] == b'"' {
-                return match escaped {
-                    false => Ok(Cow::Borrowed(&self.text[start..self.at - 1])),
-                    true => serde_json::from_str(&self.text[start - 1..self.at])
-                        .map_err(|error| error.to_string()),
+                return if escaped {
+                    serde_json::from_str(&self.text[start - 1..self.at]).map_err(|error| error.to_string())
+                } else {
+                    Ok(Cow::Borrowed(&self.text[start..self.at - 1]))
                 };
             }
             escaped = true;

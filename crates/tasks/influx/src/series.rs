@@ -37,7 +37,8 @@ impl Series {
 
     /// Keeps the first half of the rows, and returns the other.
     fn split(&mut self) -> Series {
-        let (middle, end) = (self.times.len() / 2, self.times.len());
+        let middle = self.times.len() / 2;
+        let end = self.times.len();
         let fields = self.fields.iter_mut().map(|(name, column)| {
             let rest = column.slice(middle, end);
             column.truncate(middle);
@@ -165,9 +166,10 @@ impl Answer {
 }
 
 fn broken(url: &Url, error: &reqwest::Error) -> Error {
-    match error.is_timeout() {
-        true => Error::TimedOut { url: url.origin().ascii_serialization() },
-        false => Error::Answer(format!("it was interrupted: {}", root_cause(error))),
+    if error.is_timeout() {
+        Error::TimedOut { url: url.origin().ascii_serialization() }
+    } else {
+        Error::Answer(format!("it was interrupted: {}", root_cause(error)))
     }
 }
 

@@ -185,7 +185,9 @@ impl Cluster {
         }
         for created in &changes.creations {
             let urls: Vec<String> = created.destinations.iter().map(|url| text(url)).collect();
-            let (key, mode, urls) = (created.key(), &created.mode, urls.join(", "));
+            let key = created.key();
+            let mode = &created.mode;
+            let urls = urls.join(", ");
             let statement = format!("CREATE SUBSCRIPTION {key} DESTINATIONS {mode} {urls}");
             unless_changed(self.execute(&statement).await)?;
         }

@@ -114,7 +114,8 @@ impl Tables {
             return Ok(());
         }
         if cells.len() != self.headers.len() {
-            let (cells, headers) = (cells.len(), self.headers.len());
+            let cells = cells.len();
+            let headers = self.headers.len();
             return Err(Error::Answer(format!("a row has {cells} cells below {headers} headers")));
         }
         if self.headers[1].role == Role::Error {

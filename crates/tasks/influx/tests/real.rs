@@ -35,7 +35,8 @@ async fn points_come_back_as_they_were_written() {
     assert_eq!(parts[2].tags, TagSet::new([("host", "a")]));
     let row: Vec<_> =
         parts[2].fields.iter().map(|(name, column)| (name.as_str(), column.get(4_999))).collect();
-    let (number, text) = (Some(Value::Float(24_999.0)), Some(Value::str("\"24999\\")));
+    let number = Some(Value::Float(24_999.0));
+    let text = Some(Value::str("\"24999\\"));
     assert_eq!(row, [("b", Some(Value::Bool(true))), ("i", number.clone()), ("s", text), ("v", number)]);
     assert_eq!(parts[3].fields[0].1.get(0), None);
     assert_eq!(select(&cluster, "SELECT * FROM nothing").await, Ok(vec![]));

@@ -54,7 +54,8 @@ async fn writes_are_compressed() {
 
 #[tokio::test]
 async fn requests_prove_who_sends_them() {
-    let (username, password) = ("bob".to_owned(), "pw".to_owned());
+    let username = "bob".to_owned();
+    let password = "pw".to_owned();
     for (credentials, expected) in [
         (Credentials::Password { username: username.clone(), password }, "Basic Ym9iOnB3"),
         (Credentials::Token("abc".to_owned()), "Token abc"),
@@ -261,7 +262,8 @@ async fn rows_with_much_text_come_in_small_parts() {
     let series = format!(r#"{{"name":"m","columns":["time","v"],"values":[{}]}}"#, rows.join(","));
     let (url, _) = serve(&ok(&format!("{{\"results\":[{{\"series\":[{series}]}}]}}\n")), false);
     let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("an answer");
-    let (mut times, mut partial) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut partial = Vec::new();
     while let Some(part) = answer.next().await.expect("valid") {
         assert!(part.bytes() < 5_000_000, "{} bytes", part.bytes());
         assert!(part.fields.iter().all(|(_, column)| column.len() == part.times.len()));

@@ -160,7 +160,8 @@ impl Args<'_> {
             return Err(wrong_quotes());
         }
         T::take(value).ok_or_else(|| {
-            let (got, hint) = (value.go_type(), unit_hint::<T>(value));
+            let got = value.go_type();
+            let hint = unit_hint::<T>(value);
             self.wrong(format!("reflect: Call using {got} as type {}{hint}", T::GO))
         })
     }
@@ -184,7 +185,9 @@ impl Args<'_> {
             return Err(wrong_quotes());
         }
         T::take(value).ok_or_else(|| {
-            let (got, want, hint) = (value.go_type(), T::GO, unit_hint::<T>(value));
+            let got = value.go_type();
+            let want = T::GO;
+            let hint = unit_hint::<T>(value);
             self.wrong(format!("reflect.Set: value of type {got} is not assignable to type {want}{hint}"))
         })
     }
@@ -198,7 +201,8 @@ impl Args<'_> {
                     return Err(wrong_quotes());
                 }
                 T::take(value).ok_or_else(|| {
-                    let (got, want) = (value.go_type(), T::GO);
+                    let got = value.go_type();
+                    let want = T::GO;
                     self.wrong(format!("reflect: cannot use {got} as type {want} in Call"))
                 })
             })

@@ -185,7 +185,8 @@ mod tests {
     #[test]
     fn the_larger_shard_pays() {
         let budget = Arc::new(Budget::new(100 << 20, || true, || ()));
-        let (mut one, mut other) = (Share::new(budget.clone()), Share::new(budget.clone()));
+        let mut one = Share::new(budget.clone());
+        let mut other = Share::new(budget.clone());
         one.held = 80 << 20;
         assert!(one.exceeded().is_none());
         other.held = 22 << 20;

@@ -102,7 +102,9 @@ impl Buffer {
         let end = self.dropped + self.times().iter().take_while(|time| !is_wrong(**time)).count();
         self.times.truncate(end);
         self.tags.truncate(end);
-        self.fields.iter_mut().for_each(|(_, column)| column.truncate(end));
+        for (_, column) in self.fields.iter_mut() {
+            column.truncate(end);
+        }
         self.compact();
     }
 
@@ -112,7 +114,8 @@ impl Buffer {
     }
 
     fn compact(&mut self) {
-        let (dropped, end) = (self.dropped, self.times.len());
+        let dropped = self.dropped;
+        let end = self.times.len();
         if dropped == end {
             // Keep the columns' memory for the next points of the group.
             self.times.clear();
@@ -140,10 +143,12 @@ impl Buffer {
 
     /// A copy of the points.
     pub fn rows(&self, origin: &Arc<Origin>) -> Rows {
-        let (from, to) = (self.dropped, self.times.len());
-        let tags = match self.tags.is_empty() {
-            true => vec![TagSet::empty(); to - from],
-            false => self.tags[from..to].to_vec(),
+        let from = self.dropped;
+        let to = self.times.len();
+        let tags = if self.tags.is_empty() {
+            vec![TagSet::empty(); to - from]
+        } else {
+            self.tags[from..to].to_vec()
         };
         let fields = self.fields.iter().filter(|(_, column)| column.len() > from).map(|(name, column)| {
             let mut column = column.slice(from, column.len());

@@ -94,9 +94,11 @@ fn is_sink(node: &GraphNode) -> bool {
 
 /// The chain methods that a node has. Every node has `stats` and `deadman`.
 fn followers(parent: &GraphNode) -> impl Iterator<Item = &'static Kind> {
-    let (source, sink) = (parent.parents.is_empty(), is_sink(parent));
+    let source = parent.parents.is_empty();
+    let sink = is_sink(parent);
     let is = |kind: &'static Kind| std::ptr::eq(parent.kind, kind);
-    let (selects, asks) = (is(&nodes::stream::KIND) || is(&nodes::from::KIND), is(&nodes::batch::KIND));
+    let selects = is(&nodes::stream::KIND) || is(&nodes::from::KIND);
+    let asks = is(&nodes::batch::KIND);
     nodes::all().filter(move |kind| match kind.name {
         "stats" | "deadman" => true,
         "from" => selects,
@@ -167,7 +169,8 @@ impl<'a> Builder<'a> {
         if let Some(wanted) = kind.wants
             && wanted != parent.provides
         {
-            let (method, got) = (upper_first(kind.name), parent.provides.name());
+            let method = upper_first(kind.name);
+            let got = parent.provides.name();
             return Err(call.refuse(format!("cannot {method} {got} edge")));
         }
         let mut parents = vec![receiver.0 as usize];
@@ -255,7 +258,8 @@ impl<'a> Builder<'a> {
             let number = self.nodes[at].number + 1;
             let sink = &self.nodes[of];
             let refused = is_sink(sink).then(|| {
-                let (stem, of) = (sink.stem(), sink.number);
+                let stem = sink.stem();
+                let of = sink.number;
                 format!("cannot add child no edge expected: {stem}{of}:noedge -> noop{number}:noedge")
             });
             self.add(&nodes::noop::KIND, Box::new(Noop { refused }), vec![of]);

@@ -177,7 +177,9 @@ fn checkpoint(samples: &mut Samples) {
     shard.start(Arc::new(task), Arc::from(&b"definition"[..]), Restored::default());
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "cpu".into() });
     let mut column = Column::default();
-    [1.5, 2.5].into_iter().for_each(|value| column.push(Value::Float(value)));
+    for value in [1.5, 2.5] {
+        column.push(Value::Float(value));
+    }
     let fields = vec![("v".into(), column)];
     let new_series = vec![Series { origin: origin.clone(), tags: TagSet::new([("host", "a")]) }];
     let run = SourceRun { origin, times: vec![1000, 2000], series: vec![0, 0], ordinals: vec![0, 1], fields };

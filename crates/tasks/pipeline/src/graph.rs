@@ -200,7 +200,8 @@ impl Graph {
                 }
             });
             for &child in walk.iter().filter(|child| self.nodes[node].children.contains(child)) {
-                let (to, n) = (self.name(child), figures.edge(node, child));
+                let to = self.name(child);
+                let n = figures.edge(node, child);
                 dot.push_str(&match view {
                     DotView::Attributes => format!("{name} -> {to} [processed=\"{n}\"];\n"),
                     DotView::Labels => format!("{name} -> {to} [label=\"processed={n}\"];\n"),

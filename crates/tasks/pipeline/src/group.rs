@@ -232,7 +232,9 @@ impl GroupTable {
         }
         // One pass over all series, however many groups have ended.
         let mut over = vec![false; self.tags.len() + 1];
-        groups.iter().for_each(|&group| over[group as usize + 1] = true);
+        for &group in groups.iter() {
+            over[group as usize + 1] = true;
+        }
         let mut series = 0;
         for known in &mut self.by_series {
             if over[*known as usize] {

@@ -25,7 +25,8 @@ pub fn put<'v>(
         out.push(b'=');
         word(out, value, b",= ", "tag value")?;
     }
-    let (mut separator, mut left_out) = (b' ', None);
+    let mut separator = b' ';
+    let mut left_out = None;
     for (field, value) in fields {
         match &value {
             Value::Null => continue,

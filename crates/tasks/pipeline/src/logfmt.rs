@@ -13,10 +13,7 @@ pub fn pair(text: &mut String, key: &str, value: &str) {
     // Kapacitor quotes only for spaces and quotes. But a control character must not forge another line.
     let quote = |c: char| c == ' ' || c == '"' || c.is_control();
     // Writing to a String cannot fail.
-    let _ = match value.chars().any(quote) {
-        true => write!(text, "{value:?}"),
-        false => write!(text, "{value}"),
-    };
+    let _ = if value.chars().any(quote) { write!(text, "{value:?}") } else { write!(text, "{value}") };
 }
 
 /// Reads pairs that [`pair`] has appended.

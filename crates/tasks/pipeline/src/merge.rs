@@ -118,9 +118,10 @@ const SPARSE: usize = 16;
 /// The picked rows of a field. A part without the field, or without a value in it, has no column.
 fn column(sources: &[Option<&Column>], picks: &[Pick], wide: bool) -> Column {
     let values = || sources.iter().flatten().map(|column| column.mask.count()).sum::<usize>();
-    let data = match wide && values() * SPARSE < picks.len() {
-        true => None,
-        false => floats(sources, picks).or_else(|| ints(sources, picks)).or_else(|| bools(sources, picks)),
+    let data = if wide && values() * SPARSE < picks.len() {
+        None
+    } else {
+        floats(sources, picks).or_else(|| ints(sources, picks)).or_else(|| bools(sources, picks))
     };
     if let Some(data) = data {
         return Column { data, mask: mask(sources, picks) };

@@ -262,7 +262,9 @@ pub trait Node: Send + Sync + 'static {
         for mark in marks {
             if let Mark::Delete { group } = *mark {
                 cx.seen.remove(group);
-                cx.traces.iter_mut().for_each(|traces| traces.remove(group));
+                for traces in cx.traces.iter_mut() {
+                    traces.remove(group);
+                }
                 if Self::BY_GROUP {
                     self.forget(states, group);
                 }
@@ -446,7 +448,8 @@ impl<N: Node> AnyNode for N {
     }
 
     fn reshard(&self, states: &mut dyn AnyStates, to: AnyTargets<'_>) {
-        let (states, mut to) = (own::<N>(states), to.typed());
+        let states = own::<N>(states);
+        let mut to = to.typed();
         match to.only() {
             Some(only) if !N::BY_GROUP => {
                 std::mem::swap(only, states);
@@ -590,7 +593,8 @@ impl Cx<'_> {
         pairs: impl FnOnce() -> String,
     ) {
         self.errors += points;
-        let (stats, name) = (self.stats, self.name);
+        let stats = self.stats;
+        let name = self.name;
         self.error_of((stats, name), points, message(), pairs);
     }
 

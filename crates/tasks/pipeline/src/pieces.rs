@@ -128,7 +128,9 @@ fn widened_at(parts: &[Part]) -> Option<u32> {
     }
     let mut in_order: Vec<&Part> = parts.iter().collect();
     in_order.sort_by_key(|part| part.ordinals().first());
-    let (mut names, mut rows, mut own) = (BTreeSet::new(), 0, 0);
+    let mut names = BTreeSet::new();
+    let mut rows = 0;
+    let mut own = 0;
     for (at, part) in in_order.into_iter().enumerate() {
         names.extend(part.run.rows.fields.iter().map(|field| &field.name));
         rows += part.ordinals().len();

@@ -86,7 +86,8 @@ impl<'a> Reach<'a> {
     fn new(task: &'a Task, topics: &'a AlertTopics) -> Option<Reach<'a>> {
         let nodes = &task.graph.nodes;
         let node = task.names.iter().position(|name| **name == *topics.node)?;
-        let (alert, by) = (nodes[node].downcast::<Alert>()?, &task.operators[node].as_ref()?.by_in);
+        let alert = nodes[node].downcast::<Alert>()?;
+        let by = &task.operators[node].as_ref()?.by_in;
         let above = task.graph.above(node);
         let rewritten: Vec<String> =
             above.iter().flat_map(|at| nodes[*at].definition.changes_tags()).collect();

@@ -36,7 +36,9 @@ impl Reasons {
 
     /// Adds the reasons of another instance of the node.
     pub fn merge(&mut self, other: &Reasons) {
-        other.0.iter().for_each(|reason| self.note(reason.clone()));
+        for reason in other.0.iter() {
+            self.note(reason.clone());
+        }
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Reason> {

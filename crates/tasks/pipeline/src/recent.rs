@@ -112,7 +112,9 @@ mod tests {
 
     fn message(values: &[&str]) -> Message {
         let mut column = Column::of(Kind::Str);
-        values.iter().for_each(|value| column.push_str(value));
+        for value in values.iter() {
+            column.push_str(value);
+        }
         let origin = model::Origin { db: "d".into(), rp: "r".into(), name: "m".into() };
         let rows = Rows {
             origins: OriginColumn::One(Arc::new(origin)),
@@ -134,7 +136,8 @@ mod tests {
 
     #[test]
     fn all_results_are_kept_only_while_somebody_looks() {
-        let (recent, series) = (Recent::default(), SeriesTable::default());
+        let recent = Recent::default();
+        let series = SeriesTable::default();
         let note = |values: &[&str], now| recent.note(&message(values), &series, now);
         note(&["a", "b"], 1);
         note(&["c"], 2);
@@ -147,19 +150,26 @@ mod tests {
         note(&["g"], 100);
         assert_eq!(values(&recent), ["g"], "nobody looks any more");
         recent.watch(200);
-        ["h", "i"].into_iter().for_each(|value| note(&[value], 101));
+        for value in ["h", "i"] {
+            note(&[value], 101);
+        }
         recent.unwatch();
         assert_eq!(values(&recent), ["i"]);
     }
 
     #[test]
     fn the_results_are_bounded_in_number_and_bytes() {
-        let (recent, series) = (Recent::default(), SeriesTable::default());
+        let recent = Recent::default();
+        let series = SeriesTable::default();
         recent.watch(Time::MAX);
-        (0..RESULTS_MAX * 2).for_each(|_| recent.note(&message(&["x"]), &series, 1));
+        for _ in 0..RESULTS_MAX * 2 {
+            recent.note(&message(&["x"]), &series, 1);
+        }
         assert_eq!(recent.results().len(), RESULTS_MAX);
         let long = "x".repeat(BYTES_MAX / 5);
-        (0..10).for_each(|_| recent.note(&message(&[&long]), &series, 1));
+        for _ in 0..10 {
+            recent.note(&message(&[&long]), &series, 1);
+        }
         let bytes: usize = recent.results().iter().map(Shown::bytes).sum();
         assert!(bytes <= BYTES_MAX && recent.results().len() < 10);
         recent.note(&message(&[&"x".repeat(BYTES_MAX)]), &series, 1);

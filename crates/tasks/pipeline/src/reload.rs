@@ -59,7 +59,8 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
     }
     let grouping = |task: &Task, node: usize| task.operators[node].as_ref().map(|one| one.by_in.clone());
     let is_continued = |&node: &usize| {
-        let (before, now) = (&old.graph.nodes[node], &new.graph.nodes[node]);
+        let before = &old.graph.nodes[node];
+        let now = &new.graph.nodes[node];
         let has_clocks = now
             .downcast::<Alert>()
             .is_some_and(|alert| alert.pending_period() > 0 || alert.resolve_on_expiry);
@@ -90,7 +91,8 @@ fn keep_step(graph: &Graph, kept: &mut [Option<usize>]) {
 
 /// The nodes with a rhythm of their own whose batches reach the given ones.
 fn rhythms_above(graph: &Graph, nodes: &[usize]) -> Vec<usize> {
-    let (mut found, mut waiting) = (BTreeSet::new(), nodes.to_vec());
+    let mut found = BTreeSet::new();
+    let mut waiting = nodes.to_vec();
     while let Some(at) = waiting.pop() {
         let node = &graph.nodes[at];
         if node.definition.has_own_rhythm() {
@@ -144,7 +146,9 @@ impl<'g> Classes<'g> {
             let of = if node.is_tap() { &classes } else { &outputs };
             let parents: Vec<usize> = node.parents.iter().map(|&parent| of[parent]).collect();
             let passed = parents.first().copied().filter(|_| node.definition.is_transparent());
-            let (kind, provides, below) = (node.kind.name, node.provides.name(), wanted_below(graph, at));
+            let kind = node.kind.name;
+            let provides = node.provides.name();
+            let below = wanted_below(graph, at);
             let traits = Traits { kind, calls: &node.calls, provides, below, parents };
             let next = self.0.len();
             let class = *self.0.entry(traits).or_insert(next);
@@ -182,7 +186,9 @@ impl Shard {
         // Finishing the nodes allocates their states.
         let has_state = self.tasks[at].is_allocated();
         let mut ends = vec![true; self.tasks[at].task.operators.len()];
-        kept.iter().flatten().for_each(|&from| ends[from] = false);
+        for &from in kept.iter().flatten() {
+            ends[from] = false;
+        }
         self.finish_nodes(at, &ends, (index, clock), effects);
         if self.tasks[at].failed.is_some() {
             return self.start(task, definition, restored);
@@ -253,7 +259,8 @@ mod tests {
         let kind = tick::task_type(&program).expect("a type");
         let info = Info { wants: EdgeKind::Stream, provides, options: BTreeMap::new() };
         let functions = Functions::from([("f".to_owned(), Ok(info))]);
-        let (vars, settings) = (BTreeMap::new(), deadman::Settings::default());
+        let vars = BTreeMap::new();
+        let settings = deadman::Settings::default();
         let compiled = compile_with(&program, kind, &vars, tick::Mode::Task, &settings, &[], &functions);
         let graph = compiled.expect("it compiles").graph;
         Task::build("t".into(), Vec::new(), graph, &Server::default(), 1).expect("it builds")
@@ -261,7 +268,8 @@ mod tests {
 
     #[test]
     fn an_agent_with_another_edge_begins_anew() {
-        let (old, all) = (task(EdgeKind::Stream), [0, 1, 2, 3].map(Some));
+        let old = task(EdgeKind::Stream);
+        let all = [0, 1, 2, 3].map(Some);
         assert_eq!(kept_nodes(&old, &task(EdgeKind::Stream)), all);
         assert_eq!(kept_nodes(&old, &task(EdgeKind::Batch)), [Some(0), Some(1), None, None]);
     }

@@ -40,7 +40,9 @@ impl<S: GroupState> Targets<'_, S> {
 
     /// Visits the states of all shards.
     pub fn each(&mut self, mut visit: impl FnMut(&mut States<S>)) {
-        (0..self.count()).for_each(|shard| visit(self.at(shard)));
+        for shard in 0..self.count() {
+            visit(self.at(shard));
+        }
     }
 
     /// Moves the state of each group to its shard. `put` gets the new place and the state.

@@ -32,14 +32,16 @@ fn shaped(
     count: usize,
 ) -> Row {
     let likely = count.min(FIELDS_LIKELY) + 1;
-    let (mut columns, mut values) = (Vec::with_capacity(likely), Vec::with_capacity(likely));
+    let mut columns = Vec::with_capacity(likely);
+    let mut values = Vec::with_capacity(likely);
     columns.push(time_column());
     values.push(Some(Value::Time(rows.times[row])));
     for (name, value) in fields {
         columns.push(name);
         values.push(Some(value));
     }
-    let (name, tags) = (rows.name(row).clone(), rows.tags.get(row, series).clone());
+    let name = rows.name(row).clone();
+    let tags = rows.tags.get(row, series).clone();
     Row { name, tags, columns, values: vec![values] }
 }
 

@@ -184,7 +184,9 @@ impl Expression {
         self.0.eval_rows(&input, &mut binding, &mut grouped, &mut column, &mut errors);
         states.put_binding(slot, binding);
         if !errors.is_empty() {
-            (0..rows.len()).filter(|&row| errors.failed(row)).for_each(|row| active.set(row, false));
+            for row in (0..rows.len()).filter(|&row| errors.failed(row)) {
+                active.set(row, false);
+            }
         }
         let first = errors.kept().first();
         (column, first.map(|(_, first)| (errors.count() as u64, first.to_string())))

@@ -147,7 +147,8 @@ impl Shard {
         let timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
         self.due = timed.iter().map(due).fold(self.due, Time::min);
         let (states, seen, traces, summaries) = Default::default();
-        let (account, arrivals) = (Account::default(), Vec::new());
+        let account = Account::default();
+        let arrivals = Vec::new();
         self.saved.task_started(&task.id);
         self.tasks.insert(Running {
             definition,

@@ -173,7 +173,8 @@ impl<S: GroupState> States<S> {
 
     #[cold]
     fn touch(&mut self, group: u32) -> &mut S {
-        let (at, chunk) = (group as usize, group as usize / CHUNK);
+        let at = group as usize;
+        let chunk = group as usize / CHUNK;
         if !self.is_used(group) {
             self.count += 1;
             self.make_room(group);
@@ -210,8 +211,10 @@ impl<S: GroupState> States<S> {
 
     /// A chunk beyond `values`, in the same encoding.
     fn encode_sparse(&self, chunk: u32) -> Vec<u8> {
-        let (first, unused) = (chunk * CHUNK as u32, S::default());
-        let (mut used, mut values) = (0u64, Vec::new());
+        let first = chunk * CHUNK as u32;
+        let unused = S::default();
+        let mut used = 0u64;
+        let mut values = Vec::new();
         for (group, state) in self.sparse.range(first..first + CHUNK as u32) {
             used |= 1 << (group - first);
             values.resize((group - first) as usize, &unused);
@@ -368,7 +371,9 @@ mod tests {
     #[test]
     fn few_groups_with_high_numbers_take_little_room() {
         let mut states = States::<u64>::default();
-        [3, 500_000, 1_000_000].into_iter().for_each(|group| *states.get(group) = 1);
+        for group in [3, 500_000, 1_000_000] {
+            *states.get(group) = 1;
+        }
         assert!(states.values.len() <= CHUNK && states.used.len() == 1);
         assert_eq!(states.used(), [3, 500_000, 1_000_000]);
     }
@@ -378,7 +383,8 @@ mod tests {
         for seed in 0..100 {
             let chance = Chance::new(seed);
             let end = [50, 300, 2000, 100_000][seed as usize % 4];
-            let (mut states, mut expected) = (States::<u64>::default(), BTreeMap::new());
+            let mut states = States::<u64>::default();
+            let mut expected = BTreeMap::new();
             let mut disk = BTreeMap::new();
             for _ in 0..600 {
                 let known = expected.keys().nth(chance.below(expected.len() as u64 + 1) as usize).copied();
@@ -399,7 +405,9 @@ mod tests {
                     }
                     states.save(&mut |chunk, bytes| drop(disk.insert(chunk, bytes)));
                     let mut loaded = States::default();
-                    disk.iter().for_each(|(chunk, bytes)| loaded.load(*chunk, bytes).expect("it loads"));
+                    for (chunk, bytes) in disk.iter() {
+                        loaded.load(*chunk, bytes).expect("it loads");
+                    }
                     loaded.save(&mut |chunk, _| panic!("chunk {chunk} has not changed"));
                     assert_eq!((contents(&states), contents(&loaded)), (expected.clone(), expected.clone()));
                     states = if chance.one_in(2) { loaded } else { states };

@@ -102,7 +102,9 @@ impl<T: Record> Records<T> {
     }
 
     fn forget(&mut self, keys: &[u32]) {
-        keys.iter().for_each(|key| self.states.forget(*key));
+        for key in keys.iter() {
+            self.states.forget(*key);
+        }
         self.has_ended_groups |= self.states.count() < self.count;
         self.resize(self.states.count());
         self.is_partial = false;

@@ -117,8 +117,10 @@ impl Task {
         graph.nodes.shrink_to_fit();
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
-        let (cadences, lookbacks) = (cadences(&graph), lookbacks(&graph));
-        let (mut operators, mut needs) = (Vec::with_capacity(graph.nodes.len()), Vec::new());
+        let cadences = cadences(&graph);
+        let lookbacks = lookbacks(&graph);
+        let mut operators = Vec::with_capacity(graph.nodes.len());
+        let mut needs = Vec::new();
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
                 operators.push(None);
@@ -232,7 +234,8 @@ impl Task {
 
     /// About how long its slowest alert needs to fire after a start: the window and the pending period.
     pub fn time_to_fire(&self) -> std::time::Duration {
-        let (mut window, mut pending) = (0, 0);
+        let mut window = 0;
+        let mut pending = 0;
         for (node, parents) in self.graph.nodes.iter().zip(cadences(&self.graph)) {
             window = window.max(node.downcast::<Window>().map_or(0, |node| node.period));
             window = window.max(node.downcast::<Query>().map_or(0, |node| node.period));
@@ -391,7 +394,8 @@ fn groupings(graph: &Graph) -> Groupings {
 
 /// For each node, the cadences of its parents.
 fn cadences(graph: &Graph) -> Vec<Vec<Cadence>> {
-    let (mut of_parents, mut of_output) = (Vec::new(), Vec::new());
+    let mut of_parents = Vec::new();
+    let mut of_output = Vec::new();
     for node in &graph.nodes {
         let parents: Vec<Cadence> = node.parents.iter().map(|&parent| of_output[parent]).collect();
         let edge = node.parents.first().map_or(node.provides, |&parent| graph.nodes[parent].provides);
@@ -403,7 +407,8 @@ fn cadences(graph: &Graph) -> Vec<Vec<Cadence>> {
 
 /// For each node, the lookback of its input.
 fn lookbacks(graph: &Graph) -> Vec<Lookback> {
-    let (mut inputs, mut outputs) = (Vec::new(), Vec::<Lookback>::new());
+    let mut inputs = Vec::new();
+    let mut outputs = Vec::<Lookback>::new();
     for node in &graph.nodes {
         let input =
             node.parents.iter().fold(Lookback::default(), |all, &parent| all.merged(&outputs[parent]));

@@ -79,7 +79,8 @@ pub(crate) struct Arrivals {
 
 impl Arrivals {
     fn new(task: &Task, node: usize, arrived: &Shared) -> Arrivals {
-        let (stats, is_source) = (task.stats(node).clone(), node == 0);
+        let stats = task.stats(node).clone();
+        let is_source = node == 0;
         stats.collected.follow(arrived);
         if is_source {
             stats.emitted.follow(arrived);
@@ -104,7 +105,8 @@ impl TaskIndex {
 
     /// Adds the sources of a task. If it has [`Task::required_tags`], the result counts the points that reach them.
     pub fn add(&mut self, task: &Task, slot: usize) -> Vec<Arrivals> {
-        let (required, mut arrivals) = (task.required_tags.as_ref(), Vec::new());
+        let required = task.required_tags.as_ref();
+        let mut arrivals = Vec::new();
         for (origin, sources) in self.origins_of(task) {
             self.wildcards += usize::from(origin.name.is_empty() && !self.origins.contains_key(&origin));
             let readers = self.origins.entry(origin).or_default();
@@ -154,7 +156,9 @@ impl TaskIndex {
     /// Clears the routes that are cached by series number.
     pub fn forget_series(&mut self) {
         let partitions = self.origins.values_mut().flat_map(|readers| &mut readers.partitions);
-        partitions.for_each(|partition| partition.routes = Vec::new());
+        for partition in partitions {
+            partition.routes = Vec::new();
+        }
     }
 
     /// What a task reads in this shard, each with the numbers of its sources.
@@ -287,7 +291,9 @@ impl Partition {
     ) -> Vec<(usize, Candidates)> {
         // A filter reads a field with the name of a key, or finds the name ambiguous.
         let is_shadowed = self.keys.iter().any(|key| run.rows.column(key).is_some());
-        let (mut arrived, mut undecided, mut matched) = (0, Vec::new(), Vec::new());
+        let mut arrived = 0;
+        let mut undecided = Vec::new();
+        let mut matched = Vec::new();
         for (row, &series) in (0..).zip(run.series.iter()) {
             match self.route(series, table, shard) {
                 ELSEWHERE => continue,

@@ -83,7 +83,8 @@ impl Trace {
         if !is_late {
             (self.latest, self.limits) = (Some((time, value)), limits);
         }
-        let (was_firing, is_change) = (self.is_firing(), self.level != level);
+        let was_firing = self.is_firing();
+        let is_change = self.level != level;
         self.level = level;
         if was_firing != self.is_firing() {
             self.changed = seconds(time);
@@ -113,7 +114,8 @@ impl Trace {
         // Of each pair, the one further from the mean stays, so that peaks do. So does the first, which precedes the alert.
         let mean = self.samples.iter().map(|(_, value)| value / SAMPLES_MAX as f32).sum::<f32>();
         for at in 1..SAMPLES_MAX / 2 {
-            let (a, b) = (self.samples[2 * at], self.samples[2 * at + 1]);
+            let a = self.samples[2 * at];
+            let b = self.samples[2 * at + 1];
             self.samples[at] = if (a.1 - mean).abs() > (b.1 - mean).abs() { a } else { b };
         }
         self.samples.truncate(SAMPLES_MAX / 2);
@@ -146,7 +148,8 @@ mod tests {
             feed(&mut trace, 0..600, 50.0);
             assert!((530..=571).contains(&minutes(&trace)[0]), "{:?}", minutes(&trace));
             feed(&mut trace, 600..end, 95.0);
-            let (points, minutes) = (trace.points(), minutes(&trace));
+            let points = trace.points();
+            let minutes = minutes(&trace);
             assert!(minutes[0] < 600 && points[0].1 == 50.0 && minutes.is_sorted(), "{points:?}");
             assert_eq!(points.last(), Some(&((end * 60 - 10) * SECOND, 95.0)));
             let longest = minutes.windows(2).map(|pair| pair[1] - pair[0]).max().expect("samples");

@@ -69,7 +69,8 @@ impl Traces {
             Slot::new(Trace::default())
         });
         let trace = &mut slot.trace;
-        let (before, was_firing) = (trace.alert().cloned(), trace.is_firing());
+        let before = trace.alert().cloned();
+        let was_firing = trace.is_firing();
         let is_sample = trace.add(reading, id);
         slot.due = due(trace);
         let after = trace.alert().cloned();
@@ -143,8 +144,12 @@ mod tests {
     fn alerts_have_room_when_other_groups_have_none_and_only_they_are_saved() {
         let budget = Arc::new(Budget::new(0, || false, || ()).with_traces(8 * Trace::BYTES as u64));
         let mut traces = Traces::new("v".into(), budget.clone());
-        (0..20).for_each(|group| offer(&mut traces, group, Level::Ok));
-        (20..40).for_each(|group| offer(&mut traces, group, Level::Critical));
+        for group in 0..20 {
+            offer(&mut traces, group, Level::Ok);
+        }
+        for group in 20..40 {
+            offer(&mut traces, group, Level::Critical);
+        }
         assert_eq!(traces.by_group.len(), 8);
         let saved = |traces: &mut Traces| -> Vec<(u32, bool)> {
             traces.take_changed().map(|(group, trace)| (group, trace.is_some())).collect()

@@ -181,9 +181,10 @@ impl View {
 
     fn passes(&mut self, series: u32, at: &Surroundings<'_>) -> Answer {
         let Some(filter) = &self.filter else { return Answer::Yes };
-        let answer = match self.conditions.is_indexed {
-            true => self.passes_few.entry(series).or_default(),
-            false => slot(&mut self.passes, series),
+        let answer = if self.conditions.is_indexed {
+            self.passes_few.entry(series).or_default()
+        } else {
+            slot(&mut self.passes, series)
         };
         if *answer == Answer::Unknown {
             *answer = match filter.fold_tags(&|_| false, &at.series.get(series).tags) {
@@ -257,7 +258,8 @@ fn filter_by_row(
     at: &Surroundings<'_>,
     binding: &mut Binding,
 ) -> (Vec<u32>, (u64, Option<String>)) {
-    let (mut passed, mut errors) = (Vec::new(), Errors::new());
+    let mut passed = Vec::new();
+    let mut errors = Errors::new();
     let input = Input::new(rows, at.series, at.env);
     filter.predicate_rows(&input, binding, &mut Stateless(at, State::default()), &mut passed, &mut errors);
     let keep = (0..rows.len() as u32).filter(|&row| passed[row as usize]).collect();

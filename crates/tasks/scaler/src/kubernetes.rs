@@ -126,7 +126,9 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
 /// The path of the scale subresource. A kind with dots has its version and group behind it.
 fn path(resource: Resource<'_>) -> Result<String, Failure> {
     let Resource { namespace, kind, name } = resource;
-    let (namespace, kind, name) = (plain(namespace)?, plain(kind)?, plain(name)?);
+    let namespace = plain(namespace)?;
+    let kind = plain(kind)?;
+    let name = plain(name)?;
     let mut parts = kind.splitn(3, '.');
     let (api, kind) = match (parts.next(), parts.next(), parts.next()) {
         (Some(kind), Some(version), Some(group)) => (format!("/apis/{group}/{version}"), kind),

@@ -47,7 +47,8 @@ struct Found {
 impl Scaler {
     /// Returns the number of replicas. With `change`, sets the second number if there are as many as the first says.
     pub async fn scale(&self, resource: Resource<'_>, change: Option<(i64, i64)>) -> Result<i64, String> {
-        let (mut attempt, backoff) = (1, limits::Backoff::new(PAUSE, Duration::MAX));
+        let mut attempt = 1;
+        let backoff = limits::Backoff::new(PAUSE, Duration::MAX);
         loop {
             match self.try_to_scale(resource, change).await {
                 Ok(replicas) => return Ok(replicas),
@@ -91,8 +92,9 @@ impl Scaler {
 /// Refuses names that would change the path of a request. They may come from the tags of points.
 fn plain(name: &str) -> Result<&str, Failure> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    match !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_plain) {
-        true => Ok(name),
-        false => Err(Failure::Permanent(format!("{name:?} is not a resource name"))),
+    if !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_plain) {
+        Ok(name)
+    } else {
+        Err(Failure::Permanent(format!("{name:?} is not a resource name")))
     }
 }

@@ -38,8 +38,8 @@ impl Swarm {
     pub(crate) async fn set(&self, found: &Found, new: i64) -> Result<(), Failure> {
         let mut definition = found.state["Spec"].clone();
         definition["Mode"]["Replicated"]["Replicas"] = new.into();
-        let (id, version) =
-            (found.state["ID"].as_str().unwrap_or_default(), &found.state["Version"]["Index"]);
+        let id = found.state["ID"].as_str().unwrap_or_default();
+        let version = &found.state["Version"]["Index"];
         let path = self.versioned(&format!("/services/{}/update?version={version}", plain(id)?)).await?;
         let update = |url: &str| self.client.post(format!("{url}{path}")).json(&definition);
         self.servers.send(update).await?.json().map(drop)

@@ -19,9 +19,12 @@ async fn talk(
     client: impl FnOnce(String) -> Scaler,
     change: Option<(i64, i64)>,
 ) -> Result<i64, String> {
-    let respond = |(request, status, body): &Step| match *request == PING.0 {
-        true => Response::new(*status, &[("Api-Version", "1.52")], body),
-        false => Response::closing(*status, body),
+    let respond = |(request, status, body): &Step| {
+        if *request == PING.0 {
+            Response::new(*status, &[("Api-Version", "1.52")], body)
+        } else {
+            Response::closing(*status, body)
+        }
     };
     let responses: Vec<_> = steps.iter().map(respond).collect();
     let responses = Mutex::new(responses.into_iter());

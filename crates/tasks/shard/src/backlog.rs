@@ -195,7 +195,9 @@ mod tests {
         backlog.add_entry(0, 2_000_000);
         backlog.remove_entry(0, 1000, Duration::from_secs(5));
         assert!(backlog.wait_for_room().now_or_never().is_none());
-        (0..100).for_each(|_| backlog.remove_entry(0, 10_000, Duration::from_millis(10)));
+        for _ in 0..100 {
+            backlog.remove_entry(0, 10_000, Duration::from_millis(10));
+        }
         assert!(backlog.wait_for_room().now_or_never().is_some());
     }
 }

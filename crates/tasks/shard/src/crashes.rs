@@ -258,7 +258,9 @@ fn judge_tasks_at_writes(crashes: &[Crash]) -> Vec<Poison> {
 /// the entry may have been passed since.
 pub(crate) fn judge(own: &[Crash], heard: &[Crash]) -> Vec<Poison> {
     let mut all = own.to_vec();
-    heard.iter().for_each(|&crash| add(&mut all, crash));
+    for &crash in heard.iter() {
+        add(&mut all, crash);
+    }
     all.sort_by_key(|crash| crash.index);
     let mut of_tasks: BTreeMap<u64, u32> = BTreeMap::new();
     for crash in own.iter().filter(|crash| crash.out_of_memory && crash.times < AT_ENTRY_MAX) {

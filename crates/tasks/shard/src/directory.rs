@@ -91,7 +91,8 @@ impl Directory {
 
     /// Assigns a number to a series that is not known.
     pub fn add(&mut self, origin: &Arc<Origin>, tags: &TagSet) -> u32 {
-        let (hash, number) = (self.hash(origin, tags), self.series.len());
+        let hash = self.hash(origin, tags);
+        let number = self.series.len();
         self.index.insert_unique(spread(hash), (hash, number), |&(hash, _)| spread(hash));
         self.names.add(tags.as_bytes());
         self.series.push(Series { origin: origin.clone(), tags: tags.clone() });

@@ -40,7 +40,8 @@ impl Feed {
         let mut fed = self.fed.lock();
         fed.leading = true;
         fed.generation += 1;
-        let (generation, upto) = (fed.generation, fed.committed);
+        let generation = fed.generation;
+        let upto = fed.committed;
         self.worker.push(Job::Lead { shard: self.shard, generation, upto, reply });
         led
     }

@@ -81,7 +81,8 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<(Taken, Chain)>("last writes");
     samples.postcard::<Vec<Write>>("loopback writes");
 
-    let (mut asked, mut changes) = (Asked::default(), Changes::default());
+    let mut asked = Asked::default();
+    let mut changes = Changes::default();
     asked.add(Arc::new(golden::values::<Call>().remove(0)));
     asked.save(&mut changes);
     let [Change::Put(key, value)] = &changes.0[..] else { panic!("one call makes {changes:?}") };

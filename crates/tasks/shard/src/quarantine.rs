@@ -50,7 +50,8 @@ impl<'a> Quarantine<'a> {
 
     /// Sets the tasks aside that must not run the entry.
     pub fn set_tasks_aside(&mut self, running: &mut RunningShard, index: u64, clock: Time) {
-        let (shard, kept) = (self.shard, &mut self.kept);
+        let shard = self.shard;
+        let kept = &mut self.kept;
         self.poison.retain(|poison| match *poison {
             Poison::Task { task, index: from, times } if from <= index => {
                 running.set_aside(task, times);
@@ -75,7 +76,8 @@ impl<'a> Quarantine<'a> {
             Poison::Write { clock: at, times } if at == clock => Some(times),
             _ => None,
         });
-        let (shard, task) = (self.shard, NO_TASK);
+        let shard = self.shard;
+        let task = NO_TASK;
         let kept = deaths.map(|times| Crash { shard, index, task, clock, times, out_of_memory: false });
         self.kept.extend(kept);
         deaths.is_none()

@@ -148,7 +148,9 @@ impl Recovery {
             runs: running.runs(),
             clock: running.clock,
         };
-        let (mut next, mut chain, mut decoder) = (from, running.chain, Decoder::new());
+        let mut next = from;
+        let mut chain = running.chain;
+        let mut decoder = Decoder::new();
         for record in self.log.read(group(running.number), from..upto + 1) {
             let record = record.map_err(text)?;
             if record.index != next {
@@ -185,7 +187,8 @@ impl Recovery {
         for record in self.log.read(group(number), from..upto + 1) {
             let record = record?;
             let known = effects.events.len();
-            let (index, bytes) = (record.index, record.bytes.clone());
+            let index = record.index;
+            let bytes = record.bytes.clone();
             match read_committed(record) {
                 Ok(entry) => {
                     let clock = match &entry.content {

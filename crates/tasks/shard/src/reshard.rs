@@ -35,14 +35,17 @@ pub fn reshard(
     position: &Position,
 ) -> Result<Batch, Error> {
     let empty = |number, shards| Shard::new(number, shards, TimeZone::UTC, None).with_lifetimes(lifetimes);
-    let (mut batch, mut unfinished, mut clock) = (Batch::new(), Unfinished::default(), 0);
+    let mut batch = Batch::new();
+    let mut unfinished = Unfinished::default();
+    let mut clock = 0;
     for number in 0..from {
         let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
         clock = saved.map_or(0, Time::from_be_bytes).max(clock);
     }
     let mut shards: Vec<Shard> = (0..to).map(|number| empty(number, to)).collect();
     for number in 0..from {
-        let (saved, mut shard) = (SavedShard::new(state, number), empty(number, from));
+        let saved = SavedShard::new(state, number);
+        let mut shard = empty(number, from);
         shard.load(&saved, &mut |saved: &SavedTask| tasks.build_or_log(&saved.definition))?;
         unfinished.load(&saved, &shard)?;
         for task in shard.move_into(&mut shards, clock) {
@@ -51,7 +54,8 @@ pub fn reshard(
         batch.delete_prefix(Family::Checkpoints, prefix(number));
     }
     let index = position.id.index;
-    let (mut calls, mut writes) = (unfinished.calls(to, index)?, unfinished.writes(to, index));
+    let mut calls = unfinished.calls(to, index)?;
+    let mut writes = unfinished.writes(to, index);
     for (number, mut shard) in (0..).zip(shards) {
         let mut changes = Changes::default();
         shard.save(&mut changes);
@@ -107,7 +111,8 @@ impl Unfinished {
     fn writes(&mut self, shards: u32, index: u64) -> BTreeMap<u32, Vec<Write>> {
         let mut moved: BTreeMap<u32, Vec<Write>> = BTreeMap::new();
         for (sequence, write) in (0..).zip(self.writes.drain(..)) {
-            let (sender, number) = (loopback_sender(write.identity.shard), loopback_number(write.identity));
+            let sender = loopback_sender(write.identity.shard);
+            let number = loopback_number(write.identity);
             if self.taken.iter().all(|taken| taken.last(sender) < number) {
                 let shard = write.identity.shard % shards;
                 moved

@@ -247,7 +247,8 @@ impl RunningShard {
         world: &dyn World,
         effects: &mut Effects,
     ) {
-        let (clock, new_series) = (entry.clock, std::mem::take(&mut entry.new_series));
+        let clock = entry.clock;
+        let new_series = std::mem::take(&mut entry.new_series);
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         let without_points = model::Entry { clock, new_series, ..model::Entry::default() };
         self.shard.apply_part(&mut identity, without_points, effects);
@@ -290,7 +291,8 @@ impl RunningShard {
             TaskEntry::Forget(selector) => self.shard.forget_groups(&selector),
             TaskEntry::Start { run, restored, sources } => {
                 let Some(task) = tasks.build_or_log(&run) else { return };
-                let (id, revision) = (task.id.clone(), self.revision(&task.id));
+                let id = task.id.clone();
+                let revision = self.revision(&task.id);
                 let since = |run: &[u8]| Run::decode(run).ok().map(|run| run.since);
                 if self.shard.definition(&id).is_some_and(|before| since(before) != since(&run)) {
                     self.shard.finish(index, self.clock, &id, effects);
@@ -349,7 +351,8 @@ impl RunningShard {
             return None;
         }
         let permit = self.checkpoints.clone().try_acquire_owned().ok()?;
-        let (begun, mut changes) = (Instant::now(), Changes::default());
+        let begun = Instant::now();
+        let mut changes = Changes::default();
         let are_summaries_due = is_forced || begun >= self.summaries_due;
         if are_summaries_due {
             self.summaries_due = begun + SUMMARIES_INTERVAL;
@@ -368,7 +371,9 @@ impl RunningShard {
         self.schedule =
             Schedule::after(Instant::now(), changes.0.iter().map(Change::bytes).sum(), begun.elapsed());
         let base = std::mem::replace(&mut self.saved, index);
-        let (shard, generation, permit) = (self.number, self.generation, Some(permit));
+        let shard = self.number;
+        let generation = self.generation;
+        let permit = Some(permit);
         Some(Checkpoint { shard, base, index, generation, changes, permit, waiting: None })
     }
 
@@ -376,7 +381,9 @@ impl RunningShard {
         let failures = self.shard.failures().count();
         if failures > self.failures {
             for (task, failure) in self.shard.failures() {
-                let (task, shard, why) = (&**task, self.number, &failure.why);
+                let task = &**task;
+                let shard = self.number;
+                let why = &failure.why;
                 if failure.is_bug() {
                     tracing::error!(
                         task,

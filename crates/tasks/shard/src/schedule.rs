@@ -78,7 +78,8 @@ mod tests {
 
     #[test]
     fn checkpoints_follow_the_work() {
-        let (none, millis) = (Duration::ZERO, Duration::from_millis);
+        let none = Duration::ZERO;
+        let millis = Duration::from_millis;
         assert_eq!(due_after(none, |_| ()), None);
         assert_eq!(due_after(none, |schedule| schedule.count(1, none)), Some(300));
         assert_eq!(due_after(none, |schedule| schedule.count(50, none)), Some(40));

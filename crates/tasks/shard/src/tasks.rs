@@ -22,7 +22,8 @@ pub struct Tasks {
 
 impl Tasks {
     pub fn new(shards: u32, server: impl Fn() -> Server + Send + Sync + 'static) -> Tasks {
-        let (built, prepared) = (Mutex::default(), Mutex::default());
+        let built = Mutex::default();
+        let prepared = Mutex::default();
         Tasks { server: Box::new(server), shards, meter: || 0, built, prepared }
     }
 

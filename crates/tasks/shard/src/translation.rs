@@ -42,5 +42,7 @@ impl Translation {
 
 /// Exchanges the series columns of the runs with `columns`. A second call restores them.
 pub fn swap_series(runs: &mut [SourceRun], columns: &mut [Vec<u32>]) {
-    runs.iter_mut().zip(columns).for_each(|(run, column)| std::mem::swap(&mut run.series, column));
+    for (run, column) in runs.iter_mut().zip(columns) {
+        std::mem::swap(&mut run.series, column);
+    }
 }

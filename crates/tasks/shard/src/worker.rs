@@ -165,7 +165,8 @@ impl Core {
                     reply.send(running.and_then(|running| running.shard.oldest(crate::clock::wall(), part)));
             }
             Job::Checkpoint { shard, interval, waiting } => {
-                let (now, shards) = (Instant::now(), self.shards.len() as u32);
+                let now = Instant::now();
+                let shards = self.shards.len() as u32;
                 let is_selected = |number| shard.is_none_or(|shard| shard == number);
                 for running in self.shards.values_mut().filter(|running| is_selected(running.number)) {
                     running.written(self.world.written(running.number));
@@ -235,8 +236,9 @@ impl Core {
 
     /// Runs the log behind the checkpoint.
     fn replay(&mut self, mut running: RunningShard, upto: u64) {
-        let (shard, begun, entries) =
-            (running.number, Instant::now(), upto.saturating_sub(running.applied()));
+        let shard = running.number;
+        let begun = Instant::now();
+        let entries = upto.saturating_sub(running.applied());
         let mut effects = Effects::default();
         // It could be read a moment ago.
         while let Err(error) = self.recovery.replay(&mut running, upto, &mut effects, &*self.world) {

@@ -28,7 +28,8 @@ pub fn folder(root: &Path, node: &Sideload) -> Result<Content, String> {
     if !metadata.is_dir() {
         return Err(failed("the source must be a directory".to_owned()));
     }
-    let (content, ancestors) = (Content::default(), Vec::new());
+    let content = Content::default();
+    let ancestors = Vec::new();
     let mut walk = Walk { root, node, content, ancestors, bytes_left: BYTES_MAX, files_left: FILES_MAX };
     walk.directory(root).map_err(failed)?;
     Ok(walk.content)

@@ -48,9 +48,10 @@ fn repair(lines: &[&str]) -> String {
     let Some((key, rest)) = split(lines[0]) else { return original };
     // Keys are strings: `null` is a valid one, and `1` differs from `01`.
     let name = key.trim_start_matches(' ');
-    let quoted_key = match name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '~') {
-        true => format!("{}{}", &key[..key.len() - name.len()], Value::from(name.trim_end())),
-        false => key.to_owned(),
+    let quoted_key = if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '~') {
+        format!("{}{}", &key[..key.len() - name.len()], Value::from(name.trim_end()))
+    } else {
+        key.to_owned()
     };
     let entry = format!("{quoted_key}{}", &original[key.len()..]);
     if Document::from_yaml(&entry).is_ok() {

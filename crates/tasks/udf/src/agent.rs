@@ -155,9 +155,10 @@ impl Agent {
             _ => return Err(wrong_answer()),
         };
         if !fits {
-            return Err(Error::Protocol(match provides_batches {
-                true => "it provides batches, but sent a part of one out of order".into(),
-                false => "it provides a stream, but sent a batch".into(),
+            return Err(Error::Protocol(if provides_batches {
+                "it provides batches, but sent a part of one out of order".into()
+            } else {
+                "it provides a stream, but sent a batch".into()
             }));
         }
         self.is_in_batch = provides_batches && !matches!(output, Data::End(_));

@@ -90,7 +90,9 @@ impl Session {
     fn answer(&self, part: Result<Part, Error>) -> Answer {
         let part = part.unwrap_or_else(|error| Part::only(End::Failed(Failure::Final, error.to_string())));
         let Call { identity, task, node, .. } = &self.start;
-        let (task, node, call) = (task.clone(), node.clone(), (identity.index, identity.sequence));
+        let task = task.clone();
+        let node = node.clone();
+        let call = (identity.index, identity.sequence);
         Answer { task, node, call, last: false, bytes: part.encode() }
     }
 

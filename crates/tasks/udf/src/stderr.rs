@@ -19,7 +19,8 @@ pub struct Source {
 /// Logs all lines, and returns the last one, which tells most when an agent fails.
 pub async fn log(stderr: impl AsyncRead + Unpin, source: Source) -> String {
     let mut reader = BufReader::new(stderr);
-    let (mut line, mut last) = (Vec::new(), String::new());
+    let mut line = Vec::new();
+    let mut last = String::new();
     let mut limit = Limit { second: Instant::now(), written: 0, left_out: 0 };
     while let Ok(1..) = (&mut reader).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await {
         let text = String::from_utf8_lossy(&line).trim_end().to_owned();

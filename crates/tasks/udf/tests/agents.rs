@@ -43,8 +43,9 @@ fn point(time: i64) -> Data {
 }
 
 fn batch(time: i64, points: i64) -> Vec<Data> {
-    let (name, group, tags): (Name, Name, _) =
-        ("cpu".into(), "cpu\nhost=a".into(), TagSet::new([("host", "a")]));
+    let name: Name = "cpu".into();
+    let group: Name = "cpu\nhost=a".into();
+    let tags = TagSet::new([("host", "a")]);
     let begin =
         Begin { name: name.clone(), group: group.clone(), tags: tags.clone(), size: points, by_name: true };
     let end = End { name, group, time, tags, by_name: true };

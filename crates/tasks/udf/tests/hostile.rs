@@ -61,7 +61,9 @@ async fn all_gone(mark: &str) {
 
 #[tokio::test]
 async fn every_failure_has_a_reason() {
-    let (short, middle, long) = (Duration::from_millis(500), Duration::from_secs(5), Duration::from_secs(60));
+    let short = Duration::from_millis(500);
+    let middle = Duration::from_secs(5);
+    let long = Duration::from_secs(60);
     let cases = [
         (
             "exits",

@@ -102,7 +102,8 @@ impl Bolt {
             Bucket::Tree(root) => *root,
             Bucket::Inline(page) => return leaf(page, each),
         };
-        let (mut seen, mut left) = (HashSet::from([root]), vec![root]);
+        let mut seen = HashSet::from([root]);
+        let mut left = vec![root];
         while let Some(number) = left.pop() {
             let page = self.page(number)?;
             match u16_at(&page, 8) {
@@ -153,8 +154,10 @@ fn leaf<E: From<Error>>(page: &[u8], each: Each<'_, E>) -> Result<(), E> {
     for at in elements(page)? {
         let number = |offset: usize| u32_at(page, at + offset).map(|number| number as usize);
         let entry = || {
-            let (flags, start, key, value) =
-                (number(0)?, at.checked_add(number(4)?)?, number(8)?, number(12)?);
+            let flags = number(0)?;
+            let start = at.checked_add(number(4)?)?;
+            let key = number(8)?;
+            let value = number(12)?;
             let (key, rest) = page.get(start..)?.split_at_checked(key)?;
             Some((flags as u32 & IS_BUCKET != 0, key, rest.get(..value)?))
         };

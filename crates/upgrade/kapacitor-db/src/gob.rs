@@ -36,7 +36,8 @@ pub fn decode(bytes: &[u8]) -> Option<Value> {
     if bytes.len() > BYTES_MAX {
         return None;
     }
-    let (mut types, mut left) = (known(), bytes);
+    let mut types = known();
+    let mut left = bytes;
     loop {
         let length = usize::try_from(uint(&mut left)?).ok()?;
         let mut message = left.split_off(..length)?;
@@ -121,7 +122,8 @@ fn value(types: &HashMap<i64, Type>, id: i64, left: &mut &[u8], depth: usize) ->
             Value::Object((0..count).map(pair).collect::<Option<_>>()?)
         }
         Type::Struct(fields) => {
-            let (mut members, mut next) = (Map::new(), 0_usize);
+            let mut members = Map::new();
+            let mut next = 0_usize;
             loop {
                 // Fields without a value are left out. Each begins with its distance from the one before.
                 let distance = usize::try_from(uint(left)?).ok()?;

@@ -213,10 +213,12 @@ fn variable(var: &Value) -> Value {
 /// An override of the configuration: of an element, or a whole one that was added.
 fn setting(id: &str, value: &[u8]) -> Object {
     let Some(mut setting) = versioned(value) else { return damaged("setting", id) };
-    let (options, section) = (setting["options"].take(), id.split('/').next().unwrap_or_default());
-    let (path, request) = match setting["create"] == true {
-        true => (section, json!({ "add": options })),
-        false => (id, json!({ "set": options })),
+    let options = setting["options"].take();
+    let section = id.split('/').next().unwrap_or_default();
+    let (path, request) = if setting["create"] == true {
+        (section, json!({ "add": options }))
+    } else {
+        (id, json!({ "set": options }))
     };
     Object::Setting { id: id.trim_end_matches('/').to_owned(), path: path.to_owned(), request }
 }

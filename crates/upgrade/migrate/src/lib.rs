@@ -46,7 +46,8 @@ impl Cause {
 /// Brings a data directory to a format that the engine reads. Does nothing if it has one. `me` is the member that owns
 /// the directory, and `server` is what its tasks are built with.
 pub fn migrate(data_dir: &DataDir, me: MemberId, server: &Server) -> Result<(), Box<Error>> {
-    let (from, to) = (1, 2);
+    let from = 1;
+    let to = 2;
     let run = || -> Result<(), Cause> {
         if data_dir.format().read()? != Some(from) {
             return Ok(());

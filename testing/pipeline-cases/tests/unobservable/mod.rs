@@ -48,7 +48,8 @@ impl Scenario {
         let mut tasks: Vec<Script> =
             (0..pick(chance, &[2, 3, 4])).map(|_| base.draw_similar(chance)).collect();
         let scripts = tasks.iter().map(Script::to_string).collect();
-        let (mut time, mut clock) = (100, 0);
+        let mut time = 100;
+        let mut clock = 0;
         let steps = (0..STEPS).map(|_| match chance.below(20) {
             0 => Step::FreeSeries,
             1 => Step::Restart,
@@ -154,7 +155,8 @@ fn seeds() -> Range<u64> {
 
 #[test]
 fn tasks_give_the_same_results_together_as_alone() {
-    let (mut tasks, mut alerting) = (0, 0);
+    let mut tasks = 0;
+    let mut alerting = 0;
     for seed in seeds() {
         let scenario = Scenario::draw(seed);
         for (task, script) in scenario.scripts.iter().enumerate() {
@@ -163,7 +165,8 @@ fn tasks_give_the_same_results_together_as_alone() {
             let together = scenario.run_together(task).expect(&context);
             tasks += 1;
             alerting += usize::from(!alone.events.is_empty());
-            let (alone, together) = (comparable(alone), comparable(together));
+            let alone = comparable(alone);
+            let together = comparable(together);
             for line in 0..alone.len().max(together.len()) {
                 assert_eq!(together.get(line), alone.get(line), "{context}");
             }

@@ -52,7 +52,8 @@ fn advice(subject: &Expr, other: &Expr) -> Option<String> {
             "write a duration with a unit and without quotes, such as 5m".to_owned()
         }
         (_, Int { .. } | Float(_)) if matches!(subject.kind, Reference(_)) => {
-            let (tag, number) = (tick::format_expr(subject), tick::format_expr(other));
+            let tag = tick::format_expr(subject);
+            let number = tick::format_expr(other);
             format!("a match sees only tags, which are strings: write '{number}' or float({tag})")
         }
         _ => return None,

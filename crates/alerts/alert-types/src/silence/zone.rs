@@ -68,7 +68,8 @@ mod tests {
         // From 09:00 to 11:00.
         let silence = daily(8 * HOUR, 10 * HOUR);
         for (day, hour) in [(0, 8), (9, 8), (10, 7), (19, 7), (20, 8), (400, 8)] {
-            let (start, end) = (day * DAY + hour * HOUR, day * DAY + (hour + 2) * HOUR);
+            let start = day * DAY + hour * HOUR;
+            let end = day * DAY + (hour + 2) * HOUR;
             for now in [day * DAY, start - 1, start, end - 1] {
                 assert_eq!(silence.window(now), (start, end), "day {day}");
             }

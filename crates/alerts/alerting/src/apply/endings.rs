@@ -124,7 +124,8 @@ impl Alerting {
 
     /// The topics that the alerts of a topic are published or escalated to, directly or not.
     pub(super) fn downstream(&self, topic: &Name) -> BTreeSet<Name> {
-        let (mut found, mut waiting) = (BTreeSet::new(), vec![topic]);
+        let mut found = BTreeSet::new();
+        let mut waiting = vec![topic];
         while let Some(from) = waiting.pop() {
             let targets = self.topics.handlers(from).iter().flat_map(|handler| handler.role.topics());
             waiting.extend(targets.filter(|target| found.insert(Name::clone(target))));
@@ -134,7 +135,8 @@ impl Alerting {
 
     /// Publishes a recovery, and resets the alert's node.
     fn end(&mut self, alert: &Alert, event: Event, origin: Origin, terms: Terms) -> Published {
-        let (id, task) = (Name::from(alert.state.id.as_str()), &alert.source.task);
+        let id = Name::from(alert.state.id.as_str());
+        let task = &alert.source.task;
         let (open, closed): (Vec<Name>, Vec<Name>) = event
             .topics
             .iter()
@@ -154,8 +156,12 @@ impl Alerting {
             !open.is_empty() && is_its_node && source.has_group_of(&alert.tags)
         });
         let mut published = self.publish_own(event, terms, |ended| ended.origin = origin);
-        open.iter().zip(resets).for_each(|(topic, reset)| self.resets.put(topic, &id, reset));
-        closed.iter().for_each(|topic| self.close_topic(topic));
+        for (topic, reset) in open.iter().zip(resets) {
+            self.resets.put(topic, &id, reset);
+        }
+        for topic in closed.iter() {
+            self.close_topic(topic);
+        }
         let is_taken_over = |delivery: &mut Delivery| {
             (origin == Origin::Orphaned || closed.contains(&delivery.topic))
                 && self.has_successor(alert, delivery)

@@ -39,7 +39,8 @@ impl Alerting {
     /// Accepts each event once.
     pub fn publish(&mut self, order: Order, events: &[Arc<Event>], terms: Terms) -> Published {
         self.clock = terms.now;
-        let (mut decisions, first) = (Vec::with_capacity(events.len()), self.outbox.next_delivery);
+        let mut decisions = Vec::with_capacity(events.len());
+        let first = self.outbox.next_delivery;
         if events.iter().any(|event| event.inhibits.is_some()) {
             self.holds.fading.retain(|_, until| *until > terms.now);
         }
@@ -78,7 +79,9 @@ impl Alerting {
     pub fn count_superseded(&mut self, decisions: &[Decision], superseded: &[u32]) {
         let taken = decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Reason::Taken);
         for (decision, count) in taken {
-            decision.topics.iter().for_each(|one| self.collect(&one.topic, (*count).into()));
+            for one in decision.topics.iter() {
+                self.collect(&one.topic, (*count).into());
+            }
         }
     }
 
@@ -95,7 +98,8 @@ impl Alerting {
         adjust: impl FnOnce(&mut Alert),
     ) -> Published {
         self.clock = terms.now;
-        let (identity, first) = (self.marks.next_identity(self.revision), self.outbox.next_delivery);
+        let identity = self.marks.next_identity(self.revision);
+        let first = self.outbox.next_delivery;
         let event = Arc::new(Event { identity, ..event });
         self.marks.take(Order::Shard, &event);
         let mut alert = Alert::new(&event, self.revision, terms.now);
@@ -134,7 +138,9 @@ impl Alerting {
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, reason, &topics);
         self.enqueue(event, publication.deliveries);
-        topics.iter().for_each(|decision| self.bound_recovered(&decision.topic));
+        for decision in topics.iter() {
+            self.bound_recovered(&decision.topic);
+        }
         (reason, topics)
     }
 
@@ -155,7 +161,8 @@ impl Alerting {
         publication.forward(&event.topics);
         // The topics of an alert node must agree, even if one has forgotten the later event.
         let is_ignored = event.topics.iter().any(|topic| self.is_outdated(topic, event));
-        let (mut decisions, mut next) = (Vec::new(), 0);
+        let mut decisions = Vec::new();
+        let mut next = 0;
         while let Some(topic) = publication.reached.get(next).cloned() {
             next += 1;
             if next > 1 && publication.alert.origin == Origin::Orphaned {
@@ -184,7 +191,8 @@ impl Alerting {
     }
 
     fn update_topic(&mut self, publication: &mut Publication<'_>, topic: Name, id: &Name) -> TopicDecision {
-        let (event, now) = (publication.event, self.clock);
+        let event = publication.event;
+        let now = self.clock;
         self.topics.set_open(&topic, true);
         let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
         if let Some(ended) = self.undelivered_recovery(&topic, id) {
@@ -332,7 +340,8 @@ impl Alerting {
             let find = |task| self.topics.alert(topic, &event.state.id, task);
             // A converted or imported record may lack its task.
             let Some(alert) = find(&event.task).or_else(|| find("")).filter(is_unconfirmed) else { continue };
-            let (id, task) = (self.topics.shared_id(topic, &alert.state.id), alert.source.task.clone());
+            let id = self.topics.shared_id(topic, &alert.state.id);
+            let task = alert.source.task.clone();
             self.edit_alerts(topic, &id, |alerts| {
                 let own = alerts.iter_mut().filter(|alert| alert.source.task == task);
                 own.for_each(|alert| alert.revision = revision)
@@ -374,7 +383,8 @@ impl Alerting {
 impl Publication<'_> {
     /// Adds the topics that the event has not reached yet.
     fn forward(&mut self, targets: &[Name]) -> Verdict {
-        let (mut to, mut again) = (Vec::new(), Vec::new());
+        let mut to = Vec::new();
+        let mut again = Vec::new();
         for target in targets {
             if self.reached.contains(target) {
                 again.push(target.clone());

@@ -96,13 +96,16 @@ impl Alerting {
     /// Decides which firing alerts a new or edited handler gets. The routing tree gets all. Other handlers get those that they
     /// ask to catch up on, and those that a hold has kept from everybody.
     pub(super) fn subscribe(&mut self, topic: &Name, handler: &Handler) {
-        let (catches_up, now) = (alert_types::catches_up(&handler.spec) == Ok(true), self.clock);
+        let catches_up = alert_types::catches_up(&handler.spec) == Ok(true);
+        let now = self.clock;
         let matching = self.matching(topic, handler).map(|(id, alert)| (id.clone(), alert.clone()));
         for (id, alert) in matching.collect::<Vec<_>>() {
             if matches!(handler.role, Role::Route) && alert.phase.routed.is_none() {
                 self.edit_alerts(topic, &id, |alerts| {
                     let own = alerts.iter_mut().filter(|other| other.source == alert.source);
-                    own.for_each(|alert| alert.phase.routed = Some(alert.tags.clone()));
+                    for alert in own {
+                        alert.phase.routed = Some(alert.tags.clone());
+                    }
                 });
             }
             let is_withheld = alert.origin != Origin::Imported

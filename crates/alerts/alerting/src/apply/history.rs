@@ -87,7 +87,8 @@ impl Alerting {
         error: &str,
     ) {
         let Some(receiver) = self.log.receivers().get(&key.receiver) else { return };
-        let (topic, handler) = (receiver.topic.clone(), receiver.handler.clone());
+        let topic = receiver.topic.clone();
+        let handler = receiver.handler.clone();
         let lost = Lost { topic, handler, count: 1, reason, error: error.to_owned() };
         for (_, listed) in content.listing.iter().flat_map(|listing| &listing.alerts) {
             self.history.lose(&listed.key.id, &listed.key.topic, Time::MAX, lost.clone());

@@ -15,14 +15,17 @@ impl Alerting {
         if event.name.is_empty() {
             return;
         }
-        let (id, source) = (Name::from(event.state.id.as_str()), Arc::new(Source::of(event)));
+        let id = Name::from(event.state.id.as_str());
+        let source = Arc::new(Source::of(event));
         let is_unidentified = |alert: &&Alert| {
             alert.origin == Origin::Imported && alert.is_firing() && alert.source.measurement.is_empty()
         };
         let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
         for topic in event.topics.iter().cloned().chain(downstream).collect::<Vec<_>>() {
             let Some(imported) = self.topics.latest(&topic, &id).filter(is_unidentified) else { continue };
-            let (source, group, tags) = (source.clone(), event.group.clone(), event.tags.clone());
+            let source = source.clone();
+            let group = event.group.clone();
+            let tags = event.tags.clone();
             let mut alert = Alert { source, group, tags, revision: self.revision, ..imported.clone() };
             alert.phase.routed = None;
             self.offer_import(&topic, &id, &mut alert);
@@ -32,7 +35,8 @@ impl Alerting {
 
     /// Offers an alert to the handlers that act on its state. The others have got it from the other server.
     fn offer_import(&mut self, topic: &Name, id: &Name, alert: &mut Alert) {
-        let (event, now) = (alert.event(topic), self.clock);
+        let event = alert.event(topic);
+        let now = self.clock;
         for handler in self.topics.handlers(topic).to_vec() {
             match &handler.role {
                 _ if refusal(&handler, &event, Level::Ok, now).is_some() => {}

@@ -59,7 +59,8 @@ impl Alerting {
             return Err(Error::TooManyAcks(ACKS_MAX));
         }
         for selected @ Selected { topic, id, level, .. } in alerts {
-            let (author, comment) = (author.to_owned(), comment.to_owned());
+            let author = author.to_owned();
+            let comment = comment.to_owned();
             let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
             let mut tasks = Vec::new();
             self.edit_alerts(topic, id, |alerts| {
@@ -68,7 +69,9 @@ impl Alerting {
                     tasks.push(alert.source.task.clone());
                 }
             });
-            tasks.iter().for_each(|task| self.history.acknowledge(id, topic, task, *level));
+            for task in tasks.iter() {
+                self.history.acknowledge(id, topic, task, *level);
+            }
         }
         Ok(())
     }

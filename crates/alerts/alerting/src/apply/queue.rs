@@ -42,8 +42,8 @@ impl Alerting {
         alert: &Alert,
     ) -> Result<Level, Verdict> {
         let &Step { topic, id, event, before, .. } = step;
-        let (key, level) =
-            (self.log.key(topic, &handler.spec.id, id).ok_or(Verdict::NoMatch)?, alert.level());
+        let key = self.log.key(topic, &handler.spec.id, id).ok_or(Verdict::NoMatch)?;
+        let level = alert.level();
         if step.is_foreign {
             self.fall_behind(&key, Level::Ok);
         }
@@ -139,7 +139,8 @@ impl Alerting {
         step: &Step<'_>,
     ) -> Verdict {
         let Some(key) = self.log.key(step.topic, &handler.spec.id, step.id) else { return Verdict::NoMatch };
-        let (level, now) = (step.event.state.level, self.clock);
+        let level = step.event.state.level;
+        let now = self.clock;
         let refusal = if level == Level::Ok {
             Some(Verdict::NoMatch)
         } else {

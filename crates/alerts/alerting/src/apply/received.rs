@@ -39,7 +39,8 @@ impl Alerting {
         let current = alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, terms.now));
         let current: BTreeMap<&str, _> =
             current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
-        let (topic, mut published) = (Name::from(RECEIVED), Published::default());
+        let topic = Name::from(RECEIVED);
+        let mut published = Published::default();
         for (id, (event, until)) in current {
             let level = event.state.level;
             if level != self.topics.level(RECEIVED, id) {

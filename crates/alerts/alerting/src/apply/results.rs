@@ -27,7 +27,9 @@ impl Alerting {
             self.outbox.remove(*id);
             ends_script |= self.topics.get(&delivery.topic).is_some_and(|topic| topic.is_stopped());
             let Some(key) = self.key_of(&delivery) else { continue };
-            let (level, time, index) = (delivery.event.state.level, delivery.event.state.time, self.revision);
+            let level = delivery.event.state.level;
+            let time = delivery.event.state.time;
+            let index = self.revision;
             let is_its_state = |alert: &&Alert| (alert.level(), alert.state.time) == (level, time);
             let made = self
                 .topics
@@ -56,7 +58,9 @@ impl Alerting {
     /// Takes deliveries that had left their queues when they succeeded. They may have arrived after later ones.
     pub fn delivered_late(&mut self, deliveries: &[(Name, Arc<HandlerSpec>, Arc<Event>)]) {
         for (topic, handler, event) in deliveries {
-            let (id, level, index) = (Name::from(event.state.id.as_str()), event.state.level, self.revision);
+            let id = Name::from(event.state.id.as_str());
+            let level = event.state.level;
+            let index = self.revision;
             let Some(topic) = self.topic_of_receiver(topic, handler, &id) else { continue };
             let Some(key) = self.log.key(&topic, &handler.id, &id) else { continue };
             if self.topics.level(&topic, &id) != level || self.log.get(&key).has != Has::Current {
@@ -121,7 +125,8 @@ impl Alerting {
     }
 
     fn record_delivery(&mut self, key: &GroupKey, content: &Content, member: u64, at: Time) {
-        let (last, level) = (self.log.get(key).sent, content.level);
+        let last = self.log.get(key).sent;
+        let level = content.level;
         if last.is_some_and(|sent| sent.history == content.history) {
             return;
         }
@@ -197,7 +202,8 @@ impl Alerting {
                 return Published::default();
             }
             self.settle(key);
-            let (time, index) = (alert.state.time, self.revision);
+            let time = alert.state.time;
+            let index = self.revision;
             self.log.edit(key, |entry| {
                 entry.sent =
                     Some(Sent { level, time, at: terms.now, index, member: 0, isolated: false, history: 0 })
@@ -209,7 +215,8 @@ impl Alerting {
                 }
             });
         }
-        let (topic, handler) = (subscription.topic.clone(), subscription.handler.spec.clone());
+        let topic = subscription.topic.clone();
+        let handler = subscription.handler.spec.clone();
         self.outbox.push(
             Arc::new(alert.event(&topic)),
             vec![New { topic, handler, previous_level }],

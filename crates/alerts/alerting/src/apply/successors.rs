@@ -57,7 +57,9 @@ impl Alerting {
             if queued.is_empty() && self.log.get(&old).has == Has::Current {
                 continue;
             }
-            queued.iter().for_each(|delivery| self.outbox.withdraw(delivery.id));
+            for delivery in queued.iter() {
+                self.outbox.withdraw(delivery.id);
+            }
             self.log.remove(&old);
             if let Some(key) = self.log.key(topic, &handler.id, id) {
                 self.log.edit(&key, |entry| entry.has = Has::Unknown(0));

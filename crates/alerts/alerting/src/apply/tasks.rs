@@ -58,7 +58,9 @@ impl Alerting {
             TaskChange::Ended(task, topics) => {
                 // Its last events may have inhibited other alerts again.
                 self.holds.release_inhibitors(&task, held_until, |_| true);
-                topics.iter().for_each(|topic| self.close_topic(topic));
+                for topic in topics.iter() {
+                    self.close_topic(topic);
+                }
             }
             TaskChange::Renamed { from, to } => self.rename_task(&from, &to),
             TaskChange::Deleted(task) => {
@@ -108,7 +110,9 @@ impl Alerting {
         handlers.extend(self.topics.handlers(topic).iter().filter(|handler| handler.defined).cloned());
         self.set_handlers(topic, handlers);
         self.topics.set_open(topic, true);
-        added.iter().for_each(|handler| self.subscribe(topic, handler));
+        for handler in added.iter() {
+            self.subscribe(topic, handler);
+        }
     }
 
     fn rename_task(&mut self, from: &Name, to: &Name) {
@@ -177,7 +181,9 @@ impl Alerting {
         let pairs = || pairs.iter().filter(|(old, new)| old != new);
         // In two steps, because one topic may get the name of another.
         let parked = |name: &Name| Name::from(format!("renamed {name}"));
-        pairs().for_each(|(old, _)| self.rename_topic(old, &parked(old)));
+        for (old, _) in pairs() {
+            self.rename_topic(old, &parked(old));
+        }
         for (old, new) in pairs() {
             if self.topics.get(new).is_some_and(|topic| topic.script_handlers().next().is_some()) {
                 // Its node is gone.

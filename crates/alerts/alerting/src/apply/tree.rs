@@ -62,7 +62,8 @@ fn successors<'a>(
 }
 
 fn has_taken_over_routes(old: &Endpoint<'_>, new: &Endpoint<'_>) -> bool {
-    let (before, after) = (old.root.keys_of(old.receiver), new.root.keys_of(new.receiver));
+    let before = old.root.keys_of(old.receiver);
+    let after = new.root.keys_of(new.receiver);
     !before.is_empty() && before.iter().all(|route| after.contains(route))
 }
 
@@ -101,7 +102,8 @@ impl Alerting {
         }
         self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
         let new = routes.map(|routes| Tree::new(routes, true));
-        let (mut moved, mut replaced) = (Vec::new(), Vec::new());
+        let mut moved = Vec::new();
+        let mut replaced = Vec::new();
         for (old, new) in successors(endpoints(self.tree.as_ref()), endpoints(new.as_ref())) {
             let Some(id) = self.log.id(&old.topic, &old.integration.id) else { continue };
             let handler = new.integration.id.clone();
@@ -119,11 +121,13 @@ impl Alerting {
             self.route_imported();
         }
         self.install_tree(None);
-        moved.into_iter().for_each(|(id, receiver)| self.log.put_receiver(id, receiver));
+        for (id, receiver) in moved {
+            self.log.put_receiver(id, receiver);
+        }
         self.install_tree(new);
-        replaced
-            .into_iter()
-            .for_each(|(topic, handler, listings)| self.inherit_groups(&topic, &handler, listings));
+        for (topic, handler, listings) in replaced {
+            self.inherit_groups(&topic, &handler, listings);
+        }
     }
 
     /// An endpoint with a new name and a new address may be the same service with a rotated key, or another team. It is notified

@@ -54,13 +54,17 @@ impl Alerting {
                 self.outbox.withdraw(DeliveryId(id));
             }
         }
-        shown.iter().for_each(|(topic, state)| self.continue_foreign(topic, state));
+        for (topic, state) in shown.iter() {
+            self.continue_foreign(topic, state);
+        }
         let levels: Levels = shown
             .iter()
             .map(|(topic, state)| ((topic.clone(), state.id.as_str().into()), state.level))
             .collect();
         self.drop_withdrawn_imports(&levels);
-        levels.iter().for_each(|(key, level)| self.list_ended(key, *level));
+        for (key, level) in levels.iter() {
+            self.list_ended(key, *level);
+        }
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
             if matches!(subscription.mode, Mode::Routed(_)) {
@@ -102,7 +106,9 @@ impl Alerting {
                 );
             }
         }
-        recoveries.into_iter().for_each(|(topic, recovery)| self.replace_alert(&topic, recovery));
+        for (topic, recovery) in recoveries {
+            self.replace_alert(&topic, recovery);
+        }
     }
 
     /// Gives an existing topic and its alert node a state, without notifying anybody.

@@ -61,7 +61,8 @@ pub(super) fn plan(
     if let Some(hold) = state.tree.as_ref().and_then(|tree| tree.muted(survey.timing, context.now)) {
         return Plan::held(hold);
     }
-    let (mut holds, send_resolved) = (survey.holds(), integration.send_resolved);
+    let mut holds = survey.holds();
+    let send_resolved = integration.send_resolved;
     let plan = match survey.next(integration) {
         Some((due, Reason::Unwanted)) => context.at(due, Reason::Unwanted, || survey.forget(send_resolved)),
         Some((_, Reason::Resolved)) if survey.recoveries_wait(integration) => {
@@ -115,7 +116,9 @@ pub(crate) fn lasting_hold(state: &Alerting, key: &MemberKey, alert: &Alert, now
 }
 
 pub(crate) fn listed(key: &MemberKey, alert: &Alert, labels: TagSet) -> Listed {
-    let (annotations, level, starts) = (alert.routed_annotations(), alert.level(), alert.starts());
+    let annotations = alert.routed_annotations();
+    let level = alert.level();
+    let starts = alert.starts();
     let shown = routing::Alert { labels, annotations, level, starts, ends: None };
     let recoverable = alert.source.recoverable || !alert.source.via.is_empty();
     Listed { key: key.clone(), alert: shown, recoverable, is_confirmed: true }
@@ -188,7 +191,8 @@ impl Member<'_> {
 impl<'a> Survey<'a> {
     fn of(state: &'a Alerting, topic: &Name, key: &GroupKey, context: Context<'a>) -> Option<Survey<'a>> {
         let name = (topic.clone(), key.group.clone());
-        let (group, entry) = (state.groups.all().get(&name), state.log.get(key));
+        let group = state.groups.all().get(&name);
+        let entry = state.log.get(key);
         let listing = entry.listing.as_deref();
         let current = || state.tree.as_ref()?.timing_of(&name, &entry.listed().first()?.1);
         let logged = || listing.map(|listing| (&listing.labels, current().unwrap_or(&listing.timing)));
@@ -200,8 +204,8 @@ impl<'a> Survey<'a> {
             let id = fingerprint(&key.id, &labels);
             // An alert in several topics is held only if all of them hold it.
             if members.get(&id).is_none_or(|other| other.hold.is_some()) {
-                let (hold, listed) =
-                    (hold(state, key, alert, context.now), listing.and_then(|listing| listing.get(id)));
+                let hold = hold(state, key, alert, context.now);
+                let listed = listing.and_then(|listing| listing.get(id));
                 members.insert(id, Member { key, alert, labels, hold, listed });
             }
         }
@@ -286,7 +290,8 @@ impl<'a> Survey<'a> {
 
     /// The next thing to do. Of those that are due together, the first in this list counts.
     fn next(&self, integration: &Integration) -> Option<(Time, Reason)> {
-        let (now, send_resolved) = (self.context.now, integration.send_resolved);
+        let now = self.context.now;
+        let send_resolved = integration.send_resolved;
         // An alert whose acknowledgement was taken back pages again.
         let was_acknowledged = self.entry.incident().may_be_acknowledged();
         let is_news = |member: &&Member<'_>| {
@@ -329,7 +334,8 @@ impl<'a> Survey<'a> {
     }
 
     fn ready_at(&self, alert: &Alert) -> Time {
-        let (since, wait) = (self.context.plausible(alert.phase.since), self.timing.wait);
+        let since = self.context.plausible(alert.phase.since);
+        let wait = self.timing.wait;
         // The times of a task's events lag behind the clock, which must not shorten `group_wait`.
         let has_waited = alert.source.is_received() && alert.starts().saturating_add(wait) < since;
         if has_waited || self.notified_at().is_some() {
@@ -428,8 +434,9 @@ impl<'a> Survey<'a> {
     }
 
     fn send(&self, topic: &str, key: &GroupKey, reason: Reason) -> Action {
-        let (mut alerts, mut incident, is_received) =
-            (self.listing(), self.entry.incident(), self.is_received());
+        let mut alerts = self.listing();
+        let mut incident = self.entry.incident();
+        let is_received = self.is_received();
         if reason == Reason::Acknowledged {
             incident.acknowledgement = Acknowledgement::Sent;
             // It reports no recoveries, so they stay due.
@@ -455,7 +462,9 @@ impl<'a> Survey<'a> {
             urgency: if is_received { self.state.urgency } else { Urgency::Level },
             incident,
         };
-        let (level, time, history) = (notification.level(), notification.time, self.history(&shown));
+        let level = notification.level();
+        let time = notification.time;
+        let history = self.history(&shown);
         let previous_level =
             self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
         let mut content = Content { level, time, history, ..self.content(alerts, incident) };

@@ -25,7 +25,8 @@ pub(super) fn plan(
     key: &GroupKey,
     context: Context<'_>,
 ) -> Plan {
-    let (topic, entry) = (subscription.topic, state.log.get(key));
+    let topic = subscription.topic;
+    let entry = state.log.get(key);
     let Some(alert) = state.handler_alert(topic, key, context.now) else {
         return Plan::nothing(Reason::UpToDate);
     };
@@ -54,7 +55,8 @@ pub(super) fn plan(
 
 impl Case<'_> {
     fn catch_up(&self, has: Level) -> Plan {
-        let (alert, handler) = (self.alert, self.subscription.handler);
+        let alert = self.alert;
+        let handler = self.subscription.handler;
         if has == alert.level() {
             return self.skip(Reason::UpToDate);
         }
@@ -112,7 +114,8 @@ impl Case<'_> {
     }
 
     fn content(&self) -> Content {
-        let (level, time) = (self.alert.level(), self.alert.state.time);
+        let level = self.alert.level();
+        let time = self.alert.state.time;
         Content {
             revision: self.state.revision,
             level,
@@ -131,7 +134,8 @@ impl Case<'_> {
         if let Some(tags) = alert.pinned_tags(&self.subscription.handler.spec) {
             event.tags = tags.clone();
         }
-        let (event, content) = (Arc::new(event), self.content());
+        let event = Arc::new(event);
+        let content = self.content();
         let variant = if needs_new_key { content.history } else { alert.occurrence };
         Action::Send(Box::new(Planned { event, previous_level, variant, group: None, content }))
     }

@@ -44,7 +44,9 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
     assert_eq!(names, ["t"]);
     let mut resolve = |id: &str| {
         let alerts = vec![("t".into(), id.into(), Level::Critical)];
-        let (author, comment, limits) = (String::new(), String::new(), OutboxLimits::default());
+        let author = String::new();
+        let comment = String::new();
+        let limits = OutboxLimits::default();
         let told =
             published(member.apply(Command::Resolve { alerts, author, comment, now: 5, limits })).deliveries;
         let told =
@@ -79,7 +81,9 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
             member.publish(Event { purpose: Purpose::Restore, ..at(2, &[ANON, "t"], Level::Ok) });
         }
         let alerts = [ANON, "t"].map(|topic| (topic.into(), "e".into(), Level::Critical)).to_vec();
-        let (author, comment, limits) = (String::new(), String::new(), OutboxLimits::default());
+        let author = String::new();
+        let comment = String::new();
+        let limits = OutboxLimits::default();
         let resolve = Command::Resolve { alerts, author, comment, now: 5, limits };
         let made = published(member.apply(resolve)).deliveries;
         let topics: Vec<&str> = made.iter().map(|one| &*one.topic).collect();

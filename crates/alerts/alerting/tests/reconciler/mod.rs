@@ -49,7 +49,9 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn play(limits: OutboxLimits, steps: &[Step]) -> World {
     let mut world = World::new(limits);
-    steps.iter().for_each(|step| world.step(step));
+    for step in steps.iter() {
+        world.step(step);
+    }
     world.settle();
     world
 }
@@ -120,7 +122,8 @@ fn check_duplicates(world: &World) -> Result<(), TestCaseError> {
 #[test]
 fn every_receiver_ends_with_the_true_level() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u32>().unwrap());
-    let (cases, seed) = (number("FARAD_SEQUENCES").unwrap_or(600), number("FARAD_SEED").unwrap_or(0));
+    let cases = number("FARAD_SEQUENCES").unwrap_or(600);
+    let seed = number("FARAD_SEED").unwrap_or(0);
     let config = Config {
         cases,
         rng_seed: RngSeed::Fixed(seed.into()),
@@ -181,7 +184,9 @@ fn point(level: Level) -> Step {
 /// The levels that a receiver has of the host `a` right after the steps, and once nothing holds its alert back.
 fn stories(receiver: &str, steps: &[Step]) -> [Vec<Level>; 2] {
     let mut world = World::new(OutboxLimits::default());
-    steps.iter().chain([&Step::Deliver]).for_each(|step| world.step(step));
+    for step in steps.iter().chain([&Step::Deliver]) {
+        world.step(step);
+    }
     let during = world.story(receiver, "a");
     world.settle();
     [during, world.story(receiver, "a")]
@@ -260,7 +265,8 @@ fn backfilled_points_do_not_move_an_alert_to_an_older_level() {
 #[test]
 fn a_group_is_computed_again_from_the_alerts_of_both_sides() {
     let at = |host, level, isolated| Step::Point { host, level, isolated };
-    let (wait, isolate) = (|| Step::Wait(5 * SECOND), |outage| Step::Isolate { outage, skew: 0 });
+    let wait = || Step::Wait(5 * SECOND);
+    let isolate = |outage| Step::Isolate { outage, skew: 0 };
     let split =
         [at("b", Warning, false), wait(), isolate(false), at("a", Warning, true), at("b", Ok, false), wait()];
     let steps = [&split[..], &[Step::Rejoin, isolate(true), Step::Deliver]].concat();
@@ -336,7 +342,8 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
 fn known_after_merges(last: &[(Level, u64)]) -> Level {
     let mut side = play(OutboxLimits::default(), &[point(Critical)]).cluster;
     let state = side.member.catalog.alerting().clone();
-    let (fork, alert) = (state.revision, state.topics.latest("cpu", "a").unwrap());
+    let fork = state.revision;
+    let alert = state.topics.latest("cpu", "a").unwrap();
     let key = state.log.key("cpu", "direct", &"a".into()).unwrap();
     for (member, &(level, history)) in (2..).zip(last) {
         let sent = Some(Sent {
@@ -383,7 +390,9 @@ fn a_correction_keeps_the_time_of_its_event_and_gets_another_key() {
 #[test]
 fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     let mut world = World::new(OutboxLimits::default());
-    ["a", "b"].iter().for_each(|host| world.step(&Step::Point { host, level: Critical, isolated: false }));
+    for host in ["a", "b"].iter() {
+        world.step(&Step::Point { host, level: Critical, isolated: false });
+    }
     let side = &mut world.cluster;
     let id = side.member.catalog.deliveries().find(|one| &*one.handler.id == "direct").unwrap().id;
     side.apply(catalog::Command::DeliveryFailed { id, attempts: 1, next_at: 0, error: "429".into() });

@@ -31,7 +31,8 @@ impl Side {
 
     pub fn publish(&mut self, event: Event, now: Time) {
         let identity = model::Identity { shard: 0, index: self.member.index + 1, sequence: 0 };
-        let (events, limits) = (vec![(Arc::new(Event { identity, ..event }), self.revision)], self.limits);
+        let events = vec![(Arc::new(Event { identity, ..event }), self.revision)];
+        let limits = self.limits;
         self.apply(Command::PublishEventsOfRuns { events, now: now + self.skew, limits });
     }
 
@@ -63,7 +64,9 @@ impl Side {
 
     /// Does what is due by the clock. Returns false if there was nothing.
     pub fn run_timers(&mut self, now: Time) -> bool {
-        let (now, limits, before) = (now + self.skew, self.limits, self.member.index);
+        let now = now + self.skew;
+        let limits = self.limits;
+        let before = self.member.index;
         if self.member.catalog.rejoin_timers().any(|(_, due)| due <= now) {
             self.apply(Command::Reconcile { now, limits });
         }
@@ -81,7 +84,9 @@ impl Side {
         for delivery in failed.iter().filter(|delivery| now - delivery.created > age_max) {
             self.apply(Command::DropDelivery { id: delivery.id, reason: DropReason::Age });
         }
-        arrived.iter().for_each(|delivery| self.owner.delivered(&mut self.member, delivery.id, now));
+        for delivery in arrived.iter() {
+            self.owner.delivered(&mut self.member, delivery.id, now);
+        }
         self.owner.plan(&mut self.member, now);
         arrived
     }

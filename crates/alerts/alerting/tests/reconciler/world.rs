@@ -154,7 +154,8 @@ impl World {
 
     pub fn step(&mut self, step: &Step) {
         self.now += SECOND;
-        let (now, is_outage) = (self.now, self.is_outage);
+        let now = self.now;
+        let is_outage = self.is_outage;
         match *step {
             Step::Point { host, level, isolated } => match &mut self.isolated {
                 Some(side) if isolated || is_outage => {
@@ -181,12 +182,15 @@ impl World {
 
     /// What operators do. They reach the cluster, not an isolated member.
     fn operate(&mut self, step: &Step) {
-        let (side, now) = (&mut self.cluster, self.now);
+        let side = &mut self.cluster;
+        let now = self.now;
         let everywhere = |side: &Side, host: &str| -> Vec<(Name, Name, Level)> {
             let topics = side.member.catalog.topics().filter(|(_, topic)| topic.event(host).is_some());
             topics.map(|(name, _)| (name.clone(), host.into(), side.level("cpu", host))).collect()
         };
-        let (author, comment, limits) = (String::new(), String::new(), side.limits);
+        let author = String::new();
+        let comment = String::new();
+        let limits = side.limits;
         match *step {
             Step::Silence(host) => {
                 let matcher = host.map_or("dc=eu".to_owned(), |host| format!("host={host}"));
@@ -321,9 +325,10 @@ impl World {
         let Some(Side { member, owner: Owner { id, submitted, .. }, .. }) = self.isolated.take() else {
             return;
         };
-        let (fork, reports) =
-            (member.catalog.alerting().rejoins.fork.unwrap(), member.catalog.alerting().reports_after(0));
-        let (now, limits) = (self.now, self.cluster.limits);
+        let fork = member.catalog.alerting().rejoins.fork.unwrap();
+        let reports = member.catalog.alerting().reports_after(0);
+        let now = self.now;
+        let limits = self.cluster.limits;
         self.cluster.owner.submitted.withdrawn.extend(submitted.withdrawn);
         self.is_outage = false;
         self.cluster.apply(Command::MergeReports { member: id, fork, reports });
@@ -350,14 +355,17 @@ impl World {
 
     /// Returns false if nothing was delivered.
     fn deliver(&mut self) -> bool {
-        let (now, down) = (self.now, self.down.clone());
+        let now = self.now;
+        let down = self.down.clone();
         let mut arrived = Vec::new();
         for side in self.working_sides() {
             let member = side.owner.id;
             let made = side.deliver(|delivery| !down.contains(receiver(delivery)), now);
             arrived.extend(made.into_iter().map(|delivery| (member, delivery)));
         }
-        arrived.iter().for_each(|(member, delivery)| self.arrive(*member, delivery));
+        for (member, delivery) in arrived.iter() {
+            self.arrive(*member, delivery);
+        }
         !arrived.is_empty()
     }
 

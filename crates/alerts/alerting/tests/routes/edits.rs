@@ -29,7 +29,8 @@ fn a_late_handler_reminds_until_the_task_stops() {
 #[test]
 fn a_recovery_follows_the_deletion_of_the_route_handler() {
     for is_recreated in [false, true] {
-        let (mut story, limits) = (Story::routed(json!({})), OutboxLimits::default());
+        let mut story = Story::routed(json!({}));
+        let limits = OutboxLimits::default();
         story.level("a", Critical).until(40);
         story
             .apply(Command::DeleteHandler { topic: "cpu".into(), id: "h".into(), now: story.now, limits })

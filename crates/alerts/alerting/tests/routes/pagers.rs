@@ -7,7 +7,8 @@ use model::Level::{self, Critical, Ok, Warning};
 use serde_json::json;
 
 fn story(send_acknowledged: bool) -> Story {
-    let (mut story, mut tree) = (Story::with("route", json!({})), tree(json!({ "repeat_interval": "1d" })));
+    let mut story = Story::with("route", json!({}));
+    let mut tree = tree(json!({ "repeat_interval": "1d" }));
     tree["receivers"][0] =
         json!({ "name": "ops", "pagerduty_configs": [{ "send_acknowledged": send_acknowledged }] });
     story.apply(Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
@@ -16,7 +17,8 @@ fn story(send_acknowledged: bool) -> Story {
 
 impl Story {
     pub(super) fn acknowledge(&mut self, host: &str, level: Level) -> &mut Story {
-        let (alerts, now) = (vec![("cpu".into(), host.into(), level)], self.now);
+        let alerts = vec![("cpu".into(), host.into(), level)];
+        let now = self.now;
         self.apply(Command::Acknowledge { alerts, author: String::new(), comment: String::new(), now })
     }
 

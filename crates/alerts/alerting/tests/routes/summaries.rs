@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
     let options = |by| json!({ "by": [by], "interval": "10s", "topic": "groups" });
-    let (mut story, limits) = (Story::with("aggregate", options("dc")), OutboxLimits::default());
+    let mut story = Story::with("aggregate", options("dc"));
+    let limits = OutboxLimits::default();
     story.level("a", Critical).until(20);
     let handler = HandlerSpec::new("h", "aggregate", options("host").as_object().unwrap().clone());
     story.apply(Command::ReplaceHandler {
@@ -57,7 +58,8 @@ fn a_summary_has_the_data_of_every_event_as_in_version_3() {
         for level in [Warning, Critical, Ok] {
             story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
         }
-        let (now, limits) = (20 * SECOND, OutboxLimits::default());
+        let now = 20 * SECOND;
+        let limits = OutboxLimits::default();
         story.apply(Command::CloseWindow { topic: "cpu".into(), handler: "h".into(), now, limits });
         story.owner.plan(&mut story.member, now);
         let summary = story.member.catalog.deliveries().next().unwrap().event;
@@ -72,7 +74,8 @@ fn a_summary_stays_firing_with_an_alert_of_another_task() {
     // A shorter interval applies to the events that wait.
     let mut handler = spec("h", "aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
     handler.matching = "taskName() == 'other' OR level() != WARNING".into();
-    let (now, limits) = (story.now, OutboxLimits::default());
+    let now = story.now;
+    let limits = OutboxLimits::default();
     story.apply(Command::ReplaceHandler { topic: "cpu".into(), id: "h".into(), handler, now, limits });
     story.until(30).level("a", Ok).until(60);
     assert_eq!(story.member.catalog.alerting().topics.level("groups", "cpu dc=eu"), Warning);

@@ -115,8 +115,10 @@ fn a_routed_receiver_gets_the_recovery_that_the_other_server_has_not_sent() {
 
 #[test]
 fn what_an_isolated_member_has_withheld_after_the_end_is_sent() {
-    let (mut cluster, mut isolated) = (in_trial("post"), in_trial("post"));
-    let (fork, limits) = (cluster.member.index, Default::default());
+    let mut cluster = in_trial("post");
+    let mut isolated = in_trial("post");
+    let fork = cluster.member.index;
+    let limits = Default::default();
     isolated.apply(Command::Isolate { member: "m".into(), now: 0, limits }).level("a", Critical).until(10);
     let reports = isolated.member.catalog.alerting().reports_after(fork);
     assert_eq!(isolated.got, ["10 h +a"]);

@@ -14,7 +14,8 @@ use world::{ENDPOINTS, RECEIVED_RULE, Response, Step, World};
 
 fn step() -> impl Strategy<Value = Step> {
     use Response::*;
-    let (task, host) = (|| 0..RECEIVED_RULE, || 0..2usize);
+    let task = || 0..RECEIVED_RULE;
+    let host = || 0..2usize;
     let alert = || (0..=RECEIVED_RULE, host());
     prop_oneof![
         20 => (alert(), select(&[0, 0, 2, 3])).prop_map(|(id, level)| Step::Level(id, level)),
@@ -40,13 +41,16 @@ fn step() -> impl Strategy<Value = Step> {
 fn play(version: u32, steps: &[Step]) -> World {
     let mut world = World::new(version);
     let ending = ENDPOINTS.map(|endpoint| Step::Respond(endpoint, Response::Accept));
-    steps.iter().chain(&ending).chain([&Step::Wait(6)]).for_each(|step| world.step(step));
+    for step in steps.iter().chain(&ending).chain([&Step::Wait(6)]) {
+        world.step(step);
+    }
     world
 }
 
 fn check(version: u32, cases: u32, sequences: impl Strategy<Value = Vec<Step>>) {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u32>().unwrap());
-    let (cases, seed) = (number("FARAD_SEQUENCES").unwrap_or(cases), number("FARAD_SEED").unwrap_or(0));
+    let cases = number("FARAD_SEQUENCES").unwrap_or(cases);
+    let seed = number("FARAD_SEED").unwrap_or(0);
     let rng_seed = RngSeed::Fixed(seed.into());
     let config =
         Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
@@ -95,7 +99,10 @@ fn an_upgrade_from_version_3_repeats_nothing_loses_nothing_and_closes_what_was_o
 #[test]
 fn version_3_breaks_each_property() {
     use Step::*;
-    let (a, b, fire, wait) = ((0, 0), (0, 1), |id| Level(id, 3), || Wait(3));
+    let a = (0, 0);
+    let b = (0, 1);
+    let fire = |id| Level(id, 3);
+    let wait = || Wait(3);
     let renamed = Tree { is_renamed: true, is_reordered: false, by_host: false };
     for (property, steps) in [
         (Property::MissedPage, vec![Respond("script", Response::Refuse), fire(a)]),
@@ -116,7 +123,8 @@ fn version_3_breaks_each_property() {
 #[test]
 fn rare_sequences() {
     use Step::*;
-    let (a, b) = ((0, 0), (0, 1));
+    let a = (0, 0);
+    let b = (0, 1);
     for steps in [
         vec![Level((1, 0), 2), Level(a, 2), Wait(3), Delete(0)],
         vec![

@@ -121,7 +121,9 @@ impl World {
         ];
         world.model.endpoints = endpoints.map(|(name, endpoint)| (name.to_owned(), endpoint)).into();
         world.set_tree(false, false, false);
-        (0..RECEIVED_RULE).for_each(|rule| world.start(rule, 2));
+        for rule in 0..RECEIVED_RULE {
+            world.start(rule, 2);
+        }
         world
     }
 
@@ -137,7 +139,9 @@ impl World {
     pub fn step(&mut self, step: &Step) {
         self.model.now += 1;
         self.trace.push(format!("{} {step:?}", self.model.now));
-        let (now, author, comment) = (self.now(), String::new(), String::new());
+        let now = self.now();
+        let author = String::new();
+        let comment = String::new();
         match *step {
             Step::Level(id, level) => self.report(id, level),
             Step::Silence(host, seconds) => {
@@ -162,9 +166,9 @@ impl World {
                 self.apply(Command::Unacknowledge {
                     alerts: topics.map(|(topic, _)| (topic.clone(), name(host))).collect(),
                 });
-                (0..=RECEIVED_RULE).for_each(|rule| {
+                for rule in 0..=RECEIVED_RULE {
                     self.model.alerts.entry((rule, host)).or_default().is_acknowledged = false
-                });
+                }
             }
             Step::Resolve(id) => {
                 self.apply(Command::ResolveSelected {
@@ -205,7 +209,8 @@ impl World {
     }
 
     fn report(&mut self, id @ (rule, host): AlertId, level: u8) {
-        let (before, now) = (self.model.level(id), self.now());
+        let before = self.model.level(id);
+        let now = self.now();
         let level = if rule == RECEIVED_RULE && level > 0 { 3 } else { level };
         if before == level || self.model.stopped.contains(&rule) {
             return;
@@ -221,7 +226,8 @@ impl World {
         let mut event = Event::clone(&event(0, 0, topics, &name(host), Level::ALL[level as usize]));
         event.state.time = if rule == RECEIVED_RULE && level > 0 { begun } else { now };
         event.state.duration = event.state.time - begun;
-        let (tags, previous_level) = (TagSet::new([("host", name(host))]), Level::ALL[before as usize]);
+        let tags = TagSet::new([("host", name(host))]);
+        let previous_level = Level::ALL[before as usize];
         if rule == RECEIVED_RULE {
             let event =
                 received::event(event.state, previous_level, tags.with("alertname", &name(rule)), Vec::new());
@@ -260,7 +266,8 @@ impl World {
         if self.member.catalog.task(&id).is_none() {
             self.apply(Command::CreateTask { task: task(&id, Status::Enabled), now: self.now() });
         }
-        let (mut topics, mut renumbered) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut renumbered = Vec::new();
         if rule == 0 {
             let topic = Name::from(format!("main:0:alert{node}"));
             renumbered.push((std::mem::replace(&mut self.anonymous, topic.clone()), topic.clone()));
@@ -329,7 +336,9 @@ impl World {
         if std::mem::replace(&mut self.by_host, by_host) != by_host {
             for endpoint in self.model.endpoints.values_mut().filter(|endpoint| endpoint.is_routed) {
                 endpoint.disturbed = self.model.now;
-                endpoint.incidents.values_mut().for_each(|incident| incident.is_replaced = true);
+                for incident in endpoint.incidents.values_mut() {
+                    incident.is_replaced = true;
+                }
             }
         }
     }
@@ -384,14 +393,18 @@ impl World {
     }
 
     fn attempt(&mut self, delivery: &Delivery) -> bool {
-        let (id, endpoint, now) = (delivery.id, self.endpoint(delivery), self.now());
+        let id = delivery.id;
+        let endpoint = self.endpoint(delivery);
+        let now = self.now();
         let response = self.response(&endpoint);
         let may_have_arrived = response == Response::TimeOut;
         if response == Response::Accept || may_have_arrived {
             self.arrive(&endpoint, delivery, may_have_arrived);
         }
         self.model.endpoints.entry(endpoint).and_modify(|endpoint| endpoint.is_in_doubt |= may_have_arrived);
-        let (attempts, next_at, error) = (delivery.attempts + 1, 0, format!("{response:?}"));
+        let attempts = delivery.attempts + 1;
+        let next_at = 0;
+        let error = format!("{response:?}");
         match response {
             Response::Accept => self.owner.delivered(&mut self.member, id, now),
             _ if id.is_planned() => self.owner.planner.attempted(
@@ -411,7 +424,8 @@ impl World {
 
     /// An integration is looked up by its name in the current tree, as the deliverer does.
     fn endpoint(&self, delivery: &Delivery) -> String {
-        let (options, routes) = (&delivery.handler.options, self.member.catalog.routes().unwrap());
+        let options = &delivery.handler.options;
+        let routes = self.member.catalog.routes().unwrap();
         let routed = || {
             let integrations = routes.receivers.get(options["receiver"].as_str()?)?;
             routes.settings(integrations.iter().find(|one| one.id == delivery.handler.id)?).get("url")

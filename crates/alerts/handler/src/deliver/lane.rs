@@ -158,7 +158,8 @@ impl Lane {
         if !error.reached.is_empty() {
             // Recipients that keep failing must not hold back the alert's later events from the others.
             if state.has_successor(id) {
-                let (topic, handler) = (&*self.topic, &*self.id);
+                let topic = &*self.topic;
+                let handler = &*self.id;
                 tracing::warn!(topic, handler, err = %error, "some recipients missed a notification that a newer one replaces");
                 return state.succeeded(id, shared);
             }
@@ -217,7 +218,8 @@ impl Lane {
 }
 
 pub(super) fn log_fallback(topic: &str, spec: &HandlerSpec, refusal: &str) {
-    let (handler, kind) = (&*spec.id, &*spec.kind);
+    let handler = &*spec.id;
+    let kind = &*spec.kind;
     tracing::warn!(
         topic,
         handler,

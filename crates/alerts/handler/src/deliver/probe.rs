@@ -17,7 +17,8 @@ impl Deliverer {
         if let Some(unusable) = handler.unusable() {
             return Err(unusable.why.clone());
         }
-        let (sample, now) = (service_test::sample(), wall_clock());
+        let sample = service_test::sample();
+        let now = wall_clock();
         // The time gives each test its own idempotency key.
         let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
         let group = topic.strip_prefix(RECEIVER_PREFIX).map(|receiver| {
@@ -29,7 +30,8 @@ impl Deliverer {
                 starts: now,
                 ends: None,
             };
-            let (key, alerts) = (ID.to_owned(), vec![(AlertKey::default(), alert)]);
+            let key = ID.to_owned();
+            let alerts = vec![(AlertKey::default(), alert)];
             Arc::new(Notification {
                 receiver: receiver.into(),
                 key,
@@ -53,7 +55,8 @@ impl Deliverer {
                 ..Event::clone(&sample.event)
             },
         };
-        let (event, topic) = (Arc::new(event), topic.clone());
+        let event = Arc::new(event);
+        let topic = topic.clone();
         let delivery = Delivery { event, topic, handler: spec.clone(), created: now, group, ..sample };
         self.shared.gate.require_open()?;
         // Without the fallback, which would hide a refusal.

@@ -143,7 +143,8 @@ impl State {
     }
 
     pub fn insert(&mut self, delivery: Delivery, settings: &Settings) {
-        let (id, attempts) = (delivery.id, delivery.attempts);
+        let id = delivery.id;
+        let attempts = delivery.attempts;
         let follows_refusal = id.is_planned() && attempts > 0 && delivery.next_at == 0;
         if !id.is_planned() {
             // An outage outlasts a restart or a change of owner, and its end must still release the backlog.
@@ -398,7 +399,8 @@ impl State {
         let event = self.index.get(&id)?;
         let delivery = self.events.get_mut(event)?.front_mut().filter(|first| first.id == id)?;
         delivery.attempts = delivery.attempts.saturating_add(1);
-        let (attempts, created) = (delivery.attempts, delivery.created);
+        let attempts = delivery.attempts;
+        let created = delivery.created;
         if let Some(reason) = self.last_straw(id, error, attempts, created, settings) {
             self.remove(id);
             self.drop_report(id, reason, message);

@@ -26,7 +26,8 @@ struct Attempts {
 
 impl Attempts {
     fn start(&mut self, job: Job, turn: Option<Turn>, shared: Arc<Shared>) {
-        let (id, destination) = (job.delivery.id, job.handler.destination().cloned());
+        let id = job.delivery.id;
+        let destination = job.handler.destination().cloned();
         let task = self.tasks.spawn(async move {
             let (result, retry) = failover::attempt(&shared, job).await;
             let pause = destination.and_then(|destination| destination.record(&result, &shared.settings));
@@ -111,7 +112,8 @@ struct Place {
 
 pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
     let mut attempts = Attempts::default();
-    let (mut place, mut turn): (Option<Place>, Option<Turn>) = (None, None);
+    let mut place: Option<Place> = None;
+    let mut turn: Option<Turn> = None;
     loop {
         match lane.next(shared.closing.load(Ordering::Acquire), turn.as_ref()) {
             Step::Report(reports) => {

@@ -88,11 +88,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
         secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
+            let about = TemplateData::new(&delivery.event);
+            let state = &delivery.event.state;
             let render_all = |texts: &[Text]| -> Result<Vec<String>, DeliveryError> {
                 texts.iter().map(|text| text.render(&about)).collect()
             };
-            let (resource, event) = (resource.render(&about)?, event.render(&about)?);
+            let resource = resource.render(&about)?;
+            let event = event.render(&about)?;
             if resource.is_empty() || event.is_empty() {
                 let why = "Resource and Event are required to send an alert";
                 return Err(DeliveryError::lasting(FAILED, why));

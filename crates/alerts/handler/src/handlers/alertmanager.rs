@@ -35,14 +35,16 @@ const RENEWALS: i64 = 4;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.alertmanager.clone();
     let url = options.text_or("url", &table.url)?;
-    let (routes, links) = (services.routes.clone(), services.links());
+    let routes = services.routes.clone();
+    let links = services.links();
     Web {
         table: "alertmanager",
         enabled: table.enabled,
         tls: Tls { ca: table.ssl_ca.clone(), ..Tls::default() },
         secrets: vec![table.token.clone()],
         request: Box::new(move |delivery, _| {
-            let (event, state) = (&*delivery.event, &delivery.event.state);
+            let event = &*delivery.event;
+            let state = &delivery.event.state;
             let severities = routes.load().as_ref().map_or_else(Severities::default, |routes| routes.severities.clone());
             let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
             let firing = (state.level != Level::Ok).then(|| alert(state.level));

@@ -75,10 +75,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let app_key = options.text_or("app-key", &table.app_key)?;
     let url = options.text_or("url", &table.url)?;
     let host = Text::parse("host", &options.text("host")?)?;
-    let (primary, secondary) = (options.text("primary-property")?, options.text("secondary-property")?);
+    let primary = options.text("primary-property")?;
+    let secondary = options.text("secondary-property")?;
     let attributes = Values::parse(options.values("attributes")?)?;
     let automatic = table.auto_attributes.to_lowercase();
-    let (sends_tags, sends_fields) = (automatic.contains("tags"), automatic.contains("fields"));
+    let sends_tags = automatic.contains("tags");
+    let sends_fields = automatic.contains("fields");
     let links = services.links();
     Web {
         table: "bigpanda",
@@ -86,7 +88,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
         secrets: vec![table.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (event, state) = (&delivery.event, &delivery.event.state);
+            let event = &delivery.event;
+            let state = &delivery.event.state;
             let about = TemplateData::new(event);
             let mut body = without_empty(json!({
                 "description": clip(&state.message, DESCRIPTION_CHARS_MAX),

@@ -61,7 +61,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let title = Text::parse("embedTitle", &options.text_or("embed-title", &table.embed_title)?)?;
     let username = options.text_or("username", &table.username)?;
     let avatar = options.text_or("avatar-url", &table.avatar_url)?;
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "discord",
         enabled: table.enabled,

@@ -121,14 +121,17 @@ fn ending(status: ExitStatus) -> String {
 
 /// Feeds the program and waits for it; returns how it ended and the beginning of its output.
 async fn run(child: &mut Child, input: Vec<u8>) -> std::io::Result<(ExitStatus, Vec<u8>)> {
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
     let feed = async {
         if let Some(mut stdin) = stdin {
             // A program that does not read its input is no failure: only its exit code counts.
             let _ = stdin.write_all(&input).await;
         }
     };
-    let (mut out, mut err) = (Vec::new(), Vec::new());
+    let mut out = Vec::new();
+    let mut err = Vec::new();
     let status = {
         let listen = async { tokio::join!(capture(stdout, &mut out), capture(stderr, &mut err)) };
         let mut talk = std::pin::pin!(async { tokio::join!(feed, listen) });

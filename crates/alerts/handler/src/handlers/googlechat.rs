@@ -33,14 +33,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let webhook = options.text_or("url", &table.url)?;
     let separator = if webhook.contains('?') { '&' } else { '?' };
     let url = format!("{webhook}{separator}messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "googlechat",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![webhook],
         request: Box::new(move |delivery, retry| {
-            let (event, state) = (&delivery.event, &delivery.event.state);
+            let event = &delivery.event;
+            let state = &delivery.event.state;
             // Only cards can escape text. In a plain message, a tag could mention everybody.
             let text = Markup::Html.escape(&messages.for_attempt(event, retry), TEXT_CHARS_MAX);
             let mut widgets = vec![json!({ "textParagraph": { "text": text.replace('\n', "<br>") } })];

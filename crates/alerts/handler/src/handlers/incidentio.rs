@@ -32,7 +32,8 @@ const DESCRIPTION_CHARS_MAX: usize = 10_000;
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = &services.config.incidentio;
-    let (url, token) = (options.text_or("url", &table.url)?, options.text_or("token", &table.token)?);
+    let url = options.text_or("url", &table.url)?;
+    let token = options.text_or("token", &table.token)?;
     let links = services.links();
     Web {
         table: "incidentio",
@@ -40,7 +41,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls::default(),
         secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (event, state) = (&delivery.event, &delivery.event.state);
+            let event = &delivery.event;
+            let state = &delivery.event.state;
             let annotations = event.annotations().filter(|_| !retry.is_plain());
             let metadata: Value =
                 event.tags.iter().chain(annotations).chain([("level", state.level.name())]).collect();

@@ -38,17 +38,20 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.jira.clone();
     let project = options.text_or("project", &table.project)?;
     let transition = options.text_or("resolve-transition", &table.resolve_transition)?;
-    let (issue_type, priority) =
-        (options.text_or("issue-type", &table.issue_type)?, options.text("priority")?);
-    let (labels, custom) = (options.texts("labels")?, options.values("fields")?);
-    let (messages, links) = (services.messages.clone(), services.links());
+    let issue_type = options.text_or("issue-type", &table.issue_type)?;
+    let priority = options.text("priority")?;
+    let labels = options.texts("labels")?;
+    let custom = options.values("fields")?;
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "jira",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (state, previous) = (&delivery.event.state, delivery.previous_level);
+            let state = &delivery.event.state;
+            let previous = delivery.previous_level;
             let label = label(&state.id);
             let message = messages.with_runbook(&delivery.event, retry);
             let text = links

@@ -115,7 +115,8 @@ impl Handler for Messages {
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
-            let (id, key) = (delivery.event.state.id.as_bytes(), delivery.key());
+            let id = delivery.event.state.id.as_bytes();
+            let key = delivery.key();
             let record = Record {
                 key: Some(id.to_vec()),
                 value: Some(self.body(delivery)?),

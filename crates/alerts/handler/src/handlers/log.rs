@@ -98,7 +98,9 @@ impl Handler for Log {
             };
             let mut line = delivery.payload();
             line.push(b'\n');
-            let (path, mode, own_paths) = (self.path.clone(), self.mode, self.own_paths.clone());
+            let path = self.path.clone();
+            let mode = self.mode;
+            let own_paths = self.own_paths.clone();
             let written = tokio::task::spawn_blocking(move || {
                 let _guard = guard;
                 refuse_own(&real_path(&path), &own_paths)

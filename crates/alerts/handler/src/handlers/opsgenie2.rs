@@ -70,7 +70,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         secrets: vec![table.api_key.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let (api, alias) = (Api { url: &table.url, key: &table.api_key }, alias(&state.id));
+            let api = Api { url: &table.url, key: &table.api_key };
+            let alias = alias(&state.id);
             if state.level == Level::Ok {
                 let remark = Remark { note: summary(state, NOTE_CHARS_MAX), ..Remark::default() };
                 return api.act(&alias, &action, &remark).map(Some);

@@ -31,7 +31,8 @@ const DETAILS_CHARS_MAX: usize = 80_000;
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty.clone();
     let service_key = options.text_or("service-key", &table.service_key)?;
-    let (member_url, links) = (services.url.clone(), services.links());
+    let member_url = services.url.clone();
+    let links = services.links();
     Web {
         table: "pagerduty",
         enabled: table.enabled,

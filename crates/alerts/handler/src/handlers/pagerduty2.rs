@@ -63,7 +63,8 @@ pub(super) static KIND: Kind = Kind {
 };
 
 fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
-    let (href, texts) = (a.get::<String>(0)?, a.rest::<String>(1)?);
+    let href = a.get::<String>(0)?;
+    let texts = a.rest::<String>(1)?;
     push(links, [json!({ "href": href, "text": texts.into_iter().next().unwrap_or_default() })]);
     Ok(())
 }
@@ -71,7 +72,8 @@ fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.pagerduty2.clone();
     let routing_key = options.text_or("routing-key", &table.routing_key)?;
-    let (member_url, console) = (services.url.clone(), services.links());
+    let member_url = services.url.clone();
+    let console = services.links();
     let links = options.objects("links", ["href", "text"])?.into_iter().map(|[href, text]| {
         let text = if text.is_empty() { &href } else { &text };
         Ok((Text::parse("href", &href)?, Text::parse("text", text)?))
@@ -83,7 +85,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls::default(),
         secrets: vec![routing_key.clone()],
         request: Box::new(move |delivery, retry| {
-            let (event, state) = (&delivery.event, &delivery.event.state);
+            let event = &delivery.event;
+            let state = &delivery.event.state;
             let host = event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown");
             let mut sent = Event {
                 routing_key: routing_key.clone(),

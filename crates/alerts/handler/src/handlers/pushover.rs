@@ -61,7 +61,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let state = &delivery.event.state;
             // A notification has one URL. If another link takes it, the page goes into the message.
             let has_url = !given.url.is_empty();
-            let (runbook, page) = (delivery.event.runbook(), links.page(delivery));
+            let runbook = delivery.event.runbook();
+            let page = links.page(delivery);
             let link = runbook.map(|url| (url, "Runbook")).or(page.as_deref().map(|url| (url, LABEL)));
             let message = if has_url || runbook.is_some() || retry.is_plain() {
                 links.append(delivery, (Markup::Plain, MESSAGE_CHARS_MAX), |max| summary(state, max))

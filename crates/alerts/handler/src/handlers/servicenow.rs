@@ -76,7 +76,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         tls: Tls::default(),
         secrets: vec![password.clone()],
         request: Box::new(move |delivery, retry| {
-            let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
+            let about = TemplateData::new(&delivery.event);
+            let state = &delivery.event.state;
             let mut information = if retry.is_plain() { Map::new() } else { information.render(&about)? };
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 information.entry(FIELD).or_insert(url.into());

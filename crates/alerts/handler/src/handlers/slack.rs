@@ -52,7 +52,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let username = option("username", &table.username)?;
     let icon_emoji = option("icon-emoji", &table.icon_emoji)?;
     let channel_varies = channel.template.is_some();
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "slack",
         enabled: table.enabled,
@@ -65,7 +66,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         },
         secrets: vec![table.url.clone(), table.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (about, state) = (TemplateData::new(&delivery.event), &delivery.event.state);
+            let about = TemplateData::new(&delivery.event);
+            let state = &delivery.event.state;
             let plain = retry.is_plain();
             let is_unknown = retry
                 .refusal

@@ -74,7 +74,8 @@ fn content(event: &Event, is_plain: bool, page: Option<String>) -> Mail {
 
 /// The details of an alert node are HTML. Those of an `aggregate` or a received alert are plain text.
 fn html(event: &Event) -> String {
-    let (message, details) = (&event.state.message, &event.state.details);
+    let message = &event.state.message;
+    let details = &event.state.details;
     let text = if !event.via.is_empty() {
         details.clone()
     } else if has_no_task(event) {

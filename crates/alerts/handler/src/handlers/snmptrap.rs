@@ -53,7 +53,9 @@ pub(super) static KIND: Kind = Kind {
 
 fn add_data(list: &mut Json, a: &Args<'_>) -> Result<(), Refused> {
     a.exactly(3)?;
-    let (oid, kind, value) = (a.get::<String>(0)?, a.get::<String>(1)?, a.get::<String>(2)?);
+    let oid = a.get::<String>(0)?;
+    let kind = a.get::<String>(1)?;
+    let value = a.get::<String>(2)?;
     push(list, [json!({ "oid": oid, "type": kind, "value": value })]);
     Ok(())
 }
@@ -67,9 +69,11 @@ fn validate(options: &Map<String, Json>) -> Result<(), String> {
         return invalid("you must supply a trap Oid".into());
     }
     for data in options.get("data-list").and_then(Json::as_array).into_iter().flatten() {
-        let (oid, kind) = (text(data, "oid"), text(data, "type"));
+        let oid = text(data, "oid");
+        let kind = text(data, "type");
         if !["c", "i", "n", "s", "t"].contains(&kind.as_str()) {
-            let (kind, oid) = (tick::quote(&kind), tick::quote(&oid));
+            let kind = tick::quote(&kind);
+            let oid = tick::quote(&oid);
             return invalid(format!("unsupported data type {kind} for data entry {oid}"));
         }
     }

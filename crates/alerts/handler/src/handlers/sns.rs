@@ -38,7 +38,8 @@ pub(super) static KIND: Kind = Kind {
 
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.sns.clone();
-    let (target, subject) = (options.text_or("target", &table.target)?, options.text("subject")?);
+    let target = options.text_or("target", &table.target)?;
+    let subject = options.text("subject")?;
     let attributes = options.map("attributes")?;
     if !table.enabled {
         return disabled("sns");
@@ -67,7 +68,8 @@ impl Handler for Sns {
     }
 
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
-        let (event, state) = (&delivery.event, &delivery.event.state);
+        let event = &delivery.event;
+        let state = &delivery.event.state;
         let runbook = event.runbook().map(|url| format!("\nRunbook: {url}")).unwrap_or_default();
         let (_, chars_max) = sns::kind_of(&self.target);
         let mut attributes = self.attributes.clone();

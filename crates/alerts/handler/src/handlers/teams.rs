@@ -49,7 +49,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             )));
         }
     };
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "teams",
         enabled: table.enabled,
@@ -75,7 +76,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
 fn title(level: Level, id: &Marked) -> Marked {
     let mut title = Marked::new(Origin::Author, &format!("{}: [", level.name()));
-    id.parts().into_iter().for_each(|(origin, text)| title.push(origin, text));
+    for (origin, text) in id.parts() {
+        title.push(origin, text);
+    }
     title.push(Origin::Author, "]");
     title
 }

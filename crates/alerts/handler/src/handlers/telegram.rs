@@ -48,7 +48,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let markup = telegram::markup(&parse_mode).ok_or_else(|| {
         Error::Invalid(format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'"))
     })?;
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     let no_preview = options.flag("disable-web-page-preview")? || table.disable_web_page_preview;
     let silent = options.flag("disable-notification")? || table.disable_notification;
     Web {

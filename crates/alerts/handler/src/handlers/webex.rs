@@ -25,14 +25,16 @@ pub(super) static KIND: Kind = Kind {
 fn build(options: &Options<'_>, services: &Services) -> Built {
     let table = services.config.webex.clone();
     let room = options.text_or("room-id", &table.room_id)?;
-    let (messages, links) = (services.messages.clone(), services.links());
+    let messages = services.messages.clone();
+    let links = services.links();
     Web {
         table: "webex",
         enabled: table.enabled,
         tls: Tls::default(),
         secrets: vec![table.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let (markup, message) = (markup(retry.is_plain()), messages.with_runbook(&delivery.event, retry));
+            let markup = markup(retry.is_plain());
+            let message = messages.with_runbook(&delivery.event, retry);
             let text =
                 links.append(delivery, (markup, MESSAGE_BYTES_MAX), |max| escaped(markup, &message, max));
             Ok(Some(Message { room_id: room.clone(), text, markup }.request(&table.url, &table.token)))

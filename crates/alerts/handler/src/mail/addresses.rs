@@ -6,7 +6,8 @@ const SEPARATORS: [char; 3] = [',', ';', '\n'];
 
 /// Splits at commas, semicolons and line breaks outside of quotes and brackets, and between bare addresses.
 pub(crate) fn split(list: &str) -> Vec<String> {
-    let (mut closer, mut escaped) = (None, false);
+    let mut closer = None;
+    let mut escaped = false;
     let entries = list.split(|c: char| {
         match (closer, c) {
             _ if std::mem::take(&mut escaped) => {}
@@ -20,9 +21,12 @@ pub(crate) fn split(list: &str) -> Vec<String> {
         closer.is_none() && SEPARATORS.contains(&c)
     });
     let is_bare = |word: &str| word.contains('@') && !word.contains(['<', '"']);
-    let addresses = entries.flat_map(|entry| match entry.split_whitespace().all(is_bare) {
-        true => entry.split_whitespace().collect(),
-        false => vec![entry.trim()],
+    let addresses = entries.flat_map(|entry| {
+        if entry.split_whitespace().all(is_bare) {
+            entry.split_whitespace().collect()
+        } else {
+            vec![entry.trim()]
+        }
     });
     addresses.map(str::to_owned).collect()
 }

@@ -26,7 +26,8 @@ fn section(page: &mut String, heading: &str, variable: &str, settings: &dyn Tabl
 
 fn rows(page: &mut String, path: &str, variable: &str, table: &dyn Table) -> Result {
     for (field, setting) in table.fields().iter().zip(table.settings()) {
-        let (key, variable) = (format!("{path}{}", field.key), format!("{variable}_{}", part(field.key)));
+        let key = format!("{path}{}", field.key);
+        let variable = format!("{variable}_{}", part(field.key));
         let about = field.doc.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
         match setting.shape() {
             Shape::Plain(value) if value.is_array() => {

@@ -41,7 +41,9 @@ impl Assertion {
         if !grant.scopes.is_empty() {
             claims["scope"] = grant.scopes.join(" ").into();
         }
-        self.claims.iter().for_each(|(name, value)| claims[name] = value.clone());
+        for (name, value) in self.claims.iter() {
+            claims[name] = value.clone();
+        }
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature =
             self.signature(&signed).ok_or("client_certificate_key is not an RSA key in PEM form")?;

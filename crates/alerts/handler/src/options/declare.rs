@@ -157,7 +157,8 @@ pub(crate) fn push(option: &mut Value, items: impl IntoIterator<Item = Value>) {
 
 fn add_pair<T: args::Arg + Into<Value>>(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
     a.exactly(2)?;
-    let (name, value) = (a.get::<String>(0)?, a.get::<T>(1)?);
+    let name = a.get::<String>(0)?;
+    let value = a.get::<T>(1)?;
     option[name] = value.into();
     Ok(())
 }

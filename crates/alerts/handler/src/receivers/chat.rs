@@ -69,10 +69,8 @@ pub(super) fn teams(s: &Settings<'_>, list: &str) -> Sender {
 }
 
 pub(super) fn telegram(s: &Settings<'_>) -> Sender {
-    let (api, token) = (
-        s.url("api_url", "telegram_api_url", "https://api.telegram.org"),
-        s.required("bot_token", "telegram_bot_token"),
-    );
+    let api = s.url("api_url", "telegram_api_url", "https://api.telegram.org");
+    let token = s.required("bot_token", "telegram_bot_token");
     let url = format!("{}/bot{token}", api.trim_end_matches('/'));
     let parse_mode = s.own.text("parse_mode").unwrap_or_else(|| "HTML".to_owned());
     let markup = telegram::markup(&parse_mode).unwrap_or_else(|| {
@@ -101,8 +99,8 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
 
 pub(super) fn webex(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "webex_api_url", &tables::Webex::default().url);
-    let (room, body) =
-        (s.rendered("room_id", &s.own.required("room_id")), s.body("message", "webex.default.message"));
+    let room = s.rendered("room_id", &s.own.required("room_id"));
+    let body = s.body("message", "webex.default.message");
     let transport = s.transport();
     if transport.oauth.is_none() && transport.secrets().next().is_none() {
         s.own.warn(&[], "Webex needs a token in http_config.authorization.credentials");

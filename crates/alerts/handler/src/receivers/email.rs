@@ -17,15 +17,17 @@ use std::time::Duration;
 const STRUCTURAL: [&str; 3] = ["Content-Type", "Content-Transfer-Encoding", "MIME-Version"];
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    let (server, headers) = (server(s), s.with(s.own.section("headers")));
+    let server = server(s);
+    let headers = s.with(s.own.section("headers"));
     let title = headers.own.keys().find(|name| name.eq_ignore_ascii_case("subject")).unwrap_or("Subject");
-    let (has_text, has_html) =
-        (s.own.filled("text").is_some(), s.own.text("html").is_none_or(|html| !html.is_empty()));
+    let has_text = s.own.filled("text").is_some();
+    let has_html = s.own.text("html").is_none_or(|html| !html.is_empty());
     let from = s.required("from", "smtp_from");
     if !from.is_empty() && !from.contains(['@', '{']) {
         s.own.warn(&["from"], format_args!("{from:?} is not an e-mail address"));
     }
-    let (body, page) = (s.body("text", ""), s.html("html", "email.default.html"));
+    let body = s.body("text", "");
+    let page = s.html("html", "email.default.html");
     let mail = setting!(Mail {
         from: s.rendered("from", &from),
         to: s.template("to", &s.own.required("to")).map(|list| split_rendered(&list.unwrap_or_default())),
@@ -58,7 +60,8 @@ fn server(s: &Settings<'_>) -> Server {
     if address.is_none() && !smarthost.is_empty() {
         s.own.report(&["smarthost"], "expected HOST:PORT");
     }
-    let ((host, port), requires_tls) = (address.unwrap_or_default(), flag("require_tls").unwrap_or(true));
+    let (host, port) = address.unwrap_or_default();
+    let requires_tls = flag("require_tls").unwrap_or(true);
     let security = match flag("force_implicit_tls").unwrap_or(port == Server::IMPLICIT_TLS_PORT) {
         true => Security::Implicit,
         false if requires_tls => Security::StartTls,

@@ -18,7 +18,8 @@ pub fn read_with(
     secrets: Secrets<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Value, String> {
-    let (mut document, mut problems) = (document(text, warnings)?, Vec::new());
+    let mut document = document(text, warnings)?;
+    let mut problems = Vec::new();
     let directory = path.parent().unwrap_or(Path::new(""));
     inline_secrets(&mut document, &mut Vec::new(), secrets, &mut problems);
     if let Some(Value::Array(entries)) = document.get_mut("templates") {

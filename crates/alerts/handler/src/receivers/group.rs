@@ -39,7 +39,8 @@ pub(super) fn sample() -> Delivery {
         starts: 0,
         ends: None,
     };
-    let (key, alerts) = ("{}:{}".to_owned(), vec![(AlertKey::default(), alert)]);
+    let key = "{}:{}".to_owned();
+    let alerts = vec![(AlertKey::default(), alert)];
     let group = Notification { receiver: "sample".into(), key, labels, alerts, ..Notification::default() };
     Delivery { group: Some(Arc::new(group)), ..service_test::sample() }
 }
@@ -93,7 +94,8 @@ impl<'a> Group<'a> {
 
     /// The group with one alert that stands for all, for a receiver that may have refused the size of their list.
     pub fn summarized(&self) -> Group<'a> {
-        let (event, labels) = (&self.delivery.event, self.notification.common_labels());
+        let event = &self.delivery.event;
+        let labels = self.notification.common_labels();
         let summary = Alert::new(event, labels, TagSet::new([("summary", &event.state.message)]));
         let notification =
             Notification { alerts: vec![(AlertKey::default(), summary)], ..self.notification.clone() };

@@ -38,7 +38,8 @@ impl Service {
         s: &Settings<'_>,
         request: impl Fn(&Group<'_>) -> Result<Option<Request>, DeliveryError> + Send + Sync + 'static,
     ) -> Sender {
-        let (Service { kind, url, secrets, refusal, rules }, transport) = (self, s.transport());
+        let Service { kind, url, secrets, refusal, rules } = self;
+        let transport = s.transport();
         Sender {
             kind,
             connect: Box::new(move |services, surroundings| {
@@ -69,8 +70,10 @@ impl Settings<'_> {
 }
 
 fn headers(http: &Section<'_>) -> Vec<(String, String)> {
-    let (login, authorization) = (http.section("basic_auth"), http.section("authorization"));
-    let (user, password) = (login.text("username"), login.text("password").unwrap_or_default());
+    let login = http.section("basic_auth");
+    let authorization = http.section("authorization");
+    let user = login.text("username");
+    let password = login.text("password").unwrap_or_default();
     let scheme = authorization.filled("type").unwrap_or_else(|| "Bearer".to_owned());
     let token = authorization.filled("credentials").or(http.filled("bearer_token"));
     if user.is_some() && token.is_some() {
@@ -103,8 +106,8 @@ fn connection(section: &Section<'_>) -> Connection {
 }
 
 fn proxy(section: &Section<'_>) -> Proxy {
-    let (exceptions, named) =
-        (section.text("no_proxy").unwrap_or_default(), section.section("proxy_connect_header"));
+    let exceptions = section.text("no_proxy").unwrap_or_default();
+    let named = section.section("proxy_connect_header");
     let values = |name| named.texts(name).into_iter().flatten().map(move |value| (name.to_owned(), value));
     let headers: Vec<_> = named.keys().flat_map(values).collect();
     check_headers(section, &headers);
@@ -125,7 +128,8 @@ fn proxy(section: &Section<'_>) -> Proxy {
 
 pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
     let [ca, cert, key] = ["ca", "cert", "key"].map(|key| {
-        let (inline, path) = (section.filled(key), section.filled(&format!("{key}_file")));
+        let inline = section.filled(key);
+        let path = section.filled(&format!("{key}_file"));
         if inline.as_ref().is_some_and(|pem| pem != HIDDEN && !pem.contains("-----BEGIN")) {
             section.report(&[key], "expected text in PEM form");
         }

@@ -37,7 +37,8 @@ payload! {
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("webhook_url", "mattermost_webhook_url", "");
     let body = s.body("text", "mattermost.default.text").escaped(Markup::Chat, CHARS_MAX);
-    let (own, listed) = (attachment(s, true), s.own.sections("attachments"));
+    let own = attachment(s, true);
+    let listed = s.own.sections("attachments");
     // The integration's keys describe one attachment, unless it lists some.
     let (text, attachments) = if listed.is_empty() {
         let with_text =
@@ -89,7 +90,8 @@ fn attachment(s: &Settings<'_>, has_defaults: bool) -> Setting<Attachment> {
 
 /// Mattermost refuses the options that a priority does not have.
 fn priority(s: &Settings<'_>) -> Setting<Option<Priority>> {
-    let (requests_ack, persists) = (s.switch("requested_ack"), s.switch("persistent_notifications"));
+    let requests_ack = s.switch("requested_ack");
+    let persists = s.switch("persistent_notifications");
     s.choice("priority", &["urgent", "important", "standard"]).map(move |priority| {
         priority.map(|priority| Priority {
             priority: priority.to_owned(),

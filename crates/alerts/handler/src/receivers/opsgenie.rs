@@ -18,9 +18,10 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         s.url("api_url", "opsgenie_api_url", "https://api.opsgenie.com").trim_end_matches('/')
     );
     let secret = s.required("api_key", "opsgenie_api_key");
-    let (key, updates) = (s.rendered("api_key", &secret), s.switch("update_alerts"));
-    let (chosen, given) =
-        (s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]), s.pairs("details").unless_plain());
+    let key = s.rendered("api_key", &secret);
+    let updates = s.switch("update_alerts");
+    let chosen = s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]);
+    let given = s.pairs("details").unless_plain();
     let alert = setting!(Alert {
         entity: s.kept("entity", ""),
         message: s.summary("message", "opsgenie.default.message", Markup::Plain, MESSAGE_CHARS_MAX),
@@ -44,9 +45,11 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         actions: s.text("actions", "").map(|list| split(&list)),
     });
     Service::new("opsgenie2", &url, &[&secret]).sender(s, move |group| {
-        let (alert, key, mut requests) = (alert.get(group), key.get(group), Vec::new());
-        let (api, remark) =
-            (Api { url: &url, key: &key }, Remark { source: alert.source.clone(), ..Remark::default() });
+        let alert = alert.get(group);
+        let key = key.get(group);
+        let mut requests = Vec::new();
+        let api = Api { url: &url, key: &key };
+        let remark = Remark { source: alert.source.clone(), ..Remark::default() };
         for alias in group.incident_keys(opsgenie::alias) {
             if group.is_resolved() || group.is_acknowledgement() {
                 requests.push(api.act(

@@ -38,7 +38,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             false if group.is_resolved() => Action::Resolve,
             false => Action::Trigger,
         };
-        let (event, keys) = (event.get(group), group.incident_keys(|key| short_id(key, KEY_CHARS_MAX)));
+        let event = event.get(group);
+        let keys = group.incident_keys(|key| short_id(key, KEY_CHARS_MAX));
         let request = |incident_key| Event { action, incident_key, ..event.clone() }.request(version, &url);
         Ok(Request::sequence(keys.into_iter().map(request)))
     })
@@ -46,7 +47,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
 fn payload(s: &Settings<'_>) -> Setting<Payload> {
     let chosen = s.choice("severity", &["critical", "error", "warning", "info"]);
-    let (own_source, client) = (s.kept("source", ""), s.kept("client", "pagerduty.default.client"));
+    let own_source = s.kept("source", "");
+    let client = s.kept("client", "pagerduty.default.client");
     let source = Setting::new(move |group| {
         let given = [own_source.get(group), client.get(group)].into_iter().find(|text| !text.is_empty());
         clip(given.as_deref().unwrap_or("unknown"), TEXT_CHARS_MAX)
@@ -68,13 +70,15 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
 
 /// The group's alerts and their numbers, with the file's details. A key of the file without a value removes the default.
 fn details(s: &Settings<'_>) -> Setting<Value> {
-    let (given, written) = (s.members("details"), s.own.value("details").cloned().unwrap_or_default());
+    let given = s.members("details");
+    let written = s.own.value("details").cloned().unwrap_or_default();
     Setting::new(move |group| {
         let alerts = |is_firing| {
             let all = group.notification.alerts.iter().filter(|(_, alert)| alert.ends.is_none() == is_firing);
             all.map(|(_, alert)| alert.json()).collect::<Vec<Value>>()
         };
-        let (firing, resolved) = (alerts(true), alerts(false));
+        let firing = alerts(true);
+        let resolved = alerts(false);
         let counts = [("num_firing", firing.len().into()), ("num_resolved", resolved.len().into())];
         let defaults =
             [("firing", firing.into()), ("resolved", resolved.into())].into_iter().chain(counts.clone());

@@ -13,8 +13,10 @@ const TITLE_CHARS_MAX: usize = 250;
 const URL_CHARS_MAX: usize = 512;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    let (secret, user_key) = (s.own.required("token"), s.own.required("user_key"));
-    let (is_html, is_monospace) = (s.switch("html"), s.switch("monospace"));
+    let secret = s.own.required("token");
+    let user_key = s.own.required("user_key");
+    let is_html = s.switch("html");
+    let is_monospace = s.switch("monospace");
     if is_html && is_monospace {
         s.own.report(&["monospace"], "it cannot be combined with html");
     }

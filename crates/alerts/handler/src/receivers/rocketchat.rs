@@ -25,8 +25,8 @@ payload! {
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     s.own.ignore("link_names", "Rocket.Chat has no such option");
     let url = s.url("api_url", "rocketchat_api_url", "https://open.rocket.chat/");
-    let (token, user) =
-        (s.required("token", "rocketchat_token"), s.required("token_id", "rocketchat_token_id"));
+    let token = s.required("token", "rocketchat_token");
+    let user = s.required("token_id", "rocketchat_token_id");
     let attachment = setting!(Attachment {
         color: s.kept("color", "farad.rocketchat.color"),
         text: s.body("text", "rocketchat.default.text").escaped(Markup::Chat, CHARS_MAX).if_filled(),

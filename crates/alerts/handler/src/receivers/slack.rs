@@ -118,7 +118,9 @@ struct Posted(Arc<Mutex<HashMap<String, (String, String)>>>);
 impl Posted {
     /// A message is known again only after a success, so a new one follows an update that has failed.
     fn request(&self, group: &Group<'_>, mut message: Message, url: &str, token: &str) -> Request {
-        let (key, is_open, posted) = (group.notification.key.clone(), !group.is_resolved(), self.clone());
+        let key = group.notification.key.clone();
+        let is_open = !group.is_resolved();
+        let posted = self.clone();
         let earlier = self.0.lock().remove(&key).filter(|_| group.notification.occasion != Occasion::First);
         let mut url = url.to_owned();
         if let Some((channel, ts)) = earlier {

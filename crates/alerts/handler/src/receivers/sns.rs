@@ -26,10 +26,13 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         s.own.warn(&[], format_args!("it has several targets, of which only {} is used", keys[0]));
     }
     let key = keys.first().unwrap_or(&"topic_arn");
-    let (target, body) = (s.rendered(key, &s.own.required(key)), s.body("message", "sns.default.message"));
-    let (subject, attributes) = (s.text("subject", "sns.default.subject"), s.pairs("attributes"));
+    let target = s.rendered(key, &s.own.required(key));
+    let body = s.body("message", "sns.default.message");
+    let subject = s.text("subject", "sns.default.subject");
+    let attributes = s.pairs("attributes");
     let publication = Setting::new(move |group| {
-        let (target, level) = (target.get(group), ("level".to_owned(), group.level().name().to_owned()));
+        let target = target.get(group);
+        let level = ("level".to_owned(), group.level().name().to_owned());
         Publication {
             message: Markup::Plain.escape(&body.get(group), sns::kind_of(&target).1),
             target,
@@ -42,7 +45,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s
         .template("api_url", &s.own.text("api_url").unwrap_or_default())
         .map(|url| url.unwrap_or_default().to_url());
-    let (account, mut connection) = (Account::read(s), s.transport().connection);
+    let account = Account::read(s);
+    let mut connection = s.transport().connection;
     // The certificates in `global` are for the team's own receivers, and would not be valid for AWS.
     if s.own.value("http_config").is_none() {
         connection.tls = Tls::default();
@@ -88,7 +92,8 @@ struct Sns {
 
 impl Sns {
     fn api(&self, target: &str, url: String) -> Result<Arc<Aws>, Error> {
-        let (key, mut last) = ([sns::region(&self.account.settings.region, target)?, url], self.last.lock());
+        let key = [sns::region(&self.account.settings.region, target)?, url];
+        let mut last = self.last.lock();
         if let Some((_, api)) = last.as_ref().filter(|(known, _)| *known == key) {
             return Ok(api.clone());
         }

@@ -63,7 +63,9 @@ pub(super) fn typed(text: &Marked) -> Value {
 
 /// Escapes the values in strings. Elsewhere a value can be a number or a boolean, but adds structure only through `toJson`.
 fn as_json(text: &Marked) -> Option<String> {
-    let (mut json, mut is_in_string, mut is_escaped) = (String::new(), false, false);
+    let mut json = String::new();
+    let mut is_in_string = false;
+    let mut is_escaped = false;
     for (origin, part) in text.parts() {
         if origin == Origin::Author {
             for c in part.chars() {

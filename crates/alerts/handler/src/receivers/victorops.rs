@@ -14,10 +14,8 @@ const RESERVED: [&str; 2] = ["message_type", "entity_id"];
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "victorops_api_url", &tables::Victorops::default().url);
-    let (key, routing_key) = (
-        s.required("api_key", "victorops_api_key"),
-        s.rendered("routing_key", &s.own.required("routing_key")),
-    );
+    let key = s.required("api_key", "victorops_api_key");
+    let routing_key = s.rendered("routing_key", &s.own.required("routing_key"));
     for name in RESERVED
         .iter()
         .filter(|name| s.own.value("custom_fields").is_some_and(|fields| fields.get(name).is_some()))
@@ -48,7 +46,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             .map(|pairs| pairs.into_iter().map(|(name, value)| (name, value.into())).collect()),
     });
     Service { refusal, ..Service::new("victorops", &url, &[&key]) }.sender(s, move |group| {
-        let (message, routing_key) = (message.get(group), routing_key.get(group));
+        let message = message.get(group);
+        let routing_key = routing_key.get(group);
         let request = |entity_id| Message { entity_id, ..message.clone() }.request(&url, &key, &routing_key);
         let requests = group.incident_keys(|key| short_id(key, ID_CHARS_MAX)).into_iter().map(request);
         Ok(Request::sequence(requests.collect::<Result<Vec<_>, _>>()?))

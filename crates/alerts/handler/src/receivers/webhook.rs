@@ -13,7 +13,8 @@ use serde_json::Value;
 const INCIDENTIO_BYTES_MAX: usize = 512 << 10;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
-    let ((source, url), alerts_max) = (url(s), alerts_max(s));
+    let (source, url) = url(s);
+    let alerts_max = alerts_max(s);
     let payload =
         s.own.value("payload").map(|payload| s.structured("payload", payload, |text, _| typed(text)));
     Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
@@ -34,8 +35,9 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 }
 
 pub(super) fn incidentio(s: &Settings<'_>) -> Sender {
-    let (url, token, alerts_max) =
-        (s.url("url", "", ""), s.own.text("alert_source_token").unwrap_or_default(), alerts_max(s));
+    let url = s.url("url", "", "");
+    let token = s.own.text("alert_source_token").unwrap_or_default();
+    let alerts_max = alerts_max(s);
     Service::new("incidentio", &url, &[&url, &token]).sender(s, move |group| {
         let summary = group.is_plain().then(|| group.summarized());
         let notification = &summary.as_ref().unwrap_or(group).notification;

@@ -29,8 +29,8 @@ payload! {
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "wechat_api_url", "https://qyapi.weixin.qq.com/cgi-bin/");
-    let (secret, corporation) =
-        (s.required("api_secret", "wechat_api_secret"), s.required("corp_id", "wechat_api_corp_id"));
+    let secret = s.required("api_secret", "wechat_api_secret");
+    let corporation = s.required("corp_id", "wechat_api_corp_id");
     let (kind, markup) = match s.own.filled("message_type").as_deref() {
         None | Some("text") => ("text", Markup::Plain),
         Some("markdown") => ("markdown", Markup::MessageCard),
@@ -59,7 +59,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         if let Some(known) = &*token.lock() {
             return Ok(Some(send(known)));
         }
-        let (login, token) = (form(&[("corpid", &corporation), ("corpsecret", &secret)]), token.clone());
+        let login = form(&[("corpid", &corporation), ("corpsecret", &secret)]);
+        let token = token.clone();
         Ok(Some(Request::get(format!("{}?{login}", below(&url, &["gettoken"])?)).then(move |response| {
             let issued = response["access_token"].as_str();
             let issued =

@@ -69,7 +69,8 @@ impl Handler for Email {
     fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
         Box::pin(async move {
             let mail = (self.compose)(delivery, retry)?;
-            let (from, to) = (mail.sender()?, mail.recipients()?);
+            let from = mail.sender()?;
+            let to = mail.recipients()?;
             let chart = match self.charts.as_ref().filter(|_| mail.html.is_some()) {
                 Some(charts) => charts.png(delivery, retry).await,
                 None => None,
@@ -147,7 +148,8 @@ impl Mail {
 
     /// A wrong address does not keep the others from being notified.
     fn recipients(&self) -> Result<Vec<Mailbox>, DeliveryError> {
-        let (mut receivers, mut wrong) = (Vec::new(), Vec::new());
+        let mut receivers = Vec::new();
+        let mut wrong = Vec::new();
         for address in &self.to {
             match address.parse::<Mailbox>() {
                 Ok(receiver) => receivers.push(receiver),

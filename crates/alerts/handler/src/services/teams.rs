@@ -60,7 +60,8 @@ pub(crate) fn escaped(markup: Markup, text: &Marked) -> String {
 
 /// Keeps the lines of a text apart. A card joins them, except for those of a list.
 pub(crate) fn paragraphs(text: &str) -> String {
-    let (mut out, mut previous) = (String::new(), None);
+    let mut out = String::new();
+    let mut previous = None;
     for line in text.split('\n') {
         let is_separate = line.is_empty() || line.starts_with("- ") || previous == Some("");
         out.extend(previous.map(|_| if is_separate { "\n" } else { "\n\n" }));

@@ -83,7 +83,8 @@ impl Certificate {
             std::fs::write(&path, text).expect("it is written");
             path.to_str().expect("a path in UTF-8").to_owned()
         };
-        let (cert, key) = (file("cert", signed.cert.pem()), file("key", signed.signing_key.serialize_pem()));
+        let cert = file("cert", signed.cert.pem());
+        let key = file("key", signed.signing_key.serialize_pem());
         Certificate { _folder: folder, cert, key }
     }
 }

@@ -35,7 +35,9 @@ pub fn displayed(request: &Request) -> Result<String, &'static str> {
 
 /// Entities do not nest, and escapes work only outside of them.
 fn markdown(text: &str) -> Option<String> {
-    let (mut out, mut open, mut chars) = (String::new(), None, text.chars().peekable());
+    let mut out = String::new();
+    let mut open = None;
+    let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match (open, c) {
             (None, '\\') => out.push(chars.next_if(|next| "_*`[".contains(*next)).unwrap_or(c)),
@@ -50,7 +52,9 @@ fn markdown(text: &str) -> Option<String> {
 
 /// Without links, quotes and the special rules for code.
 fn markdown_v2(text: &str) -> Option<String> {
-    let (mut out, mut open, mut chars) = (String::new(), Vec::new(), text.chars());
+    let mut out = String::new();
+    let mut open = Vec::new();
+    let mut chars = text.chars();
     while let Some(c) = chars.next() {
         match c {
             '\\' => out.push(chars.next()?),
@@ -65,7 +69,8 @@ fn markdown_v2(text: &str) -> Option<String> {
 
 fn html(text: &str) -> Option<String> {
     let mut pieces = text.split('<');
-    let (mut out, mut open) = (pieces.next()?.to_owned(), Vec::new());
+    let mut out = pieces.next()?.to_owned();
+    let mut open = Vec::new();
     for piece in pieces {
         let (tag, rest) = piece.split_once('>')?;
         match tag.strip_prefix('/') {

@@ -32,7 +32,8 @@ pub(super) fn of_node(node: &GraphNode) -> String {
 }
 
 pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
-    let (node, readings) = (&case.task.graph.nodes[group.node], &group.readings);
+    let node = &case.task.graph.nodes[group.node];
+    let readings = &group.readings;
     let period = node.downcast::<Alert>().map_or(0, Alert::pending_period);
     let needed = duration(period);
     if let Some(since) = pending_since(case, readings) {
@@ -90,7 +91,8 @@ fn lacks_value(case: &Case<'_>, readings: &Readings) -> bool {
 
 fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak) -> Step {
     let number = |value: f32| chart::number(value.into(), chart::unit_of(title));
-    let (value, verb) = (number(peak.value), if readings.is_falling { "fell to" } else { "peaked at" });
+    let value = number(peak.value);
+    let verb = if readings.is_falling { "fell to" } else { "peaked at" };
     let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);
     let current = current.map(|now| format!(" The threshold is now {}.", number(now))).unwrap_or_default();
     let text = |time: &str| match peak.threshold {
@@ -132,15 +134,14 @@ fn unpublished(case: &Case<'_>, group: &GroupSummary, level: Level) -> Vec<Step>
         return vec![step(Stage::Condition, Some(Stop::Unknown), text)];
     }
     let topics = case.task.alerts.iter().find(|alert| *alert.node == *case.task.names[group.node]);
-    let delivery = match topics.is_some_and(|alert| alert.anonymous.is_some() || alert.named.is_some()) {
-        false => {
-            step(Stage::Delivery, Some(Stop::NoReceiver), "The alert has neither a handler nor a topic.")
-        }
-        true => step(
+    let delivery = if topics.is_some_and(|alert| alert.anonymous.is_some() || alert.named.is_some()) {
+        step(
             Stage::Delivery,
             Some(Stop::Unknown),
             "No topic shows this: the alert may be flapping, or may have been resolved by hand.",
-        ),
+        )
+    } else {
+        step(Stage::Delivery, Some(Stop::NoReceiver), "The alert has neither a handler nor a topic.")
     };
     vec![step(Stage::Condition, None, format!("It reached {}.", level.name())), delivery]
 }

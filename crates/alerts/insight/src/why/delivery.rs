@@ -100,7 +100,8 @@ impl<'a> Records<'a> {
 
     /// The firing that began closest to the time in question, in the period around it.
     pub fn nearby(&self) -> Option<Firing<'a>> {
-        let (at, period) = (self.case.at, period(self.case.at));
+        let at = self.case.at;
+        let period = period(self.case.at);
         let firings = self.changes.iter().filter(|(_, change)| change.level != Level::Ok);
         let overlaps = |change: &Change| {
             change.time < period.end && self.recovery(change).is_none_or(|end| end >= period.start)
@@ -144,13 +145,15 @@ impl<'a> Records<'a> {
     }
 
     fn past_steps(&self, number: u64, change: &Change) -> Vec<Step> {
-        let (history, mut steps) = (&self.alerting.history, Vec::new());
+        let history = &self.alerting.history;
+        let mut steps = Vec::new();
         if change.inhibited {
             steps.push(step(Stage::Delivery, Some(Stop::Held), "Another alert inhibited it."));
         } else if !change.silence.is_empty() {
             steps.push(self.silenced(&change.silence, "It was held"));
         }
-        let (was_held, lost) = (!steps.is_empty(), history.lost(number));
+        let was_held = !steps.is_empty();
+        let lost = history.lost(number);
         steps.extend(lost.iter().map(|lost| self.lost(lost)));
         let explained = self.alerting.explain(&change.id, self.now);
         for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
@@ -184,7 +187,8 @@ impl<'a> Records<'a> {
         let own = explained
             .iter()
             .filter(|one| one.alert.source.task == alert.source.task && one.alert.is_firing());
-        let (mut steps, mut has_receiver) = (Vec::<Step>::new(), false);
+        let mut steps = Vec::<Step>::new();
+        let mut has_receiver = false;
         for topic in own {
             let receivers = topic
                 .receivers
@@ -239,7 +243,8 @@ impl<'a> Records<'a> {
     /// Where the summaries of an `aggregate` handler go now.
     fn summary_step(&self, receiver: &Receiver<'_>) -> Option<Step> {
         let Role::Aggregate(aggregate) = &receiver.handler.role else { return None };
-        let (topic, health) = (&aggregate.topic, self.alerting.health(self.now));
+        let topic = &aggregate.topic;
+        let health = self.alerting.health(self.now);
         let mut own = health.iter().filter(|((of, _), _)| *of == topic);
         let failing = own.find_map(|((_, handler), health)| Some((*handler, health.error()?)));
         let (stop, rest) = match failing {
@@ -255,7 +260,8 @@ impl<'a> Records<'a> {
     }
 
     fn receiver_step(&self, topic: &Explained<'_>, receiver: &Receiver<'_>) -> Step {
-        let (spec, alert) = (&receiver.handler.spec, topic.alert);
+        let spec = &receiver.handler.spec;
+        let alert = topic.alert;
         let name = names::receiver(self.alerting, &receiver.topic, &spec.id);
         let stopped = |stop: Stop, text: String| step(Stage::Delivery, Some(stop), text);
         let has_it = |sent: &alerting::log::Sent| sent.level == alert.level() && !receiver.is_behind;

@@ -24,7 +24,8 @@ pub(super) fn stop(case: &Case<'_>, alert: usize) -> Step {
 
 /// For a group that other series keep alive: the stop if the matching series pass no `from` node.
 pub(super) fn before_shared_group(case: &Case<'_>, alert: usize) -> Option<Step> {
-    let (walk, above) = (Walk::new(case), case.task.graph.above(alert));
+    let walk = Walk::new(case);
+    let above = case.task.graph.above(alert);
     let sources = || case.task.sources.iter().filter(|source| above.contains(&source.node));
     let is_stopped = sources().all(|source| !walk.emits[source.node]);
     sources().next().filter(|_| is_stopped).map(|source| walk.stop_at_or_above(source.node))
@@ -73,7 +74,8 @@ impl<'a> Walk<'a> {
 
     fn has_input(&self, node: usize) -> bool {
         if self.source(node).is_some() {
-            let (arrived, at) = (self.arrived(node), self.case.at);
+            let arrived = self.arrived(node);
+            let at = self.case.at;
             // The task has not seen the points from before its start.
             let has_arrived =
                 !is_silent(&arrived, at, 0) && last_point(&arrived, at) >= Some(self.case.since);
@@ -117,7 +119,8 @@ impl<'a> Walk<'a> {
             .measurement
             .as_ref()
             .map_or_else(|| "such points".to_owned(), |name| format!("such points of {name}"));
-        let (case, stop) = (self.case, Some(Stop::NoPoints));
+        let case = self.case;
+        let stop = Some(Stop::NoPoints);
         match last_point(&self.arrived(source.node), case.at) {
             Some(last) => {
                 timed_step(Stage::Input, stop, last, |time| format!("No {what} have arrived since {time}."))
@@ -169,7 +172,8 @@ impl<'a> Walk<'a> {
     }
 
     fn no_output(&self, node: usize) -> Step {
-        let (name, graph_node) = (self.name(node), self.node(node));
+        let name = self.name(node);
+        let graph_node = self.node(node);
         match graph_node.kind.name {
             "query" | "queryFlux" => self.since(node, Stop::NoPoints, "The query returns no rows for it"),
             "join" => self.since(node, Stop::Waiting, "|join() finds no match for its points"),

@@ -174,7 +174,8 @@ impl Extension for Data {
             ("Values", [all]) => list(pairs(all).into_iter().map(|pair| pair.1).collect()),
             ("String", [all]) => Value::Str(joined(all).into()),
             ("Remove", [map, names]) => {
-                let (mut kept, names) = (pairs(map), strings(names)?);
+                let mut kept = pairs(map);
+                let names = strings(names)?;
                 kept.retain(|pair| !names.contains(&pair.0));
                 kept.sort_by(|one, other| one.0.cmp(&other.0));
                 Value::Map(self.arenas.labels.alloc(Labels(kept)))
@@ -196,9 +197,10 @@ pub(super) fn joined(labels: &Value<'_>) -> String {
 
 /// The result of `reReplaceAll`, in which the literal parts of the replacement are the author's.
 fn replaced(pattern: &str, replacement: &str, input: &Marked) -> Option<Marked> {
-    let (pattern, reference) =
-        (tick::re2::compile(pattern).ok()?, tick::re2::compile(r"\$(\$|\w+|\{\w+\})").ok()?);
-    let (mut marked, mut end) = (Marked::default(), 0);
+    let pattern = tick::re2::compile(pattern).ok()?;
+    let reference = tick::re2::compile(r"\$(\$|\w+|\{\w+\})").ok()?;
+    let mut marked = Marked::default();
+    let mut end = 0;
     for groups in pattern.captures_iter(input.text()) {
         let whole = groups.get(0)?;
         marked.push_part(input, end..whole.start());
@@ -256,7 +258,8 @@ fn pairs(value: &Value<'_>) -> Vec<Pair> {
 
 /// Capitalizes each word, and lowers its other letters.
 fn title(text: &str) -> String {
-    let (mut out, mut is_in_word) = (String::new(), false);
+    let mut out = String::new();
+    let mut is_in_word = false;
     for c in text.chars() {
         if is_in_word {
             out.extend(c.to_lowercase())
@@ -278,7 +281,8 @@ fn seconds(value: &Value<'_>) -> Option<f64> {
 
 /// Such as `1d 2h 3m 4s` or `1.5ms`.
 fn humanized(seconds: f64) -> String {
-    let (sign, whole) = (if seconds < 0.0 { "-" } else { "" }, seconds.abs() as u64);
+    let sign = if seconds < 0.0 { "-" } else { "" };
+    let whole = seconds.abs() as u64;
     if whole >= 60 {
         let parts =
             [(whole / 86_400, 'd'), (whole / 3600 % 24, 'h'), (whole / 60 % 60, 'm'), (whole % 60, 's')];

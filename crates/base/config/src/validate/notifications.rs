@@ -54,7 +54,8 @@ mod tests {
     use super::*;
 
     fn problems(change: impl FnOnce(&mut crate::tables::Farad)) -> String {
-        let (mut config, mut checks) = (Config::default(), Checks::default());
+        let mut config = Config::default();
+        let mut checks = Checks::default();
         change(&mut config.farad);
         check(&config, &mut checks);
         checks.problems.into_iter().map(|problem| problem.message).collect()

@@ -58,7 +58,9 @@ pub(super) fn put(column: &Column, out: &mut Vec<u8>) {
         }
         Data::Mixed(values) => {
             out.push(MIXED);
-            values.iter().for_each(|value| put_value(value, out));
+            for value in values.iter() {
+                put_value(value, out);
+            }
         }
         Data::Sparse(_) => {}
     }

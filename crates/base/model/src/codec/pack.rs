@@ -216,5 +216,7 @@ fn repeated<T: Word>(reader: &mut Reader<'_>, len: usize) -> Result<Vec<T>, Code
 }
 
 pub(super) fn put_mask_words(words: &[u64], out: &mut Vec<u8>) {
-    words.iter().for_each(|word| out.extend_from_slice(&word.to_le_bytes()));
+    for word in words.iter() {
+        out.extend_from_slice(&word.to_le_bytes());
+    }
 }

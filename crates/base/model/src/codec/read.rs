@@ -96,7 +96,9 @@ impl Decoder {
     }
 
     fn origin(&mut self, reader: &mut Reader<'_>) -> Result<Arc<Origin>, CodecError> {
-        let (db, rp, name) = (reader.text()?, reader.text()?, reader.text()?);
+        let db = reader.text()?;
+        let rp = reader.text()?;
+        let name = reader.text()?;
         let origin = Origin { db: self.name(db), rp: self.name(rp), name: self.name(name) };
         if self.origins.len() >= KEPT_MAX {
             self.origins.clear();

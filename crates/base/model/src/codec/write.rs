@@ -17,7 +17,9 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     out.extend_from_slice(&entry.first_series.to_le_bytes());
     put_len(origins.list.len(), out);
     for origin in origins.list {
-        [&origin.db, &origin.rp, &origin.name].into_iter().for_each(|text| put_text(text, out));
+        for text in [&origin.db, &origin.rp, &origin.name] {
+            put_text(text, out);
+        }
     }
     put_len(entry.new_series.len(), out);
     for (series, origin) in entry.new_series.iter().zip(of_series) {

@@ -100,7 +100,8 @@ impl Call {
 
 /// The approximate number of values in a JSON text.
 fn values(text: &[u8]) -> usize {
-    let (mut values, mut quoted) = (0, false);
+    let mut values = 0;
+    let mut quoted = false;
     let mut bytes = text.iter();
     while let Some(byte) = bytes.next() {
         match byte {

@@ -51,10 +51,12 @@ impl HeadMemory {
             let bytes = counted(heads.head) + counted(wanted);
             return if resize(&mut heads.reserved, bytes) { wanted } else { wanted.min(FREE_BYTES) };
         }
-        let (wanted, head) = (wanted.min(FREE_BYTES), heads.head);
-        match resize(&mut heads.reserved, counted(head + wanted)) {
-            true => wanted,
-            false => wanted.min((FREE_BYTES + heads.reserved[0].bytes() as usize).saturating_sub(head)),
+        let wanted = wanted.min(FREE_BYTES);
+        let head = heads.head;
+        if resize(&mut heads.reserved, counted(head + wanted)) {
+            wanted
+        } else {
+            wanted.min((FREE_BYTES + heads.reserved[0].bytes() as usize).saturating_sub(head))
         }
     }
 
@@ -116,7 +118,9 @@ fn resize(reserved: &mut [Reservation; 2], bytes: usize) -> bool {
     let before = reserved[0].bytes() as usize;
     if bytes <= before {
         if bytes < before {
-            reserved.iter_mut().for_each(|reserved| reserved.shrink(bytes));
+            for reserved in reserved.iter_mut() {
+                reserved.shrink(bytes);
+            }
         }
         return true;
     }
@@ -152,8 +156,10 @@ mod tests {
 
     #[test]
     fn long_heads_share_a_budget_and_short_ones_need_none() {
-        let (client, all) = (budget(MAX), budget(MAX));
-        let (long, short) = (HeadMemory::new(&client, &all), HeadMemory::new(&client, &all));
+        let client = budget(MAX);
+        let all = budget(MAX);
+        let long = HeadMemory::new(&client, &all);
+        let short = HeadMemory::new(&client, &all);
         assert_eq!([(); 4].map(|()| read(&long, 1 << 20)), [FREE_BYTES, FREE_BYTES, FREE_BYTES, 0]);
         assert_eq!([100, 100, MAX, 1].map(|wanted| read(&short, wanted)), [100, 100, FREE_BYTES - 200, 0]);
 
@@ -169,7 +175,8 @@ mod tests {
 
     #[test]
     fn a_client_leaves_room_for_others() {
-        let (all, one) = (budget(2 * MAX), budget(MAX));
+        let all = budget(2 * MAX);
+        let one = budget(MAX);
         let connections = [(); 8].map(|()| HeadMemory::new(&one, &all));
         for heads in &connections {
             while read(heads, MAX) > 0 {}
@@ -180,7 +187,8 @@ mod tests {
 
     #[test]
     fn idle_connections_stay_open_while_there_is_room_for_their_buffers() {
-        let (client, all) = (budget(1 << 20), budget(2 * MAX));
+        let client = budget(1 << 20);
+        let all = budget(2 * MAX);
         let connections = [(); 3].map(|()| HeadMemory::new(&client, &all));
         let answer = |heads: &HeadMemory| {
             let request = heads.begin();

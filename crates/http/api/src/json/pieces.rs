@@ -21,7 +21,8 @@ pub fn pieces<T>(
 ) -> impl Iterator<Item = Bytes> {
     let Frame { mut begin, separator, end } = frame;
     let mut items = items.into_iter();
-    let (mut first, mut ended) = (true, false);
+    let mut first = true;
+    let mut ended = false;
     from_fn(move || {
         if ended {
             return None;

@@ -66,7 +66,8 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             Content::Task(task)
         }
         (Kind::Handler, _) => {
-            let (mut document, path) = (document(handler::definition::read)?, root.join(&file.path));
+            let mut document = document(handler::definition::read)?;
+            let path = root.join(&file.path);
             let refers_to_secrets =
                 handler::definition::resolve_secrets(&mut document, Secrets::ReadFor(&path))?;
             let handler_request::Asked { spec, topic, .. } = handler_request::read(&document.values.into())?;

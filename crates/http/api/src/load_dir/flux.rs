@@ -12,7 +12,8 @@ fn find(engine: &Engine, name: &str) -> Result<Option<Arc<FluxTask>>, TaskError>
     let mut found = catalog.flux_tasks().map(|(task, _)| task).filter(|task| task.name == name);
     match (found.next(), found.next()) {
         (Some(one), Some(other)) => {
-            let (one, other) = (one.id, other.id);
+            let one = one.id;
+            let other = other.id;
             Err(TaskError::Invalid(format!(
                 "the Flux tasks {one:016x} and {other:016x} are both called {name}: delete one of them"
             )))

@@ -44,7 +44,8 @@ impl Actor {
 
 /// Says how many firing alerts a new handler matches, and whether it gets them.
 pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
-    let (catalog, topic) = (engine.catalog_in_turn(), Name::from(topic));
+    let catalog = engine.catalog_in_turn();
+    let topic = Name::from(topic);
     let handler = catalog.alerting().handler(&topic, id);
     // The others cannot catch up.
     let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;

@@ -35,7 +35,8 @@ fn no_match() -> ApiError {
 impl Actor {
     pub async fn put_silence(&self, spec: SilenceSpec) -> Result<(), ApiError> {
         self.authorize(&Method::POST, SILENCES)?;
-        let (id, matchers) = (spec.id.clone(), spec.matchers.join(" "));
+        let id = spec.id.clone();
+        let matchers = spec.matchers.join(" ");
         self.engine().put_silence(spec, self.user.as_deref()).await?;
         if let Some(user) = &self.user {
             tracing::info!(

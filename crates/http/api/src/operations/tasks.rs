@@ -28,20 +28,23 @@ impl Actor {
                 "failed to create new task during ID change: object already exists",
             ));
         }
-        let (actor, id) = (self.clone(), id.to_owned());
+        let actor = self.clone();
+        let id = id.to_owned();
         self.detached(async move { actor.engine().update_task(&id, change).await }).await
     }
 
     /// Has a task run as it is now defined. Without `reset`, unchanged nodes keep their state.
     pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, ApiError> {
         self.authorize(&Method::POST, &format!("/tasks/{id}/reload"))?;
-        let (actor, id) = (self.clone(), id.to_owned());
+        let actor = self.clone();
+        let id = id.to_owned();
         self.detached(async move { actor.engine().reload_task(&id, reset).await }).await
     }
 
     pub async fn delete_task(&self, id: &str) -> Result<(), ApiError> {
         self.authorize(&Method::DELETE, &format!("/tasks/{id}"))?;
-        let (actor, id) = (self.clone(), id.to_owned());
+        let actor = self.clone();
+        let id = id.to_owned();
         self.detached(async move { actor.engine().delete_task(&id).await }).await
     }
 
@@ -70,8 +73,10 @@ impl Actor {
                 "failed to create new template for ID change: template already exists",
             ));
         }
-        let (actor, id) = (self.clone(), id.to_owned());
-        let (new_id, script) = (given(change.id), given(change.script));
+        let actor = self.clone();
+        let id = id.to_owned();
+        let new_id = given(change.id);
+        let script = given(change.script);
         self.detached(async move { actor.engine().update_template(&id, new_id, script).await }).await
     }
 

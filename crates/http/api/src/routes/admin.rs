@@ -40,12 +40,13 @@ fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {
     let reasons = [failures, warnings].concat();
     let version = &call.server.settings.version;
     let influxdb: Vec<Value> = call.server.engine.influx_views().iter().map(influxdb).collect();
-    let state = match is_known {
-        true => json!({
+    let state = if is_known {
+        json!({
             "name": "kapacitor", "status": word, "reasons": reasons, "version": version, "influxdb": influxdb
-        }),
+        })
+    } else {
         // Load balancers have no password, and need no more.
-        false => json!({"name": "kapacitor", "status": word}),
+        json!({"name": "kapacitor", "status": word})
     };
     Reply::new(status, Content::Json, json::pretty(&state))
 }

@@ -53,7 +53,8 @@ pub async fn status(call: Call) -> Reply {
     let original = catalog
         .routes()
         .map(|routes| format!("{:#}\n", routing::secrets::for_alertmanager(&routes.document)));
-    let (original, peers) = (original.unwrap_or_default(), members.collect::<Vec<Value>>());
+    let original = original.unwrap_or_default();
+    let peers = members.collect::<Vec<Value>>();
     let uptime = i64::try_from(engine.stats().uptime.as_nanos()).unwrap_or(0);
     Reply::json(&json!({
         "cluster": {"status": if peers.is_empty() { "disabled" } else { "ready" }, "peers": peers},
@@ -102,7 +103,8 @@ fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> 
     // Each alert with the text before it.
     let mut last_group = "";
     let alerts = groups.into_iter().flat_map(move |(group, alerts)| {
-        let (labels, receiver) = (json!(show_tags(&group.labels)), json!({ "name": group.receiver }));
+        let labels = json!(show_tags(&group.labels));
+        let receiver = json!({ "name": group.receiver });
         let begin =
             format!(r#"{last_group}{{"labels":{labels},"routeLabels":{{}},"receiver":{receiver},"alerts":["#);
         last_group = "]},";
@@ -188,7 +190,8 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let matchers: Vec<Matcher> = matchers(&filters(call))?;
     let [active, silenced, inhibited] =
         ["active", "silenced", "inhibited"].map(|name| !is_excluded(call, name));
-    let (catalog, now) = (call.server.engine.catalog_in_turn(), engine::clock::wall());
+    let catalog = call.server.engine.catalog_in_turn();
+    let now = engine::clock::wall();
     let found = find(&catalog, Level::Info, |labels, alert| {
         let groups = || groups_of(catalog.alerting(), labels.topic, alert);
         matchers.iter().all(|one| one.matches(labels))
@@ -214,8 +217,9 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
 }
 
 fn show(alert: &Merged<'_>, expiry: Option<Time>, is_receiver: impl Fn(&str) -> bool, now: Time) -> Shown {
-    let (Alert { state, tags, source, annotations, .. }, alerting, topics) =
-        (alert.first(), alert.alerting, alert.topics());
+    let Alert { state, tags, source, annotations, .. } = alert.first();
+    let alerting = alert.alerting;
+    let topics = alert.topics();
     let mut groups: Vec<_> =
         alert.groups().into_iter().map(|group| ShownGroup::of_tree(alerting, group, now)).collect();
     let receivers = groups.iter().map(|group| &group.receiver).chain(&topics).cloned().collect();
@@ -290,7 +294,8 @@ impl Shown {
 
 /// The fingerprint that the alert has in notifications.
 fn routed_fingerprint(alerting: &Alerting, alert: &Alert) -> String {
-    let (labels, annotations) = (alert.routed_labels(alerting.severities()), TagSet::empty());
+    let labels = alert.routed_labels(alerting.severities());
+    let annotations = TagSet::empty();
     routing::Alert { labels, annotations, level: alert.level(), starts: alert.starts(), ends: None }
         .fingerprint()
 }

@@ -15,7 +15,9 @@ use std::collections::BTreeMap;
 pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let body = call.read_object().await?;
     let engine = &call.server.engine;
-    let (mut templates, mut refused, mut warnings) = (BTreeMap::new(), Vec::new(), Vec::new());
+    let mut templates = BTreeMap::new();
+    let mut refused = Vec::new();
+    let mut warnings = Vec::new();
     let mut note = |kind: &str, id: &str, checked: Result<Vec<String>, String>| match checked {
         Ok(found) => {
             let found =

@@ -31,7 +31,8 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
         let text = "the notification log is unavailable until the cluster version has risen; see kapacitorctl status";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text);
     }
-    let (alerting, now) = (catalog.alerting(), engine::clock::wall());
+    let alerting = catalog.alerting();
+    let now = engine::clock::wall();
     let explained = alerting.explain(id, now);
     if explained.is_empty() {
         return Reply::error(StatusCode::NOT_FOUND, &format!("no topic has the alert {id:?}"));
@@ -66,7 +67,8 @@ fn show_hold(alerting: &Alerting, explained: &Explained<'_>, hold: &Hold, now: T
         }
         Hold::Inhibited(inhibitor) => {
             let tags = inhibitor.tags.iter().map(|(name, value)| (name.to_string(), value.to_string()));
-            let (category, tags) = (Some(inhibitor.category.to_string()), Some(Entries(tags.collect())));
+            let category = Some(inhibitor.category.to_string());
+            let tags = Some(Entries(tags.collect()));
             api_types::Hold { category, tags, ..because("inhibited") }
         }
         Hold::Silenced(silence) => {

@@ -177,8 +177,10 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
 /// GET below /api/v2/tasks/
 pub async fn show(call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let (jobs, nowhere) = (call.server.jobs.clone(), request::no_url(&call));
-    let (place, filter) = (Place::of(&call)?, runs::filter(&call));
+    let jobs = call.server.jobs.clone();
+    let nowhere = request::no_url(&call);
+    let place = Place::of(&call)?;
+    let filter = runs::filter(&call);
     match place {
         Place::Task(id) => {
             let task = jobs.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
@@ -195,7 +197,8 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
 /// POST below /api/v2/tasks/: runs a task, or a run again.
 pub async fn run(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let (place, jobs) = (Place::of(&call)?, call.server.jobs.clone());
+    let place = Place::of(&call)?;
+    let jobs = call.server.jobs.clone();
     match place {
         Place::Runs(id) => runs::begin(&mut call, id).await,
         Place::Retry(id, run) => runs::retry(&jobs, id, run).await,
@@ -215,7 +218,8 @@ pub async fn update(mut call: Call) -> Result<Reply, Reply> {
 /// DELETE below /api/v2/tasks/: deletes a task, or ends a run.
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let (place, jobs) = (Place::of(&call)?, &call.server.jobs);
+    let place = Place::of(&call)?;
+    let jobs = &call.server.jobs;
     match place {
         Place::Task(id) => {
             jobs.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))?

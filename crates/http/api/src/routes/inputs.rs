@@ -102,10 +102,10 @@ pub async fn otlp(mut call: Call) -> Reply {
         (destination.db, destination.rp) = call.server.settings.opentelemetry.clone();
     }
     let is_json = call.header(CONTENT_TYPE).starts_with("application/json");
-    let (encoding, reader) = (encoding(&call), otlp_reader(&call));
-    let parse = |body: &[u8], lines: &mut Lines<'_>| match is_json {
-        true => reader.json(&utf8(body)?, lines),
-        false => reader.protobuf(body, lines),
+    let encoding = encoding(&call);
+    let reader = otlp_reader(&call);
+    let parse = |body: &[u8], lines: &mut Lines<'_>| {
+        if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
     };
     match take(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {

@@ -8,7 +8,8 @@ use crate::reply::Reply;
 
 /// GET /alerts/why
 pub async fn why(call: Call) -> Result<Reply, Reply> {
-    let (task, at) = (call.param("task"), call.param("at"));
+    let task = call.param("task");
+    let at = call.param("at");
     if task.is_empty() {
         return Err(Reply::bad_request("must provide the task's ID in the parameter task"));
     }
@@ -19,7 +20,9 @@ pub async fn why(call: Call) -> Result<Reply, Reply> {
 
 /// GET /alerts/noisy
 pub async fn noisy(call: Call) -> Result<Reply, Reply> {
-    let (selection, limit, now) = (Selection::of(&call)?, limit(&call)?, engine::clock::wall());
+    let selection = Selection::of(&call)?;
+    let limit = limit(&call)?;
+    let now = engine::clock::wall();
     let order = crate::fields::noise_order(&call.param("by"))?;
     let stop = selection.stop.unwrap_or(now);
     let period = selection.start.unwrap_or(stop.saturating_sub(insight::NOISE_PERIOD))..stop;

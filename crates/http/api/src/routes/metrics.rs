@@ -54,13 +54,17 @@ fn process(text: &mut Text) {
 fn memory_plan(text: &mut Text, plan: &MemoryPlan) {
     text.single("farad_memory_bytes", Kind::Gauge, "Memory that the server may use.", float(plan.total()));
     text.family("farad_memory_share_reserved_bytes", Kind::Gauge, "Memory that is reserved for a share.");
-    Share::ALL.iter().for_each(|(share, name)| text.sample(&[("share", name)], float(plan.reserved(*share))));
+    for (share, name) in Share::ALL.iter() {
+        text.sample(&[("share", name)], float(plan.reserved(*share)));
+    }
     text.family(
         "farad_memory_share_max_bytes",
         Kind::Gauge,
         "Size to which a share may grow while memory is free.",
     );
-    Share::ALL.iter().for_each(|(share, name)| text.sample(&[("share", name)], float(plan.max(*share))));
+    for (share, name) in Share::ALL.iter() {
+        text.sample(&[("share", name)], float(plan.max(*share)));
+    }
 }
 
 fn whole(text: &mut Text, engine: &Engine) {

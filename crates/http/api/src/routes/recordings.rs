@@ -117,7 +117,8 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
 
 /// DELETE /recordings/ID
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
+    let jobs = call.server.jobs.clone();
+    let id = call.rest(PREFIX).to_owned();
     detached(&call.server.engine, async move { jobs.delete_recording(&id).await }).await?;
     Ok(Reply::no_content())
 }

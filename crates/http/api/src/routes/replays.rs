@@ -34,7 +34,8 @@ pub async fn show(call: Call) -> Reply {
 
 fn whole(view: &ReplayView, status: StatusCode) -> Reply {
     let outcome = view.outcome().unwrap_or_default();
-    let (stats, effects) = (Some(stats(&outcome)), Some(effects(outcome.report)));
+    let stats = Some(stats(&outcome));
+    let effects = Some(effects(outcome.report));
     Reply { status, ..Reply::object(Replay { stats, effects, ..listed(view) }) }
 }
 
@@ -78,7 +79,8 @@ fn effects(report: Report) -> Effects {
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let api_types::NewReplay { id, task, recording, recording_time, clock, execute } = call.read().await?;
     let data = ReplayData::Recording(needed(recording, "recording")?);
-    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    let real_clock = is_real(&clock)?;
+    let task = needed(task, "task")?;
     begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
@@ -86,7 +88,8 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
 pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
     let BatchReplay { id, task, start, stop, recording_time, clock, execute } = call.read().await?;
     let data = range(&start, &stop).map(|(start, stop)| ReplayData::Past { start, stop })?;
-    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    let real_clock = is_real(&clock)?;
+    let task = needed(task, "task")?;
     begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
@@ -94,7 +97,8 @@ pub async fn batch(mut call: Call) -> Result<Reply, Reply> {
 pub async fn query(mut call: Call) -> Result<Reply, Reply> {
     let QueryReplay { id, task, query, cluster, recording_time, clock, execute } = call.read().await?;
     let data = ReplayData::Query { text: needed(query, "query")?, cluster };
-    let (real_clock, task) = (is_real(&clock)?, needed(task, "task")?);
+    let real_clock = is_real(&clock)?;
+    let task = needed(task, "task")?;
     begin(call, NewReplay { id, task, data, recording_time, real_clock, executes: execute }).await
 }
 
@@ -122,7 +126,8 @@ fn is_real(clock: &str) -> Result<bool, Reply> {
 
 /// DELETE /replays/ID
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
-    let (jobs, id) = (call.server.jobs.clone(), call.rest(PREFIX).to_owned());
+    let jobs = call.server.jobs.clone();
+    let id = call.rest(PREFIX).to_owned();
     detached(&call.server.engine, async move { jobs.delete_replay(&id).await }).await?;
     Ok(Reply::no_content())
 }

@@ -74,7 +74,8 @@ fn view(spec: &SilenceSpec, now: Time) -> api_types::Silence {
 /// POST /alerts/silences
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let spec = spec(call.read().await?)?;
-    let (id, actor) = (spec.id.clone(), call.into_actor());
+    let id = spec.id.clone();
+    let actor = call.into_actor();
     actor.put_silence(spec).await?;
     Ok(actor.server.cpu.acquire().await.run(|| whole(&actor.server, &id)))
 }

@@ -36,7 +36,8 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
 
 /// PATCH /tables/NAME
 pub async fn update(mut call: Call) -> Result<Reply, Reply> {
-    let (name, rows) = (call.rest(PREFIX).to_owned(), rows(call.read().await?)?);
+    let name = call.rest(PREFIX).to_owned();
+    let rows = rows(call.read().await?)?;
     call.into_actor().merge_table(&name, &rows).await?;
     Ok(Reply::no_content())
 }

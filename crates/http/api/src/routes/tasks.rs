@@ -44,7 +44,8 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
     if let Some((id, endpoint)) = rest.split_once('/') {
         return show_endpoint(call, id, endpoint).await;
     }
-    let (engine, replay) = (call.server.engine.clone(), call.param("replay-id"));
+    let engine = call.server.engine.clone();
+    let replay = call.param("replay-id");
     let view = find(&call.server.jobs, &rest, &replay).await?;
     let diagnoses = match &*call.param("diagnose") {
         _ if !replay.is_empty() => Vec::new(),

@@ -49,7 +49,8 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
 pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let new = call.read().await?;
     let actor = call.into_actor();
-    let (template, server) = (actor.create_template(new).await?, &actor.server);
+    let template = actor.create_template(new).await?;
+    let server = &actor.server;
     Ok(server.cpu.acquire().await.run(|| Reply::object(view(server, &template, false))))
 }
 
@@ -58,7 +59,8 @@ pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     let id = id(&call)?.to_owned();
     let change = call.read().await?;
     let actor = call.into_actor();
-    let ((template, tasks), server) = (actor.update_template(&id, change).await?, &actor.server);
+    let (template, tasks) = actor.update_template(&id, change).await?;
+    let server = &actor.server;
     let reloaded = Entries(tasks.iter().map(|(id, nodes)| (id.to_string(), show_reloaded(nodes))).collect());
     let permit = server.cpu.acquire().await;
     Ok(permit.run(|| Reply::object(api_types::Template { reloaded, ..view(server, &template, false) })))

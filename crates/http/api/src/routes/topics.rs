@@ -73,7 +73,8 @@ pub async fn create(call: Call) -> Result<Reply, Reply> {
 pub async fn delete(call: Call) -> Reply {
     let topic = call.rest(PREFIX);
     if let Some((topic, id)) = topic.split_once("/handlers/") {
-        let (topic, id) = (topic.to_owned(), id.to_owned());
+        let topic = topic.to_owned();
+        let id = id.to_owned();
         return call
             .into_actor()
             .delete_handler(&topic, &id)

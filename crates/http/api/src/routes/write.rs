@@ -86,7 +86,8 @@ impl Target<'_> {
 }
 
 pub async fn write(call: Call) -> Reply {
-    let (db, rp) = (call.param("db").into_owned(), call.param("rp").into_owned());
+    let db = call.param("db").into_owned();
+    let rp = call.param("rp").into_owned();
     let precision = Precision::parse(&call.param("precision"));
     write_to(call, Destination { db, rp, precision }, Dialect::Kapacitor).await
 }
@@ -101,9 +102,10 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
     let Destination { db, rp, .. } = &destination;
     let max = call.server.settings.max_body_bytes;
     let announced = call.content_length().is_some_and(|bytes| max > 0 && bytes > max);
-    let refusal = match announced {
-        true => Refusal::TooLong(max),
-        false => match take(&mut call, max, &destination, dialect).await {
+    let refusal = if announced {
+        Refusal::TooLong(max)
+    } else {
+        match take(&mut call, max, &destination, dialect).await {
             Ok(summary) => {
                 call.server.health.log_written();
                 if call.server.settings.write_tracing {
@@ -116,7 +118,7 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
                 return Reply::no_content();
             }
             Err(refusal) => refusal,
-        },
+        }
     };
     // A client that sends `Expect` waits with its body until we begin to read.
     let sent = !announced || !call.parts.headers.contains_key(EXPECT);
@@ -161,25 +163,24 @@ async fn take(
     if !db.is_empty() {
         engine.ready().await.map_err(Refusal::Write)?;
     }
-    let mut target = match db.is_empty() {
-        true => Target::Check(Box::new(Check::new(*precision))),
-        false => {
-            let mut write = engine.write(db, rp, *precision);
-            write.set_client(call.writer());
-            write.count_wait(begun.elapsed());
-            let name = call.header(IDEMPOTENCY_KEY);
-            if !name.is_empty() {
-                write.name(name);
-            }
-            let accept_partial = match dialect {
-                Dialect::Kapacitor => call.server.settings.partial_writes,
-                Dialect::InfluxDb3 { accept_partial } => accept_partial,
-            };
-            if accept_partial {
-                write.keep_valid_lines();
-            }
-            Target::Write(write)
+    let mut target = if db.is_empty() {
+        Target::Check(Box::new(Check::new(*precision)))
+    } else {
+        let mut write = engine.write(db, rp, *precision);
+        write.set_client(call.writer());
+        write.count_wait(begun.elapsed());
+        let name = call.header(IDEMPOTENCY_KEY);
+        if !name.is_empty() {
+            write.name(name);
         }
+        let accept_partial = match dialect {
+            Dialect::Kapacitor => call.server.settings.partial_writes,
+            Dialect::InfluxDb3 { accept_partial } => accept_partial,
+        };
+        if accept_partial {
+            write.keep_valid_lines();
+        }
+        Target::Write(write)
     };
     let server = call.server.clone();
     let mut points = server.body_memory.reserve();
@@ -188,9 +189,10 @@ async fn take(
         cpu: server.cpu.begin(),
         timeout: server.settings.timeouts.request_body,
     };
-    match gzip {
-        true => reader.gzip(&mut call.body).await?,
-        false => reader.plain(&mut call.body).await?,
+    if gzip {
+        reader.gzip(&mut call.body).await?;
+    } else {
+        reader.plain(&mut call.body).await?;
     }
     target.finish().await
 }

@@ -87,7 +87,8 @@ pub async fn run(
     router: axum::Router,
     mut stopped: watch::Receiver<bool>,
 ) {
-    let (pulse, heads) = (Arc::new(Pulse::default()), server.clients.heads(&client));
+    let pulse = Arc::new(Pulse::default());
+    let heads = server.clients.heads(&client);
     let opened = tokio::select! {
         () = told(&mut stopped) => return,
         opened = timeout(HANDSHAKE_MAX, incoming.open(pulse.clone(), heads.clone())) => opened,
@@ -98,11 +99,13 @@ pub async fn run(
         Ok(Err(error)) => return tracing::debug!(%peer, %error, "a connection ended before it began"),
         Err(_) => return tracing::debug!(%peer, "a TLS handshake took too long"),
     };
-    let (of_requests, shared) = (pulse.clone(), server.shared.clone());
+    let of_requests = pulse.clone();
+    let shared = server.shared.clone();
     let writes = engine::Connection::default();
     let service = service_fn(move |mut request: http::Request<_>| {
         request.extensions_mut().insert(writes.clone());
-        let (server, router) = (server.clone(), router.clone());
+        let server = server.clone();
+        let router = router.clone();
         let running = (of_requests.request(), heads.begin());
         let refusal = server.clients.refuse(&client);
         async move {

@@ -83,7 +83,9 @@ impl Connection {
         let calls = Calls::default();
         let begun = calls.clone();
         let service = service_fn(move |request: Request<Incoming>| {
-            let (server, router, call) = (server.clone(), router.clone(), begun.begin());
+            let server = server.clone();
+            let router = router.clone();
+            let call = begun.begin();
             let mut head = server.clients.heads.reserve_half();
             let bytes = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
             let refusal = (!head.grow(bytes)).then(|| {

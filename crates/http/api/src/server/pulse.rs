@@ -153,7 +153,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
             // The rest of the request is discarded, which needs no memory.
             return Pin::new(stream.get_mut()).poll_read(cx, buf);
         }
-        let (before, wanted) = (buf.filled().len(), buf.remaining());
+        let before = buf.filled().len();
+        let wanted = buf.remaining();
         let room = heads.room(wanted);
         if room == 0 && wanted > 0 {
             pulse.refused.store(true, Relaxed);
@@ -241,7 +242,8 @@ mod tests {
 
     #[test]
     fn a_head_that_trickles_is_cut() {
-        let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
+        let pulse = Arc::new(Pulse::default());
+        let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         for part in 0..10 {
             pulse.read.fetch_add(1, Relaxed);
@@ -252,7 +254,8 @@ mod tests {
 
     #[test]
     fn a_request_may_take_its_time() {
-        let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
+        let pulse = Arc::new(Pulse::default());
+        let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         let request = pulse.request();
         assert_eq!(watch.look(&pulse, after(start, 1)), None);
@@ -265,7 +268,8 @@ mod tests {
 
     #[test]
     fn requests_one_after_the_other_are_not_idle() {
-        let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
+        let pulse = Arc::new(Pulse::default());
+        let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         for second in 0..1000 {
             drop(pulse.request());
@@ -275,7 +279,8 @@ mod tests {
 
     #[test]
     fn an_answer_that_is_not_read_is_cut() {
-        let (pulse, start) = (Arc::new(Pulse::default()), Instant::now());
+        let pulse = Arc::new(Pulse::default());
+        let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         let _running = pulse.request();
         pulse.stuck.store(1, Relaxed);

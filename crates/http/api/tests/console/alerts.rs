@@ -151,7 +151,8 @@ async fn an_alert_is_handled_once_all_of_its_topics_are_silenced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_banner_names_a_receiver_that_rejects_notifications() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(400)));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::status(400));
     let handler = json!({"id": "pager", "kind": "post", "options": {"url": receiver.url()}});
     assert_eq!(
         server.post("/kapacitor/v1/alerts/topics/disk/handlers", &handler.to_string()).await.status,
@@ -169,7 +170,8 @@ async fn the_banner_names_a_receiver_that_rejects_notifications() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alert_names_the_routed_receiver_that_refused_it() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(404)));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::status(404));
     let receivers = json!([{"name": "ops", "webhook_configs": [{"url": receiver.url()}]}]);
     let tree = json!({"config": {"route": {"receiver": "ops", "group_by": ["host"], "group_wait": "0s"}, "receivers": receivers}});
     assert!(

@@ -12,7 +12,8 @@ use test_support::{until, until_async};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_ends_when_it_is_idle_and_after_its_lifetime() {
-    let (short, long) = (Duration::from_secs(3), Duration::from_secs(3600));
+    let short = Duration::from_secs(3);
+    let long = Duration::from_secs(3600);
     for (sessions, renews) in [
         (SessionLimits { idle: short, lifetime: long }, false),
         (SessionLimits { idle: long, lifetime: short }, true),
@@ -24,7 +25,8 @@ async fn a_login_ends_when_it_is_idle_and_after_its_lifetime() {
         };
         let server = Fixture::start_as(limit, None).await;
         until("the first administrator", || server.engine.catalog().user("admin").is_some()).await;
-        let (mut cookie, mut pages) = (log_in(&server, "admin", "secret").await.expect("a session"), 0);
+        let mut cookie = log_in(&server, "admin", "secret").await.expect("a session");
+        let mut pages = 0;
         until_async("the end of the session", async || {
             let page = server.send("GET", "/console/tasks", &[("Cookie", &cookie)], b"").await;
             if let Some(renewed) = page.header("Set-Cookie").filter(|_| renews) {

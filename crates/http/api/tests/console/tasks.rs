@@ -178,7 +178,8 @@ async fn every_template_of_the_library_becomes_a_running_task() {
         assert_has(&server.get(&source).await, &["name=\"var.topic\" value=\"alerts\""]);
         let values = "set=yes&var.value=used_percent&var.field=used_percent&var.warn=1&var.crit=2&group=host";
         let page = format!("{source}&{values}&to=post&url=http://127.0.0.1:1/");
-        let (script, id) = (script_of(&server.get(&page).await), format!("m_{name}"));
+        let script = script_of(&server.get(&page).await);
+        let id = format!("m_{name}");
         assert!(
             script.contains("var measurement = 'm'") && script.contains("var groups = ['host']"),
             "{script}"
@@ -284,7 +285,8 @@ async fn a_task_that_fails_on_every_point_is_listed_first_as_failed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queued_notifications_have_an_age_whoever_delivers_them() {
-    let (server, receiver) = (Fixture::start(0).await, http::Server::start(|_| http::Response::status(503)));
+    let server = Fixture::start(0).await;
+    let receiver = http::Server::start(|_| http::Response::status(503));
     // No deliverer has the queue of an aggregate, as none on this member has those of other members' topics.
     for handler in [
         json!({"id": "down", "kind": "post", "options": {"url": receiver.url()}}),
@@ -339,7 +341,8 @@ async fn a_change_is_tried_and_not_saved() {
         let sent = [("script", script), ("data", data), ("zone", "Asia/Tokyo"), ("do", "try")];
         send_form(&server, "/console/tasks/t", &[], &sent).await.text().to_owned()
     };
-    let (changed, data) = (busy_above("2"), "recording:r1");
+    let changed = busy_above("2");
+    let data = "recording:r1";
     let tried = send(&changed, data).await;
     let parts = [
         "1 alert appears",

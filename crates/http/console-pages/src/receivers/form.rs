@@ -108,7 +108,9 @@ fn fields(all: &[Field], is_open: bool) -> Markup {
 }
 
 pub(crate) fn field(field: &Field) -> Markup {
-    let (name, about, list) = (&field.name, format!("about-{}", field.name), format!("list-{}", field.name));
+    let name = &field.name;
+    let about = format!("about-{}", field.name);
+    let list = format!("list-{}", field.name);
     let invalid = field.is_withheld.then_some("true");
     html! {
         label { (field.label)
@@ -150,7 +152,8 @@ pub(crate) fn field(field: &Field) -> Markup {
 
 /// A description from the manual, with its code marked and its links reduced to their text.
 fn described(markdown: &str) -> Markup {
-    let (mut text, mut rest) = (String::new(), markdown);
+    let mut text = String::new();
+    let mut rest = markdown;
     while let Some((before, after)) = rest.split_once("](") {
         let (prose, label) = before.rsplit_once('[').unwrap_or((before, ""));
         text.extend([prose, label]);

@@ -94,8 +94,10 @@ impl Variable {
     }
 
     fn input(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
-        let (name, text) = (self.parameter(), self.text(query));
-        let (invalid, about) = (errors.invalid(&name), format!("about-{}", self.name));
+        let name = self.parameter();
+        let text = self.text(query);
+        let invalid = errors.invalid(&name);
+        let about = format!("about-{}", self.name);
         let is_required = self.default.is_none();
         // An expression without a default is the value to watch, which is usually one field.
         let suggests = is_required && self.kind == ValueType::Lambda;
@@ -140,7 +142,8 @@ impl Template {
 
     /// The script ends with its alert node, as all templates do.
     pub fn rule(&self, measurement: &Measurement, query: &Query, errors: &mut Errors) -> Rule {
-        let (mut script, mut copied) = (measurement.dbrps(), 0);
+        let mut script = measurement.dbrps();
+        let mut copied = 0;
         for variable in &self.variables {
             match variable.literal(measurement, query) {
                 Ok(literal) => {
@@ -179,9 +182,12 @@ impl Template {
         let (advanced, basic): (Vec<_>, Vec<_>) = own.partition(|one| ADVANCED.contains(&&*one.name));
         let is_changed = |one: &&Variable| one.text(query) != one.default.as_ref().map(as_typed);
         let usual = self.usual_groups(measurement);
-        let is_grouped = |tag: &str| match is_sent(query) {
-            true => query.all("group").any(|one| one == tag),
-            false => usual.is_empty() || usual.iter().any(|one| one == tag),
+        let is_grouped = |tag: &str| {
+            if is_sent(query) {
+                query.all("group").any(|one| one == tag)
+            } else {
+                usual.is_empty() || usual.iter().any(|one| one == tag)
+            }
         };
         html! {
             input type="hidden" name="rule" value=(self.name);

@@ -30,7 +30,8 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         "" => measurement.task_id(field),
         id => id.to_owned(),
     };
-    let (operator, groups) = (operator(last, query), groups(query));
+    let operator = operator(last, query);
+    let groups = groups(query);
     let group = if groups.is_empty() { groups } else { format!("\n        .groupBy({groups})") };
     let message = format!(
         "{{{{ .ID }}}} is {{{{ .Level }}}}: {} is {{{{ index .Fields {} }}}}",

@@ -23,9 +23,10 @@ pub fn groups(plots: &[Plot]) -> Vec<&str> {
 /// Without `chosen` groups, a chart has those with the worst alerts and the highest values.
 fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
     let mut names = plot.ranked();
-    match chosen.is_empty() {
-        true => names.truncate(COLORS),
-        false => names.retain(|name| name.is_empty() || chosen.iter().any(|one| one == name)),
+    if chosen.is_empty() {
+        names.truncate(COLORS);
+    } else {
+        names.retain(|name| name.is_empty() || chosen.iter().any(|one| one == name));
     }
     // A group keeps its color when its rank changes.
     names.sort_unstable();

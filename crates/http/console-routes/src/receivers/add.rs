@@ -44,7 +44,9 @@ fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
 
 pub fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
     let mut all = all_declared(sort, kind);
-    all.iter_mut().for_each(|one| one.is_advanced = essentials::is_advanced(kind.name, sort, one.name));
+    for one in all.iter_mut() {
+        one.is_advanced = essentials::is_advanced(kind.name, sort, one.name);
+    }
     all
 }
 

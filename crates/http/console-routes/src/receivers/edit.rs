@@ -38,7 +38,8 @@ impl Form {
     fn of(server: &Server, entry: &Entry) -> Option<Form> {
         match &entry.target {
             Target::Handler { handler, .. } if handler.defined => {
-                let (spec, shown) = (&handler.spec, handler::shown_options(&handler.spec));
+                let spec = &handler.spec;
+                let shown = handler::shown_options(&handler.spec);
                 let declared = add::declared(Sort::Handler, kind_of(spec)?);
                 let value = |name: &str| {
                     shown.iter().find(|(key, _)| is_key_of(spec, name, key)).map(|(_, value)| value.clone())
@@ -81,13 +82,15 @@ pub fn show(
         .into_iter()
         .chain(form.declared.iter().map(|one| one.edited_field(typed, &form.saved)))
         .collect();
-    let (address, revision) = (receiver.address.unwrap_or_default(), form.revision());
+    let address = receiver.address.unwrap_or_default();
+    let revision = form.revision();
     let content = console_pages::receivers::edit(&receiver.name, &address, &revision, &all, why.as_deref());
     Ok(Page::new(Place::Receivers, &receiver.name, content))
 }
 
 pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
-    let (server, asked) = (&sent.server, &sent.asked);
+    let server = &sent.server;
+    let asked = &sent.asked;
     let form = Form::of(server, entry).ok_or_else(not_editable)?;
     if sent.form.get("revision") != form.revision() {
         return Ok(
@@ -132,7 +135,9 @@ async fn save_handler(
 }
 
 async fn save_service(sent: &Sent, service: &Service, changes: fields::Changes) -> Result<(), ApiError> {
-    let (mut set, mut delete, before) = (Vec::new(), Vec::new(), service.settings(&sent.server));
+    let mut set = Vec::new();
+    let mut delete = Vec::new();
+    let before = service.settings(&sent.server);
     for (name, value) in changes {
         let Some(value) = value else {
             delete.push(name.to_owned());

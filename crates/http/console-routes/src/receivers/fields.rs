@@ -38,11 +38,12 @@ impl Declared {
             _ => OptionKind::Text,
         };
         let about = field.doc.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        let hide: fn(&Value) -> Value = match field.redacted {
-            true => |_| Value::Null,
-            false => |value| {
+        let hide: fn(&Value) -> Value = if field.redacted {
+            |_| Value::Null
+        } else {
+            |value| {
                 value.as_str().map_or_else(|| value.clone(), |url| config::replace_password(url, "").into())
-            },
+            }
         };
         Declared { hide: Some(hide), ..Declared::new(field.option(), kind, &about) }
     }

@@ -31,7 +31,8 @@ fn is_enabled(element: &Shown) -> bool {
 
 /// The services that an operator has configured and enabled.
 pub fn enabled(config: &Config) -> Vec<Service> {
-    let (sections, examples) = (config.shown(), Config::default().shown());
+    let sections = config.shown();
+    let examples = Config::default().shown();
     let mut services = Vec::new();
     for &kind in KINDS {
         let Some(elements) = sections.get(kind.table) else { continue };
@@ -173,7 +174,8 @@ impl Service {
 
     /// Removes an element that the API has added. Any other service is disabled, and loses its overrides.
     pub async fn delete(&self, sent: &Sent) -> Result<(), ApiError> {
-        let (actor, section) = (&sent.actor, self.kind.table);
+        let actor = &sent.actor;
+        let section = self.kind.table;
         if self.element_key.is_some() {
             let removal = Change { remove: Some(vec![self.name.clone()]), ..Change::default() };
             match actor.change_config(section, None, removal).await {

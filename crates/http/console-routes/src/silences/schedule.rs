@@ -57,11 +57,13 @@ pub fn read(form: &Query, stored: Option<&SilenceSpec>) -> Result<NewSilence, St
         let invalid = || format!("{} is not a date and time such as 2026-12-24T18:00", tick::quote(text));
         unchanged.or_else(parsed).map(rfc3339).ok_or_else(invalid)
     };
-    let (end, duration) = (time("end", stored.map(end_of))?, form.get("duration").replace(' ', ""));
+    let end = time("end", stored.map(end_of))?;
+    let duration = form.get("duration").replace(' ', "");
     if end.is_empty() == duration.is_empty() {
         return Err("Enter either a duration or an end time.".to_owned());
     }
-    let (every, until) = (form.get("every"), time("until", stored.map(|spec| spec.until))?);
+    let every = form.get("every");
+    let until = time("until", stored.map(|spec| spec.until))?;
     if every.is_empty() && !until.is_empty() {
         return Err("Choose how often the silence repeats, or clear \"Stop repeating\".".to_owned());
     }

@@ -62,7 +62,8 @@ fn column_types(table: &Table) -> BTreeMap<&str, &Value> {
 impl Edits {
     /// `table` is the current content. The error is for a form that no page has produced.
     pub fn read(form: &Query, table: &Table) -> Result<Edits, Reply> {
-        let (mut edits, types) = (Edits::default(), column_types(table));
+        let mut edits = Edits::default();
+        let types = column_types(table);
         for text in form.all("delete") {
             let (row, _): (String, u64) = token(text)?;
             if table.contains_key(&row) && row_token(table, &row) != text {
@@ -91,7 +92,8 @@ impl Edits {
                     return Ok(value);
                 }
                 let change = if now.is_empty() { "deleted".to_owned() } else { format!("changed to {now}") };
-                let (row, key) = (quote(&row), quote(&key));
+                let row = quote(&row);
+                let key = quote(&key);
                 Err(format!(
                     "{key} of {row} was {change} since you opened the table. Save again to use your value."
                 ))

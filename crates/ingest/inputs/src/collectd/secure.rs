@@ -100,7 +100,9 @@ impl Users {
         let mut plain = encrypted.to_vec();
         for chunk in plain.chunks_mut(block.len()) {
             cipher.encrypt_block(Block::from_mut_slice(&mut block));
-            chunk.iter_mut().zip(block).for_each(|(byte, key)| *byte ^= key);
+            for (byte, key) in chunk.iter_mut().zip(block) {
+                *byte ^= key;
+            }
         }
         let content = plain.split_off(digest::SHA1_OUTPUT_LEN);
         if digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &content).as_ref() != plain {

@@ -37,7 +37,8 @@ pub fn protobuf_answer(written: &Written) -> Vec<u8> {
 
 /// The answer in JSON.
 pub fn json_answer(written: &Written) -> String {
-    let (rejected, why) = (written.rejected.to_string(), &written.rejection);
+    let rejected = written.rejected.to_string();
+    let why = &written.rejection;
     match written.rejected {
         0 => "{}".to_owned(),
         _ => json!({"partialSuccess": {"rejectedDataPoints": rejected, "errorMessage": why}}).to_string(),

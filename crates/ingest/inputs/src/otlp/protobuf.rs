@@ -100,7 +100,8 @@ fn write_metric(metric: &[u8], above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
 }
 
 fn kind_of_sum(sum: &[u8]) -> Result<Kind, Error> {
-    let (mut aggregation, mut is_monotonic) = (0, false);
+    let mut aggregation = 0;
+    let mut is_monotonic = false;
     for field in Message(sum) {
         match field? {
             (2, Wire::Varint(number)) => aggregation = number,

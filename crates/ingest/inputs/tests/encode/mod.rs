@@ -178,7 +178,9 @@ fn encode(message: &str, value: &Value) -> Vec<u8> {
             fields(message).iter().find(|(known, ..)| known == name).expect("a known field");
         match value {
             Value::Array(values) if !matches!(kind, PackedVarint | PackedFixed64 | PackedDouble) => {
-                values.iter().for_each(|value| one(&mut out, *number, *kind, value));
+                for value in values.iter() {
+                    one(&mut out, *number, *kind, value);
+                }
             }
             value => one(&mut out, *number, *kind, value),
         }

@@ -26,7 +26,8 @@ pub async fn pages<T: AsRef<str>, F>(first: String, read: impl Fn(String) -> F) 
 where
     F: Future<Output = Result<(Vec<T>, String), String>>,
 {
-    let (mut all, mut page) = (Vec::new(), first);
+    let mut all = Vec::new();
+    let mut page = first;
     for _ in 0..PAGES_MAX {
         let (addresses, next) = read(page).await?;
         add(&mut all, addresses)?;

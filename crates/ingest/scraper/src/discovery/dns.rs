@@ -200,7 +200,8 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
         3 => return Some(Ok(Vec::new())),
         code => return Some(Err(io::Error::other(format!("the name server returned error {code}")))),
     }
-    let (questions, records) = (number(4)?, number(6)?);
+    let questions = number(4)?;
+    let records = number(6)?;
     let mut at = 12;
     for _ in 0..questions {
         at = name(answer, at)?.1 + 4;
@@ -208,7 +209,8 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
     let mut targets = Vec::new();
     for _ in 0..records {
         at = name(answer, at)?.1;
-        let (kind, length) = (number(at)?, number(at + 8)?);
+        let kind = number(at)?;
+        let length = number(at + 8)?;
         let data = at + 10;
         if kind == SRV {
             let (host, _) = name(answer, data + 6)?;
@@ -221,7 +223,8 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
 
 /// Reads a name, parts of which may stand elsewhere. Returns it with the place behind it.
 fn name(answer: &[u8], mut at: usize) -> Option<(String, usize)> {
-    let (mut labels, mut end) = (Vec::new(), None);
+    let mut labels = Vec::new();
+    let mut end = None;
     // A name has at most 127 labels. More are a circle.
     for _ in 0..256 {
         match usize::from(*answer.get(at)?) {

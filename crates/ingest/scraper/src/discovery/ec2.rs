@@ -115,7 +115,8 @@ mod tests {
         <Message>You are not authorized to perform this operation.</Message></Error></Errors></Response>";
 
     async fn look(url: String, access_key: &str) -> Result<Vec<String>, String> {
-        let (access_key, secret_key) = (access_key.to_owned(), "hidden".to_owned());
+        let access_key = access_key.to_owned();
+        let secret_key = "hidden".to_owned();
         let table = Ec2 { region: "eu-west-1".into(), access_key, secret_key, port: 9100, ..Ec2::default() };
         let environment = move |name: &str| (name == "AWS_ENDPOINT_URL_EC2").then(|| url.clone());
         find(Arc::new(Region::new(&table, Box::new(environment)).expect("a client"))).await

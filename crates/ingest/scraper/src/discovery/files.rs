@@ -49,7 +49,8 @@ async fn find(files: Arc<Files>) -> Result<Vec<Target>, String> {
 
 /// Reads all files. One that cannot be read may be half written: it keeps the targets that it had.
 fn read_all(patterns: &[String], known: &Known) -> Known {
-    let (mut found, mut room) = (Known::new(), TARGETS_BYTES_MAX);
+    let mut found = Known::new();
+    let mut room = TARGETS_BYTES_MAX;
     for pattern in patterns {
         let paths = paths(Path::new(pattern)).unwrap_or_else(|error| {
             tracing::warn!(pattern, %error, "cannot look for files with targets");
@@ -83,9 +84,10 @@ fn read(path: &Path, room: &mut usize) -> io::Result<Vec<Target>> {
 }
 
 fn parse(path: &Path, text: &str) -> Result<Vec<Group>, String> {
-    match path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
-        true => files::json::parse(text).map_err(|error| error.to_string()),
-        false => files::yaml::parse(text).map_err(|error| error.to_string()),
+    if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
+        files::json::parse(text).map_err(|error| error.to_string())
+    } else {
+        files::yaml::parse(text).map_err(|error| error.to_string())
     }
 }
 
@@ -131,7 +133,8 @@ mod tests {
         ] {
             for bytes in [text.as_bytes().to_vec(), text.encode_utf16().flat_map(u16::to_le_bytes).collect()]
             {
-                let (path, mut room) = (folder.path().join(name), TARGETS_BYTES_MAX);
+                let path = folder.path().join(name);
+                let mut room = TARGETS_BYTES_MAX;
                 fs::write(&path, bytes).expect("written");
                 let targets = read(&path, &mut room).expect(name);
                 assert_eq!((&*targets[0].address, &*targets[0].labels["rack"]), ("web", "007"), "{name}");

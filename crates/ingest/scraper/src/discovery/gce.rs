@@ -181,7 +181,8 @@ mod tests {
 
     fn account(url: &str) -> Account {
         let private_key = format!("-----BEGIN PRIVATE KEY-----\n{KEY}\n-----END PRIVATE KEY-----\n");
-        let (client_email, private_key_id) = ("farad@shop.iam".to_owned(), "k1".to_owned());
+        let client_email = "farad@shop.iam".to_owned();
+        let private_key_id = "k1".to_owned();
         Account { client_email, private_key_id, private_key, token_uri: format!("{url}/token") }
     }
 

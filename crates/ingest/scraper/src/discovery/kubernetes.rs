@@ -44,13 +44,12 @@ pub fn discoverer(table: &Kubernetes, detail: Detail) -> Result<Discoverer, Stri
 }
 
 async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
-    let token = match api.table.in_cluster {
+    let token = if api.table.in_cluster {
         // It changes while the pod runs.
-        true => {
-            let token = files::read_text(format!("{SERVICE_ACCOUNT}/token"), files::BYTES_MAX);
-            token.map_err(|error| format!("cannot read {SERVICE_ACCOUNT}/token: {error}"))?
-        }
-        false => api.table.token.clone(),
+        let token = files::read_text(format!("{SERVICE_ACCOUNT}/token"), files::BYTES_MAX);
+        token.map_err(|error| format!("cannot read {SERVICE_ACCOUNT}/token: {error}"))?
+    } else {
+        api.table.token.clone()
     };
     let mut last = "kubernetes.api-servers is empty".to_owned();
     for server in &api.servers {

@@ -72,7 +72,9 @@ async fn in_time<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> R
 
 impl Tree {
     async fn read(&self, mut session: Session) -> Result<Vec<String>> {
-        let (mut targets, mut nodes, mut at) = (Vec::new(), self.paths.clone(), 0);
+        let mut targets = Vec::new();
+        let mut nodes = self.paths.clone();
+        let mut at = 0;
         while let Some(path) = nodes.get(at).cloned() {
             at += 1;
             let Some((data, children)) = in_time(self.timeout, session.node(&path)).await? else {
@@ -83,7 +85,8 @@ impl Tree {
                 continue;
             };
             targets.extend((self.parse)(text(&mut &*data).unwrap_or_default()));
-            let (parent, mut children) = (path.trim_end_matches('/'), children.get(4..).unwrap_or_default());
+            let parent = path.trim_end_matches('/');
+            let mut children = children.get(4..).unwrap_or_default();
             while let Some(child) = text(&mut children) {
                 session.take_room(parent.len() + child.len())?;
                 nodes.push(format!("{parent}/{}", String::from_utf8_lossy(child)));
@@ -113,9 +116,10 @@ struct Session {
 impl Session {
     async fn open(server: &str, timeout: Duration) -> Result<Session> {
         let has_port = server.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        let stream = match has_port {
-            true => TcpStream::connect(server).await?,
-            false => TcpStream::connect((server, PORT)).await?,
+        let stream = if has_port {
+            TcpStream::connect(server).await?
+        } else {
+            TcpStream::connect((server, PORT)).await?
         };
         let mut session = Session { stream, number: 0, room: ANSWERS_BYTES_MAX };
         let timeout = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
@@ -149,7 +153,8 @@ impl Session {
         // The last byte says not to watch the node.
         let path = [&with_length(path.as_bytes())[..], &[0]].concat();
         self.send(&[(GET_DATA, &path), (GET_CHILDREN, &path)]).await?;
-        let (data, children) = (self.answer().await?, self.answer().await?);
+        let data = self.answer().await?;
+        let children = self.answer().await?;
         Ok(data.zip(children))
     }
 

@@ -39,9 +39,10 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
             ["Group", "Tags", "Fields", "Time", "{{ . }}", "{{.}}"].iter().any(|part| id.contains(part));
         let fixed = fixed_tags(flow, at);
         let tags: Vec<&str> = by.tags.iter().map(|tag| &**tag).filter(|tag| !fixed.contains(*tag)).collect();
-        let (call, groups) = match by.all {
-            true => (step.property("id"), "tags".to_owned()),
-            false => (step.property("id").filter(|_| !tags.is_empty()), tags.join(", ")),
+        let (call, groups) = if by.all {
+            (step.property("id"), "tags".to_owned())
+        } else {
+            (step.property("id").filter(|_| !tags.is_empty()), tags.join(", "))
         };
         if let Some(call) = call.filter(|_| !tells_apart) {
             found.at(

@@ -17,9 +17,12 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
         };
         let first = tags(groups[0]);
         if let Some(other) = groups.iter().map(|by| tags(by)).find(|other| *other != first) {
-            let list = |tags: &BTreeSet<String>| match tags.is_empty() {
-                true => "no tag".to_owned(),
-                false => tags.iter().cloned().collect::<Vec<_>>().join(", "),
+            let list = |tags: &BTreeSet<String>| {
+                if tags.is_empty() {
+                    "no tag".to_owned()
+                } else {
+                    tags.iter().cloned().collect::<Vec<_>>().join(", ")
+                }
             };
             found.at(
                 &step.call,

@@ -35,7 +35,9 @@ fn collect<'a>(expr: &'a Expr, used: &mut BTreeSet<&'a str>) {
             collect(right, used);
         }
         ExprKind::Call(tick::ast::Call { args: parts, .. }) | ExprKind::List(parts) => {
-            parts.iter().for_each(|part| collect(part, used));
+            for part in parts.iter() {
+                collect(part, used);
+            }
         }
         ExprKind::Chain { receiver, member, .. } => {
             collect(receiver, used);
@@ -51,7 +53,8 @@ fn collect<'a>(expr: &'a Expr, used: &mut BTreeSet<&'a str>) {
 pub fn foreign_database(flow: &Flow<'_>, found: &mut Found) {
     let dbrps = tick::dbrps(&flow.script.program);
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "from" && !dbrps.is_empty()) {
-        let (db, rp) = (step.text("database"), step.text("retentionPolicy"));
+        let db = step.text("database");
+        let rp = step.text("retentionPolicy");
         let fits = |wanted: Option<&str>, given: &str| wanted.is_none_or(|wanted| wanted == given);
         if !dbrps.iter().any(|(own_db, own_rp)| fits(db, own_db) && fits(rp, own_rp)) {
             let call = step.property("database").or(step.property("retentionPolicy")).unwrap_or(&step.call);

@@ -83,7 +83,8 @@ fn concat(
     for row in 0..rows.len() {
         text.clear();
         if rows.contains(row) {
-            let (a, b) = (a.get(row), b.get(row));
+            let a = a.get(row);
+            let b = b.get(row);
             let bytes = a.len() + b.len();
             if bytes > TEXT_BYTES_MAX || out.parts().0.len() + bytes > COLUMN_BYTES_MAX {
                 fail(row, EvalError::TooLong);

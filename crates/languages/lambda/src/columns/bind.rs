@@ -97,9 +97,12 @@ impl Binding {
         match &input.rows.tags {
             TagColumn::Series(ids) => {
                 let used = &self.tags[slot];
-                let has = |&id: &u32| match id < self.checked {
-                    true => used.has(id),
-                    false => input.table.get(id).tags.get(name).is_some(),
+                let has = |&id: &u32| {
+                    if id < self.checked {
+                        used.has(id)
+                    } else {
+                        input.table.get(id).tags.get(name).is_some()
+                    }
                 };
                 let some = (used.any || self.checked < input.table.len()) && ids.iter().any(has);
                 some.then(|| series_tags(name, ids, input.table))

@@ -62,7 +62,9 @@ impl<T: Copy> Buf<'_, T> {
             Buf::Scalar(v) => Buf::Scalar(f(v)),
             Buf::Slice(v) => Buf::Owned(v.iter().map(|&v| f(v)).collect()),
             Buf::Owned(mut v) => {
-                v.iter_mut().for_each(|v| *v = f(*v));
+                for v in v.iter_mut() {
+                    *v = f(*v);
+                }
                 Buf::Owned(v)
             }
         }
@@ -156,7 +158,9 @@ impl Texts<'_> {
             Texts::Column(v) => v.clone(),
             other => {
                 let mut out = Strings::default();
-                (0..rows).for_each(|row| out.push(other.get(row)));
+                for row in 0..rows {
+                    out.push(other.get(row));
+                }
                 out
             }
         }

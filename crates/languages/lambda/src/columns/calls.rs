@@ -57,7 +57,8 @@ impl<'b> Exec<'b, '_> {
         slot: usize,
         rows: &Selection,
     ) -> Col<'b> {
-        let (layout, seed) = (self.layout, self.env.seed);
+        let layout = self.layout;
+        let seed = self.env.seed;
         let states = &mut *self.states;
         match (stateful, arg) {
             (Stateful::Sigma, Some(Col::Float(x))) => {
@@ -90,7 +91,9 @@ impl<'b> Exec<'b, '_> {
             let mut value = None;
             if rows.contains(row) {
                 let mut values = [const { Val::Missing }; MAX_ARGS];
-                values.iter_mut().zip(args).for_each(|(value, arg)| *value = arg.get(row));
+                for (value, arg) in values.iter_mut().zip(args) {
+                    *value = arg.get(row);
+                }
                 match body.call(&mut values[..width], self.env) {
                     Ok(Val::Str(text)) if !out.has_room(&text) => {
                         self.failures.record(row, || EvalError::Call(name, CallError::TooLong));

@@ -104,7 +104,9 @@ impl Runner<'_, '_> {
     fn shape(&mut self, bounds: &[Bound<'_>], shape: &mut Shape, whole: bool) {
         match &*shape.program {
             Program::Fail(error) => {
-                shape.rows.rows().for_each(|row| self.errors.record(row, || error.clone()));
+                for row in shape.rows.rows() {
+                    self.errors.record(row, || error.clone());
+                }
             }
             Program::Rows => self.rowwise(bounds, &shape.rows),
             Program::Columns(typed) => {

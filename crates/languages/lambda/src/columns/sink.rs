@@ -40,7 +40,9 @@ impl<'o> ValueSink<'o> {
         if self.scattered.is_empty() {
             return self.out.pad(self.rows);
         }
-        std::mem::take(&mut self.scattered).into_iter().for_each(|value| self.out.push_option(value));
+        for value in std::mem::take(&mut self.scattered) {
+            self.out.push_option(value);
+        }
     }
 }
 

@@ -15,7 +15,8 @@ pub(super) const FUNCTIONS: &[Function] = &[Function {
 }];
 
 fn regex_replace<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
-    let (source, replacement) = (text(args, 1), text(args, 2));
+    let source = text(args, 1);
+    let replacement = text(args, 2);
     Ok(Val::Str(match &args[0] {
         Val::Regex(regex) if !fits(regex, &source, &replacement) => return Err(CallError::TooLong),
         Val::Regex(regex) => tick::re2::replace_all(regex, &source, &replacement).into(),

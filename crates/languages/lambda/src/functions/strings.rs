@@ -76,7 +76,9 @@ fn trim_space<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
 }
 
 fn replace<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
-    let (whole, old, new) = (text(args, 0), text(args, 1), text(args, 2));
+    let whole = text(args, 0);
+    let old = text(args, 1);
+    let new = text(args, 2);
     let times = usize::try_from(int(args, 3)).unwrap_or(usize::MAX);
     if times == 0 || old == new {
         return Ok(Val::Str(whole));
@@ -92,12 +94,14 @@ fn replace<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
 }
 
 fn substring<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
-    let (start, stop) = (int(args, 1), int(args, 2));
+    let start = int(args, 1);
+    let stop = int(args, 2);
     if let Some(negative) = [start, stop].into_iter().find(|at| *at < 0) {
         return Err(CallError::NegativeIndex(negative));
     }
     let whole = text(args, 0);
-    let (from, to) = (start as usize, stop as usize);
+    let from = start as usize;
+    let to = stop as usize;
     if to >= whole.len() {
         return Err(CallError::StopIndex(stop));
     }

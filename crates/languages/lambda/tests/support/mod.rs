@@ -62,7 +62,9 @@ fn columns(points: &[Point], of: impl Fn(&Point) -> &Vec<(String, Value)>) -> Ve
     names.dedup();
     let field = |name: &String| {
         let mut column = Column::default();
-        points.iter().for_each(|point| column.push_option(find(of(point), name).cloned()));
+        for point in points.iter() {
+            column.push_option(find(of(point), name).cloned());
+        }
         Field { name: name.as_str().into(), column: Arc::new(column) }
     };
     names.into_iter().map(field).collect()
@@ -88,9 +90,10 @@ pub fn row_by_row(lambda: &Lambda, points: &[Point], how: How<'_>) -> (Vec<Optio
         let state = &mut states[how.groups[row] as usize];
         let active = how.active.is_none_or(|mask| mask.get(row));
         outcomes.push(active.then(|| {
-            let outcome = match how.truth {
-                true => lambda.eval_bool(point, state, how.env).map(Value::Bool),
-                false => lambda.eval(point, state, how.env),
+            let outcome = if how.truth {
+                lambda.eval_bool(point, state, how.env).map(Value::Bool)
+            } else {
+                lambda.eval(point, state, how.env)
             };
             outcome.map_err(|error| error.to_string())
         }));
@@ -177,7 +180,8 @@ fn rows_read_alike(lambda: &Lambda, points: &[Point], as_series: bool) {
 /// Evaluates one point in every way, and checks that the outcomes agree.
 pub fn outcome(lambda: &Lambda, point: &Point, truth: bool, env: &Env) -> Outcome {
     // Three groups, so that stateful functions start anew for each row.
-    let (points, groups) = (vec![point.clone(); 3], [0, 1, 2]);
+    let points = vec![point.clone(); 3];
+    let groups = [0, 1, 2];
     let mut outcomes = [true, false].map(|as_series| {
         rows_read_alike(lambda, &points, as_series);
         let how = How { groups: &groups, active: None, truth, as_series, env };

@@ -339,6 +339,7 @@ fn joined(a: Context, b: Context) -> Option<Context> {
     }
     // In `<p title={{ if .C }}{{ . }}{{ end }}`, one branch has begun the value and the other has
     // not.
-    let (c, d) = (a.nudge(), b.nudge());
+    let c = a.nudge();
+    let d = b.nudge();
     if c == a && d == b { None } else { joined(c, d) }
 }

@@ -124,7 +124,9 @@ pub(super) fn name(args: &[Value<'_>]) -> String {
 fn strip_tags(html: &str) -> String {
     let bytes = html.as_bytes();
     let mut out = Vec::with_capacity(bytes.len());
-    let (mut c, mut at, mut all_text) = (Context::default(), 0, true);
+    let mut c = Context::default();
+    let mut at = 0;
+    let mut all_text = true;
     while at < bytes.len() {
         if c.delim != Delim::None {
             let ends: &[u8] = match c.delim {

@@ -11,7 +11,9 @@ use super::transition::{self, shown};
 /// is wrong with the text.
 pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String> {
     let bytes = text.as_bytes();
-    let (mut c, mut at, mut written) = (c, 0, 0);
+    let mut c = c;
+    let mut at = 0;
+    let mut written = 0;
     let mut out: Vec<u8> = Vec::new();
     while at < bytes.len() {
         let (next, len) = after_text(c, &bytes[at..])?;
@@ -125,7 +127,8 @@ fn after_text(c: Context, text: &[u8]) -> transition::Step {
     if c.delim == Delim::SpaceOrTagEnd {
         // Browsers disagree about the meaning of these characters in an unquoted value.
         if let Some(bad) = text[..end].iter().find(|byte| b"\"'<=`".contains(byte)) {
-            let (bad, value) = (shown(&[*bad], 1), shown(&text[..end], usize::MAX));
+            let bad = shown(&[*bad], 1);
+            let value = shown(&text[..end], usize::MAX);
             return Err(format!("{bad} in unquoted attr: {value}"));
         }
     }
@@ -149,7 +152,8 @@ fn after_text(c: Context, text: &[u8]) -> transition::Step {
 /// decoded.
 fn within_attribute(c: Context, text: &[u8]) -> transition::Step {
     let decoded = entity::unescape(&String::from_utf8_lossy(text));
-    let (mut c, mut rest) = (c, decoded.as_bytes());
+    let mut c = c;
+    let mut rest = decoded.as_bytes();
     while !rest.is_empty() {
         let (next, len) = transition::step(c, rest)?;
         if len == 0 && next == c {

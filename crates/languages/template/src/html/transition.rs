@@ -325,7 +325,8 @@ fn in_js_delimited(mut c: Context, text: &[u8]) -> Step {
         State::JsRegexp => b"\\/[]",
         _ => b"\\\"",
     };
-    let (mut from, mut in_set) = (0, false);
+    let mut from = 0;
+    let mut in_set = false;
     while let Some(offset) = find(text.get(from..).unwrap_or_default(), specials) {
         let mut at = from + offset;
         match text[at] {

@@ -65,7 +65,8 @@ impl Layout {
                 Breaks { before: true, after: self.measure(member).any() }
             }
             ExprKind::Binary { left, right, multiline, .. } => {
-                let (left, right) = (self.measure(left), self.measure(right));
+                let left = self.measure(left);
+                let right = self.measure(right);
                 let broken = *multiline || left.after || right.before;
                 self.record(expr, broken);
                 Breaks { before: left.any(), after: broken || right.any() }

@@ -110,7 +110,8 @@ impl Parser<'_> {
     }
 
     fn arguments(&mut self, grammar: Args) -> Result<(Vec<Expr>, usize), Diagnostic> {
-        let (mut args, mut height) = (Vec::new(), 0);
+        let mut args = Vec::new();
+        let mut height = 0;
         while self.peek() != TokenKind::RParen {
             let arg = match grammar {
                 Args::Script => self.expression()?,
@@ -226,7 +227,8 @@ impl Parser<'_> {
     /// Parses a literal or a name, which is a single token.
     fn operand(&mut self) -> Result<Tall, Diagnostic> {
         let token = self.token(0);
-        let (span, text) = (token.span, text(self.source, token.span));
+        let span = token.span;
+        let text = text(self.source, token.span);
         let kind = match token.kind {
             TokenKind::Number => literal::number(text, span)?,
             TokenKind::Duration => literal::duration(text, span)?,

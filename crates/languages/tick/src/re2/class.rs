@@ -174,7 +174,8 @@ fn octal(input: &mut Translator<'_>, first: char) -> Option<char> {
 /// Reads the part of `\x7F` or `\x{10FFFF}` after the `x`.
 fn hexadecimal(input: &mut Translator<'_>) -> Option<char> {
     if !input.accept("{") {
-        let (high, low) = (input.next()?, input.next()?);
+        let high = input.next()?;
+        let low = input.next()?;
         return char::from_u32(high.to_digit(16)? * 16 + low.to_digit(16)?);
     }
     // An error quotes the escape up to the first invalid digit.

@@ -169,7 +169,8 @@ impl<'a> Translator<'a> {
         {
             return self.named(start);
         }
-        let (mut negative, mut flags) = (false, 0);
+        let mut negative = false;
+        let mut flags = 0;
         while let Some(char) = self.next() {
             match char {
                 'i' | 'm' | 's' | 'U' => flags += 1,
@@ -215,7 +216,9 @@ impl<'a> Translator<'a> {
                 Some(end) => (&rest[..end], end + 2),
                 None => (rest, rest.len()),
             };
-            quoted.chars().for_each(|char| self.literal(char));
+            for char in quoted.chars() {
+                self.literal(char);
+            }
             // An empty `\Q\E` becomes an empty group, to which a repetition can apply.
             if quoted.is_empty() {
                 self.out.push_str("(?:)");

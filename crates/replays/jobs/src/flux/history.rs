@@ -97,10 +97,12 @@ impl Location {
         run: Option<u64>,
         limit: usize,
     ) -> Result<Vec<FluxRun>, Error> {
-        let (cluster, task) = (&named.cluster, format!("{task:016x}"));
+        let cluster = &named.cluster;
+        let task = format!("{task:016x}");
         let answer = match self.in_org() {
             Some(Bucket { org, org_id, .. }) => {
-                let (bucket, measurement) = (flux::quote(&self.bucket), flux::quote(&self.measurement));
+                let bucket = flux::quote(&self.bucket);
+                let measurement = flux::quote(&self.measurement);
                 let run = run.map(|run| format!("|> filter(fn: (r) => r.runID == \"{run:016x}\")"));
                 let query = format!(
                     "from(bucket: {bucket}) |> range(start: -{LOOKBACK_DAYS}d) \
@@ -115,7 +117,8 @@ impl Location {
                 let (database, policy) = self.database();
                 let policy =
                     if policy.is_empty() { String::new() } else { format!("{}.", quote_name(policy)) };
-                let (measurement, task) = (quote_name(&self.measurement), quote_text(&task));
+                let measurement = quote_name(&self.measurement);
+                let task = quote_text(&task);
                 let run = run.map(|run| format!(" AND runID = '{run:016x}'")).unwrap_or_default();
                 let query = format!(
                     "SELECT * FROM {policy}{measurement} WHERE taskID = {task}{run} AND time > now() - {LOOKBACK_DAYS}d \
@@ -124,7 +127,8 @@ impl Location {
                 cluster.query(&query, database).await?
             }
         };
-        let (mut answer, mut runs) = (named.limited(answer), Vec::new());
+        let mut answer = named.limited(answer);
+        let mut runs = Vec::new();
         while runs.len() < limit
             && let Some(series) = answer.next().await?
         {

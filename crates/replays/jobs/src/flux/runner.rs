@@ -70,7 +70,9 @@ struct Runner {
 /// Runs until the engine stops.
 pub async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
     if host.configuration.current.borrow().fluxtask.enabled {
-        let (active_runs, handles, due) = (JoinSet::new(), BTreeMap::new(), BTreeMap::new());
+        let active_runs = JoinSet::new();
+        let handles = BTreeMap::new();
+        let due = BTreeMap::new();
         Runner { host, membership, active_runs, handles, due }.work().await;
     }
 }
@@ -111,16 +113,19 @@ impl Runner {
 
     /// Returns at most one run to start per task, and the time until the next is due. Aborts canceled runs.
     fn plan(&mut self, now: Time) -> (Vec<Start>, Duration) {
-        let (replicated, config) =
-            (self.host.replicated.clone(), self.host.configuration.current.borrow().clone());
+        let replicated = self.host.replicated.clone();
+        let config = self.host.configuration.current.borrow().clone();
         let catalog = replicated.catalog.read_recursive();
         let mut obsolete = self.handles.clone();
-        let (mut starts, mut wait) = (Vec::new(), POLL_INTERVAL_MAX);
+        let mut starts = Vec::new();
+        let mut wait = POLL_INTERVAL_MAX;
         let mut known = std::mem::take(&mut self.due);
         for (task, runs) in catalog.flux_tasks() {
             let is_canceled =
                 |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
-            runs.runs.values().filter(|run| !is_canceled(run)).for_each(|run| drop(obsolete.remove(&run.id)));
+            for run in runs.runs.values().filter(|run| !is_canceled(run)) {
+                drop(obsolete.remove(&run.id));
+            }
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
             let is_free = |run: &FluxRun| match run.member {
                 Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
@@ -136,7 +141,9 @@ impl Runner {
             });
             match next(task, runs, owned.then_some(due.at), is_free, now) {
                 Next::Start(run, before) => {
-                    let (task, succeeded, influxdb) = (task.clone(), runs.succeeded, due.influxdb.clone());
+                    let task = task.clone();
+                    let succeeded = runs.succeeded;
+                    let influxdb = due.influxdb.clone();
                     starts.push(Start { task, run, before, succeeded, influxdb });
                 }
                 Next::At(due) => {
@@ -149,7 +156,9 @@ impl Runner {
             self.due.insert(task.id, due);
         }
         // These runs were canceled, deleted or reassigned.
-        obsolete.into_values().for_each(|active| active.handle.abort());
+        for active in obsolete.into_values() {
+            active.handle.abort();
+        }
         (starts, wait)
     }
 
@@ -163,7 +172,9 @@ impl Runner {
         };
         let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
         self.membership.change(command).await?;
-        let (host, membership, id) = (self.host.clone(), self.membership.clone(), run.id);
+        let host = self.host.clone();
+        let membership = self.membership.clone();
+        let id = run.id;
         let handle =
             self.active_runs.spawn(async move { execute(host, membership, &task, run, succeeded).await });
         self.handles.insert(id, ActiveRun { handle, influxdb });
@@ -208,10 +219,12 @@ fn next(
         return Next::At(due);
     }
     let Ok(schedule) = flux::schedule(&task.every, &task.cron) else { return Next::Nothing };
-    let (first, last) = (due.saturating_sub(task.offset), now.saturating_sub(task.offset));
+    let first = due.saturating_sub(task.offset);
+    let last = now.saturating_sub(task.offset);
     let due = schedule.due(first, last, &TimeZone::UTC, true);
     if due.missed > 0 {
-        let (task, missed) = (&task.name, due.missed);
+        let task = &task.name;
+        let missed = due.missed;
         tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
     }
     let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
@@ -227,7 +240,8 @@ async fn execute(
     succeeded: Option<Time>,
 ) {
     let mut log = vec![entry(format!("Started task from script: {}", tick::quote(&task.flux)))];
-    let (mut attempts, mut backoff) = (1, ATTEMPT_BACKOFF);
+    let mut attempts = 1;
+    let mut backoff = ATTEMPT_BACKOFF;
     let is_withheld = host
         .replicated
         .deliverer
@@ -258,7 +272,8 @@ async fn execute(
     let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
     // Rejected if the run was canceled or has moved to another member.
     if membership.propose_until_applied(command).await.is_ok() {
-        let (writer, id) = (host.clone(), task.id);
+        let writer = host.clone();
+        let id = task.id;
         // In the background, so that an unavailable InfluxDB does not block the task.
         host.spawn(async move { record(&writer, id, &run).await });
     }

@@ -129,7 +129,8 @@ impl Jobs {
         queries: &Queries,
         job: &Job,
     ) -> Result<u64, Failure> {
-        let (influx, local) = (&*self.engine.host.effects.influx.load_full(), &self.local);
+        let influx = &*self.engine.host.effects.influx.load_full();
+        let local = &self.local;
         self.check_trial(queries)?;
         let all = self.recordings_folder().await?;
         let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;

@@ -106,7 +106,8 @@ impl Jobs {
             let order = Order::EndTap { recording: id.clone() };
             (member, self.order(member, order, FLUSH_TIMEOUT).await)
         });
-        let (mut missed, mut unresponsive) = (0, Vec::new());
+        let mut missed = 0;
+        let mut unresponsive = Vec::new();
         for (member, reply) in futures::future::join_all(requests).await {
             match reply {
                 Ok(reply) => missed += reply.missed,

@@ -46,7 +46,9 @@ impl Comparison {
         }
         let mut alerts = compare(old, new);
         let mut counts = BTreeMap::new();
-        alerts.iter().for_each(|one| *counts.entry(one.difference).or_default() += 1);
+        for one in alerts.iter() {
+            *counts.entry(one.difference).or_default() += 1;
+        }
         alerts.sort_by_key(|one| one.difference == Difference::Same);
         let mut changes = 0;
         let within_limit = |one: &&Compared| {
@@ -121,9 +123,12 @@ impl Jobs {
         };
         let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone(), node: None });
         let limit = QUEUE_TIMEOUT + TRIAL_TIMEOUT + RESPONSE_MARGIN;
-        let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| match member == me {
-            true => TaskError::invalid(why),
-            false => TaskError::Invalid(format!("member {}: {why}", self.member_name(member))),
+        let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| {
+            if member == me {
+                TaskError::invalid(why)
+            } else {
+                TaskError::Invalid(format!("member {}: {why}", self.member_name(member)))
+            }
         });
         Ok(reply?.compared)
     }
@@ -141,7 +146,9 @@ impl Jobs {
         node: &str,
         past: Duration,
     ) -> Result<Comparison, TaskError> {
-        let (who, node, data) = (who.to_owned(), Some(node.to_owned()), TrialData::Last(past));
+        let who = who.to_owned();
+        let node = Some(node.to_owned());
+        let data = TrialData::Last(past);
         self.try_here(Trial { who, saved: None, changed: task.clone(), data, node }).await
     }
 
@@ -249,7 +256,8 @@ impl Jobs {
         let _stop = StopOnDrop(job.clone());
         let prepared = self.prepare_replay(new, task, folder).await?;
         let prepared = self.engine.compile(|| self.with_probes(prepared, plotted)).await?;
-        let (plots, built) = (prepared.plots.clone(), prepared.task.clone());
+        let plots = prepared.plots.clone();
+        let built = prepared.task.clone();
         // Topics without handlers.
         let prepared =
             Prepared { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
@@ -301,7 +309,8 @@ mod tests {
 
     #[test]
     fn differing_alerts_are_returned_first() {
-        let (mut old, mut new) = (Timeline::default(), Timeline::default());
+        let mut old = Timeline::default();
+        let mut new = Timeline::default();
         let long = "x".repeat(ID_BYTES_MAX + 1);
         new.change(&long, 5, Level::Warning);
         for at in 0..CHANGES_MAX as i64 {

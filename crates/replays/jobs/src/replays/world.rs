@@ -40,7 +40,9 @@ impl ReplayWorld {
         timeline: Option<Timeline>,
         plots: Plots,
     ) -> ReplayWorld {
-        let (id, real_clock, agents) = (new.id.clone(), new.real_clock, ReplayAgents::default());
+        let id = new.id.clone();
+        let real_clock = new.real_clock;
+        let agents = ReplayAgents::default();
         ReplayWorld { engine, id, job, real_clock, started: None, agents, timeline, plots }
     }
 

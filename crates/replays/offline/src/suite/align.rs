@@ -33,7 +33,9 @@ impl Row {
 
 /// Finds the facts that fit, in their order.
 pub(super) fn align(expected: &[Fact], came: &[Fact]) -> Vec<Row> {
-    let (mut rows, mut at, mut to) = (Vec::new(), 0, 0);
+    let mut rows = Vec::new();
+    let mut at = 0;
+    let mut to = 0;
     while at < expected.len() || to < came.len() {
         let of_expected = expected
             .get(at)
@@ -84,7 +86,8 @@ impl List {
         let width = |cell: fn(&Line) -> &String| {
             lines.iter().chain([&head]).map(|line| cell(line).chars().count()).max().unwrap_or_default()
         };
-        let (times, left) = (width(|line| &line.time), width(|line| &line.expected));
+        let times = width(|line| &line.time);
+        let left = width(|line| &line.expected);
         let row = |line: &Line| {
             let mark = if line.fits { ' ' } else { '!' };
             let text = format!("  {mark} {:<times$}  {:<left$}  {}", line.time, line.expected, line.came);
@@ -94,7 +97,8 @@ impl List {
             let near = at.saturating_sub(CONTEXT)..(at + CONTEXT + 1).min(lines.len());
             lines[near].iter().any(|line| !line.fits)
         };
-        let (mut text, mut alike) = (row(&head), 0);
+        let mut text = row(&head);
+        let mut alike = 0;
         for (at, line) in lines.iter().enumerate() {
             if is_near(at) {
                 text += &left_out(&mut alike);
@@ -112,7 +116,8 @@ impl List {
 
     /// The lines up to the last difference that is shown, and the number of rows behind it.
     fn lines(&self, start: Time) -> (Vec<Line>, usize) {
-        let (mut lines, mut differences): (Vec<Line>, usize) = (Vec::new(), 0);
+        let mut lines: Vec<Line> = Vec::new();
+        let mut differences: usize = 0;
         let mut rows = self.rows.iter().copied().peekable();
         while differences < DIFFERENCES_MAX
             && let Some(mut row) = rows.next()
@@ -191,7 +196,8 @@ mod tests {
     }
 
     fn shown(expected: &str, came: &str) -> String {
-        let (expected, came) = (facts(expected), facts(came));
+        let expected = facts(expected);
+        let came = facts(came);
         List { of: Of::Events, rows: align(&expected, &came), expected, came }.show(0)
     }
 

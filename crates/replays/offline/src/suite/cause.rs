@@ -245,7 +245,8 @@ impl Search<'_> {
             }
         };
         let why = self.values(rule, self.parents(node).next());
-        let (place, rule) = (self.place(node), tick::format_expr(rule));
+        let place = self.place(node);
+        let rule = tick::format_expr(rule);
         Some(format!("{place} never became {level}: {rule} is {when}{why}{}", self.way(node)))
     }
 
@@ -260,7 +261,8 @@ impl Search<'_> {
             let differing = differing(came);
             let event = self.event(came)?;
             let node = self.node(event)?;
-            let (place, at) = (self.place(node), self.after(event.state.time));
+            let place = self.place(node);
+            let at = self.after(event.state.time);
             match &differing[..] {
                 [name] if name == "time" => {
                     let window = self.window(node)?;
@@ -291,7 +293,8 @@ impl Search<'_> {
 
     /// The nodes up to this one that choose or change the points, and what they do.
     fn way(&self, node: usize) -> String {
-        let (mut above, mut open) = (BTreeSet::new(), vec![node]);
+        let mut above = BTreeSet::new();
+        let mut open = vec![node];
         while let Some(at) = open.pop() {
             if above.insert(at) {
                 open.extend(self.parents(at));
@@ -400,7 +403,8 @@ impl Search<'_> {
         let times = self.parents(node).next().and_then(|parent| self.seen(parent)?.lock().times);
         match (window, times) {
             (Some(window), Some((first, last))) => {
-                let (due, last) = (self.after(window.first_emit(first)), self.after(last));
+                let due = self.after(window.first_emit(first));
+                let last = self.after(last);
                 format!("{always}, here {due}, and the last point came at {last}")
             }
             _ => always,
@@ -432,7 +436,8 @@ impl Search<'_> {
             None => format!("is {texts}"),
             Some([low, high]) if low.0 == high.0 => format!("is always {}", low.0),
             Some([low, high]) => {
-                let (first, last) = (self.after(low.1), self.after(high.1));
+                let first = self.after(low.1);
+                let last = self.after(high.1);
                 format!("is between {} (at {first}) and {} (at {last})", low.0, high.0)
             }
         }
@@ -458,9 +463,11 @@ impl Search<'_> {
 
     /// Why there is an event that nobody expected.
     fn unwanted(&self, event: &Event) -> Option<String> {
-        let (level, time) = (event.state.level, self.after(event.state.time));
+        let level = event.state.level;
+        let time = self.after(event.state.time);
         let node = self.node(event)?;
-        let (place, (_, alert)) = (self.place(node), self.alerts().find(|(at, _)| *at == node)?);
+        let place = self.place(node);
+        let (_, alert) = self.alerts().find(|(at, _)| *at == node)?;
         if event.previous_level == level && !alert.tells_changes_only() {
             return Some(format!(
                 "{place} notifies for every point that is {level}: .stateChangesOnly() notifies only of changes"
@@ -493,7 +500,8 @@ impl Search<'_> {
         self.alerts().find_map(|(node, alert)| {
             let (_, rule) = alert.rules().find(|(of, _)| *of == level)?;
             let values = self.values(rule, self.parents(node).next());
-            let (place, rule) = (self.place(node), tick::format_expr(rule));
+            let place = self.place(node);
+            let rule = tick::format_expr(rule);
             Some(format!("{place} is {level} if {rule}{values}{}", self.way(node)))
         })
     }

@@ -22,18 +22,21 @@ struct Parts {
 
 impl Coverage {
     pub(super) fn add(&mut self, script: &Script, prepared: &Prepared) {
-        let (task, parts) = (&prepared.task, self.0.entry(script.path.clone()).or_default());
+        let task = &prepared.task;
+        let parts = self.0.entry(script.path.clone()).or_default();
         for (at, node) in task.graph.nodes.iter().enumerate() {
             // The inner nodes of a deadman, and the probes, have no place in the script.
             let Some(line) = line_of(&script.text, task, at) else { continue };
-            let (name, stats) = (&task.names[at], task.stats(at));
+            let name = &task.names[at];
+            let stats = task.stats(at);
             let works = stats.collected.get() + stats.emitted.get() > 0;
             *parts.nodes.entry((line, format!("{name} gets no points"))).or_default() |= works;
             let mut branch =
                 |text: String, taken: bool| *parts.branches.entry((line, text)).or_default() |= taken;
             if node.kind.name == "where" {
                 let points = |node| prepared.seen.get(&node).map_or(0, |seen| seen.lock().points);
-                let (came, went) = (points(node.parents[0]), points(at));
+                let came = points(node.parents[0]);
+                let went = points(at);
                 branch(format!("{name} passes no point"), went > 0);
                 branch(format!("{name} drops no point"), went < came);
             }

@@ -161,7 +161,8 @@ impl Suite {
             Some(Json::String(folder)) => Places::Folder(beside(path, &folder)),
             Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
-        let (path, timeout) = (path.to_owned(), TIMEOUT);
+        let path = path.to_owned();
+        let timeout = TIMEOUT;
         Ok(Suite {
             path,
             script,
@@ -291,7 +292,8 @@ impl Reader<'_> {
 
     fn case(&mut self, place: Location, case: yaml::Case) -> Result<Case, Mistake> {
         let yaml::Case { name, vars, input, queries, until, timeout, expect } = case;
-        let (mut lines, mut recording) = (Vec::new(), None);
+        let mut lines = Vec::new();
+        let mut recording = None;
         let inputs = input.map_or_else(Vec::new, |input| input.value.list(input.referenced));
         let count = inputs.len();
         for (place, input) in inputs {
@@ -304,7 +306,8 @@ impl Reader<'_> {
         }
         lines.sort_by_key(|(time, _)| *time);
         let answers = queries.into_iter().map(|query| {
-            let (place, query) = (query.referenced, query.value);
+            let place = query.referenced;
+            let query = query.value;
             let time = self.at(query.time.referenced, self.clock.time(&query.time.value))?;
             let points = self.facts(query.result.referenced, query.result.value, true)?.0;
             Ok(Answered { time, node: query.node, points, row: place.line() as usize })
@@ -353,15 +356,14 @@ impl Reader<'_> {
         let text = read(&path).map_err(|error| format!("cannot read {name}: {error}"));
         let text = self.at(place, text)?;
         let mut preamble = Preamble::default();
-        let read = match is_table(&extension) {
-            true => self.rows_of(&text, &columns, lines).map_err(|why| format!("{name}: {why}")),
-            false => text
-                .lines()
-                .enumerate()
-                .filter(|(_, line)| !preamble.is_statement(line.as_bytes()))
-                .try_for_each(|(row, line)| {
+        let read = if is_table(&extension) {
+            self.rows_of(&text, &columns, lines).map_err(|why| format!("{name}: {why}"))
+        } else {
+            text.lines().enumerate().filter(|(_, line)| !preamble.is_statement(line.as_bytes())).try_for_each(
+                |(row, line)| {
                     expand(line, self.clock, lines).map_err(|why| format!("{name}:{}: {why}", row + 1))
-                }),
+                },
+            )
         };
         self.at(place, read.map(|()| None))
     }
@@ -386,7 +388,8 @@ impl Reader<'_> {
         text: &str,
         mut read: impl FnMut(Clock, &str) -> Result<(), String>,
     ) -> Result<Vec<usize>, Mistake> {
-        let (row, column) = (place.line() as usize, place.column() as usize);
+        let row = place.line() as usize;
+        let column = place.column() as usize;
         let begin = self.rows.get(row - 1).copied().unwrap_or_default();
         let marked = begin.chars().nth(column - 1).is_some_and(|mark| matches!(mark, '|' | '>'));
         let first = if marked { row + 1 } else { row };
@@ -408,7 +411,8 @@ impl Reader<'_> {
         texts: Many<String>,
         series: bool,
     ) -> Result<(Vec<Fact>, Vec<usize>), Mistake> {
-        let (mut facts, mut rows) = (Vec::new(), Vec::new());
+        let mut facts = Vec::new();
+        let mut rows = Vec::new();
         for (place, text) in texts.list(place) {
             let mut counts = Vec::new();
             let read = self.each_line(place, &text, |clock, line| {

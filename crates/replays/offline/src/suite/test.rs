@@ -120,9 +120,10 @@ impl Suite {
             outcome.lists =
                 vec![List { of: Of::Changes, expected: Vec::new(), rows: align(&[], &came), came }];
         } else if outcome.error.is_none() {
-            outcome.cause = match outcome.lists.iter().all(List::fits) {
-                true => outcome.node_errors.first().cloned(),
-                false => cause(&script.text, &prepared, case, &outcome, &happened),
+            outcome.cause = if outcome.lists.iter().all(List::fits) {
+                outcome.node_errors.first().cloned()
+            } else {
+                cause(&script.text, &prepared, case, &outcome, &happened)
             };
             outcome.warnings.retain(|warning| Some(warning) != outcome.cause.as_ref());
         }
@@ -150,7 +151,8 @@ impl Suite {
     /// Returns why the run ended early, and what the task did.
     fn play(&self, case: &Case, prepared: &Prepared) -> Result<(Option<String>, Vec<Happened>), Error> {
         let mut happened = Vec::new();
-        let (timeout, begun) = (case.timeout.unwrap_or(self.timeout), Instant::now());
+        let timeout = case.timeout.unwrap_or(self.timeout);
+        let begun = Instant::now();
         let setup = Setup {
             zone: self.zone.clone(),
             times: if case.recording.is_some() { Times::From(self.clock.start) } else { Times::Recorded },
@@ -199,7 +201,8 @@ impl Suite {
     }
 
     fn feed(&self, case: &Case, run: &mut Run<'_>) -> Result<(), Error> {
-        let (start, task) = (self.clock.start, run.player().task().clone());
+        let start = self.clock.start;
+        let task = run.player().task().clone();
         if let Some(recording) = &case.recording {
             let source =
                 Source::open(recording, &Columns::default()).map_err(|why| self.mistake(case.row, &why))?;
@@ -267,7 +270,8 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
             |value: &Value| if let Value::Str(text) = value { text.to_string() } else { String::new() };
         let tags =
             point.values.iter().filter_map(|(name, value)| Some((name.strip_prefix(',')?, text(value))));
-        let (name, tags) = (point.values.get("").map(text).unwrap_or_default(), TagSet::new(tags));
+        let name = point.values.get("").map(text).unwrap_or_default();
+        let tags = TagSet::new(tags);
         let one = series.entry(format!("{name}\n{tags:?}")).or_insert_with(|| Series {
             name: name.as_str().into(),
             tags,
@@ -288,7 +292,9 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
     }
     let recorded = |mut series: Series| {
         let rows = series.times.len();
-        series.fields.iter_mut().for_each(|(_, column)| column.pad(rows));
+        for (_, column) in series.fields.iter_mut() {
+            column.pad(rows);
+        }
         Recorded { time: answer.time, series }
     };
     series.into_values().map(recorded).collect()

@@ -44,7 +44,8 @@ impl Suite {
                     } else if let Some(key) =
                         key_before(&lines, expected.row, "expect").filter(|key| key + 1 >= case.row)
                     {
-                        let (old, depth) = (lines[key].clone(), depth(&lines[key]));
+                        let old = lines[key].clone();
+                        let depth = depth(&lines[key]);
                         let end = end_of_block(&lines, key, depth);
                         let errors = expected.errors.as_ref().map(|errors| {
                             format!("{}  errors: {}", " ".repeat(depth), serde_json::json!(errors))
@@ -106,7 +107,8 @@ fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> O
     if key + 1 >= first || !wanted.rows.is_sorted_by(|one, other| one < other) {
         return None;
     }
-    let (depth, is_list) = (indent(&lines[first - 1]), lines[first - 1].trim_start().starts_with("- "));
+    let depth = indent(&lines[first - 1]);
+    let is_list = lines[first - 1].trim_start().starts_with("- ");
     let end = |item: usize| {
         let row = wanted.rows[item];
         let limit = wanted.rows.get(item + 1).map_or(lines.len(), |next| next - 1);
@@ -184,7 +186,8 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
         Value::Str(text) => quoted(text, true),
         other => format!("{other:?}"),
     };
-    let (mut parts, mut options) = (Vec::new(), Vec::new());
+    let mut parts = Vec::new();
+    let mut options = Vec::new();
     parts.extend(time.map(|time| format!("time: {time}")));
     for (name, value) in fact.in_order().filter(|(name, _)| named(name)) {
         match name.strip_prefix("option ") {

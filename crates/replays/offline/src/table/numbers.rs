@@ -84,7 +84,8 @@ pub(super) fn decimal_marks(table: &Table, columns: &[usize]) -> Result<Vec<Deci
             let in_doubt =
                 evidence.ambiguous.iter().find(|(_, cell)| cell.contains(',') || table.delimiter == b';');
             in_doubt.map_or(Ok(Point), |(line, cell)| {
-                let (large, small) = (cell.replace([',', '.'], ""), cell.replace(',', "."));
+                let large = cell.replace([',', '.'], "");
+                let small = cell.replace(',', ".");
                 Err(format!("line {line}: {cell:?} is ambiguous: write {large} or {small}0"))
             })
         }

@@ -118,9 +118,12 @@ impl<'d> Times<'d> {
 
     fn of_date(&self, text: &str, parts: &regex::Captures<'_>) -> Result<Time, String> {
         let part = |name: &str| parts.name(name).map_or("", |found| found.as_str());
-        let (first, second, third) = (part("first"), part("second"), part("third"));
+        let first = part("first");
+        let second = part("second");
+        let third = part("third");
         let is_name = |part: &str| part.starts_with(char::is_alphabetic);
-        let (day_first, month_first) = ([third, second, first], [third, first, second]);
+        let day_first = [third, second, first];
+        let month_first = [third, first, second];
         let date = match self.is_day_first {
             _ if is_name(first) => month_first,
             _ if first.len() == 4 => [first, second, third],
@@ -148,7 +151,9 @@ impl<'d> Times<'d> {
             ("pm", hour @ ..12) => hour + 12,
             (_, hour) => hour,
         };
-        let (minute, second, nanos) = (number("minute")?, number("seconds")?, nanos(part("fraction"))?);
+        let minute = number("minute")?;
+        let second = number("seconds")?;
+        let nanos = nanos(part("fraction"))?;
         let civil = DateTime::new(year, month, day.parse().ok()?, hour, minute, second, nanos).ok()?;
         let zone = match (part("utc"), part("sign")) {
             ("", "") => self.zone.clone(),

@@ -53,7 +53,8 @@ impl Catalog {
     }
 
     pub(super) fn history_value(&self, key: &Key) -> Option<Vec<u8>> {
-        let (history, uses_rows) = (&self.alerting.history, self.version() < BLOCKS_VERSION);
+        let history = &self.alerting.history;
+        let uses_rows = self.version() < BLOCKS_VERSION;
         match *key {
             Key::History(block) if !uses_rows => {
                 let change = |number| {

@@ -199,7 +199,9 @@ mod tests {
         let all_long = |options: &mut Options, about: &mut About| {
             options.advertise = long.clone();
             let About { name, rpc, api, uuid, .. } = about;
-            [name, rpc, api, uuid].into_iter().for_each(|text| text.clone_from(&long));
+            for text in [name, rpc, api, uuid] {
+                text.clone_from(&long);
+            }
         };
         assert!(refused(all_long).contains("does not fit"));
     }

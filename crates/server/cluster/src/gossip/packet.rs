@@ -156,7 +156,8 @@ mod tests {
 
     #[test]
     fn what_foca_sends_fits_into_any_envelope() {
-        let (cluster, address) = ("c".repeat(CLUSTER_BYTES_MAX), "a".repeat(263));
+        let cluster = "c".repeat(CLUSTER_BYTES_MAX);
+        let address = "a".repeat(263);
         let body = Body::Swim(&[0; SWIM_BYTES_MAX]);
         let longest = Envelope {
             cluster: &cluster,

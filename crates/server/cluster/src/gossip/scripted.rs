@@ -35,7 +35,8 @@ impl Scripted {
     }
 
     fn say(&self, to: &Gossip, body: Body<'_>) {
-        let (sent, address) = (unix_ms() + self.off, self.address.as_str());
+        let sent = unix_ms() + self.off;
+        let address = self.address.as_str();
         let envelope = Envelope { cluster: "", belongs: false, sent, address, id: 2, body };
         self.say_plain(to, &envelope.encode().unwrap());
     }

@@ -24,7 +24,9 @@ impl Board {
     pub fn new(shards: u32, members: &[(MemberId, u32)], current: &[Place]) -> Board {
         let (ids, weights): (Vec<MemberId>, Vec<u32>) = members.iter().copied().unzip();
         let at = |id: &MemberId| ids.binary_search(id).ok();
-        let (mut before, mut led, mut ranks) = (Vec::new(), Vec::new(), Vec::new());
+        let mut before = Vec::new();
+        let mut led = Vec::new();
+        let mut ranks = Vec::new();
         for shard in 0..shards {
             let known = current.get(shard as usize);
             let mut keepers: Vec<usize> =
@@ -36,7 +38,9 @@ impl Board {
             ranks.push(ids.iter().map(|id| rank(&shard.to_le_bytes(), *id)).collect());
         }
         let mut load = Load::new(weights);
-        before.iter().flatten().for_each(|member| load.add(*member));
+        for member in before.iter().flatten() {
+            load.add(*member);
+        }
         Board { ids, replicas: before.clone(), before, led, load, ranks }
     }
 
@@ -91,7 +95,9 @@ impl Board {
     pub fn lead(&self) -> Vec<usize> {
         let mut load = self.load.emptied();
         let keeps = |shard: usize| self.led[shard].filter(|leader| self.replicas[shard].contains(leader));
-        (0..self.replicas.len()).filter_map(keeps).for_each(|leader| load.add(leader));
+        for leader in (0..self.replicas.len()).filter_map(keeps) {
+            load.add(leader);
+        }
         let mut leaders = Vec::with_capacity(self.replicas.len());
         for (shard, replicas) in self.replicas.iter().enumerate() {
             leaders.push(keeps(shard).unwrap_or_else(|| {

@@ -233,7 +233,9 @@ fn a_member_of_no_weight_hands_over_and_of_none_at_all_all_count() {
     members[1].weight = 0;
     let after = place(12, 2, &members, &before);
     assert!(after.iter().all(|(replicas, _)| *replicas == [1, 3]), "{after:?}");
-    members.iter_mut().for_each(|member| member.weight = 0);
+    for member in members.iter_mut() {
+        member.weight = 0;
+    }
     check(12, 2, &members, &place(12, 2, &members, &after));
 }
 

@@ -198,7 +198,8 @@ impl Entries {
         work: impl Fn(&Shared) -> Result<(), Error> + Clone + Send + 'static,
     ) -> io::Result<()> {
         let attempt = || {
-            let (shared, work) = (Arc::clone(&self.shared), work.clone());
+            let shared = Arc::clone(&self.shared);
+            let work = work.clone();
             let done = tokio::task::spawn_blocking(move || work(&shared));
             async {
                 let failed = |error: tokio::task::JoinError| Error::Refused(error.to_string());
@@ -244,7 +245,8 @@ impl Entries {
             let count = rest.iter().take_while(|parts| budget.admit(parts.body.len())).count();
             let (now, later) = rest.split_at(count);
             let attempt = || std::future::ready(self.write_call(now));
-            let (fault, group) = (&self.shared.fault, self.shared.group);
+            let fault = &self.shared.fault;
+            let group = self.shared.group;
             written = Some(fault.patiently(group, "append to the log", attempt).await?);
             rest = later;
         }
@@ -314,7 +316,8 @@ impl RaftLogReader<Types> for Entries {
             return Ok(Vec::new());
         };
         let Range { start, end } = half_open(&range);
-        let (mut next, end) = (start.max(first), end.min(last.saturating_add(1)));
+        let mut next = start.max(first);
+        let end = end.min(last.saturating_add(1));
         let mut entries = Vec::new();
         while next < end {
             let more = self.read(next, end, usize::MAX)?;
@@ -469,7 +472,8 @@ impl RaftLogStorage<Types> for Entries {
             inner.recent.truncate_after(last.map(|id| id.index));
             inner.purged
         };
-        let (log, group) = (&self.shared.log, self.shared.group);
+        let log = &self.shared.log;
+        let group = self.shared.group;
         let attempt = || {
             let done = match last.or(purged) {
                 Some(id) => log.truncate_after(group, id.index),

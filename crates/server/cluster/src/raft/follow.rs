@@ -50,9 +50,10 @@ impl Group {
         let request: VoteRequest = wire::decode(body).map_err(unreadable)?;
         speaks_for(from, &request.vote)?;
         // Its short log would let somebody win who lacks committed entries.
-        match self.joining().is_done(self.applied()) {
-            true => Ok(request),
-            false => Err("it has just come to the group".to_owned()),
+        if self.joining().is_done(self.applied()) {
+            Ok(request)
+        } else {
+            Err("it has just come to the group".to_owned())
         }
     }
 

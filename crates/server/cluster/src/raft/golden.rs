@@ -53,7 +53,8 @@ fn records(samples: &mut Samples) {
     };
     for (name, entry) in entries() {
         samples.example(&format!("{name} record"), &entry, encode, |bytes| {
-            let (kind, bytes) = (bytes[0], Bytes::copy_from_slice(&bytes[1..]));
+            let kind = bytes[0];
+            let bytes = Bytes::copy_from_slice(&bytes[1..]);
             record::read(store::Entry { index: entry.log_id.index(), kind, bytes })
         });
     }
@@ -66,7 +67,8 @@ fn stored_marks(samples: &mut Samples) {
     samples.constants("mark constants", "server/cluster/src/raft/marks.rs");
     let dir = tempfile::tempdir().unwrap();
     let state = Arc::new(State::open(dir.path()).unwrap());
-    let (saved, vote) = (Marks::new(state.clone(), 2), Vote::new_committed(3, 4));
+    let saved = Marks::new(state.clone(), 2);
+    let vote = Vote::new_committed(3, 4);
     saved.save_vote(&vote).unwrap();
     saved.save_purged(id(5)).unwrap();
     saved.save_committed(id(6)).unwrap();
@@ -84,8 +86,10 @@ fn message<T: wire::ToWire + wire::FromWire>(samples: &mut Samples, name: &str, 
 
 fn messages(samples: &mut Samples) {
     samples.constants("message constants", "server/cluster/src/raft/wire.rs");
-    let (leader, candidate) = (Vote::new_committed(3, 4), Vote::new(5, 6));
-    let (last, commit) = (to_log_id(id(10)), Some(to_log_id(id(8))));
+    let leader = Vote::new_committed(3, 4);
+    let candidate = Vote::new(5, 6);
+    let last = to_log_id(id(10));
+    let commit = Some(to_log_id(id(8)));
     for (name, prev_log_id, entries, leader_commit) in [
         ("append", Some(last), entries().map(|(_, entry)| entry).to_vec(), commit),
         ("heartbeat", None, Vec::new(), None),

@@ -123,7 +123,8 @@ impl Group {
         options.joins &= marks.has_left()?;
         let config = Arc::new(config(&options)?);
         let position = applier.position();
-        let (settled_log, settled_marks) = (Arc::clone(&log), marks.clone());
+        let settled_log = Arc::clone(&log);
+        let settled_marks = marks.clone();
         let settled =
             tokio::task::spawn_blocking(move || settle(&settled_log, &settled_marks, group, position));
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
@@ -142,7 +143,8 @@ impl Group {
         let applied = applier.progress();
         let raft = Raft::new(options.me, config, network, entries.clone(), applier);
         let raft = raft.await.map_err(|error| Error::Stopped { group, why: error.to_string() })?;
-        let (stopped, diverged) = (AtomicBool::new(false), AtomicBool::new(false));
+        let stopped = AtomicBool::new(false);
+        let diverged = AtomicBool::new(false);
         let heard = Arc::new(Mutex::new(Instant::now()));
         let joining = Joining::new(options.joins);
         let inner = Inner {
@@ -163,7 +165,8 @@ impl Group {
         tokio::spawn(group.clone().pulse());
         if group.inner.options.joins {
             let number = group.number();
-            let (raft, done) = (group.raft().clone(), group.joining().done(group.inner.applied.clone()));
+            let raft = group.raft().clone();
+            let done = group.joining().done(group.inner.applied.clone());
             tokio::spawn(async move {
                 if done.await {
                     raft.runtime_config().elect(true);
@@ -433,7 +436,8 @@ impl Group {
 
 fn config(options: &Options) -> Result<Config, Error> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    let (heartbeat, election) = (millis(options.timing.heartbeat).max(1), &options.timing.election);
+    let heartbeat = millis(options.timing.heartbeat).max(1);
+    let election = &options.timing.election;
     let election = millis(election.start)..millis(election.end);
     // A follower that has just responded skips a heartbeat, unless that could make it start an election.
     let quiet = if heartbeat.saturating_mul(3) <= election.start { heartbeat + heartbeat / 4 } else { 0 };

@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn a_replica_catches_up_with_what_was_committed_when_it_came() {
-        let (joining, applied) = (Joining::new(true), watch::Sender::new(None));
+        let joining = Joining::new(true);
+        let applied = watch::Sender::new(None);
         let mut done = Box::pin(joining.done(applied.subscribe()));
         for (committed, now, is_done) in [
             (None, None, false),

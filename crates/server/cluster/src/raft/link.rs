@@ -77,7 +77,9 @@ impl Dialer {
     }
 
     async fn dial(&mut self) -> Result<Link, CarryError> {
-        let (carrier, to, topic) = (&self.carrier, self.to, self.topic);
+        let carrier = &self.carrier;
+        let to = self.to;
+        let topic = self.topic;
         let dialing = self.dialing.get_or_insert_with(|| {
             let (sent, waiting) = mpsc::channel(WAITING_MAX);
             let frames = tokio_stream::wrappers::ReceiverStream::new(waiting).boxed();

@@ -12,7 +12,8 @@ const KEEP_ENTRIES: u64 = 128;
 impl Group {
     /// Runs until the group stops.
     pub(crate) async fn pulse(self) {
-        let (timing, metrics) = (self.timing(), self.raft().server_metrics());
+        let timing = self.timing();
+        let metrics = self.raft().server_metrics();
         let mut ticks = true;
         while !self.is_stopped() {
             let (leads, has_leader) = {

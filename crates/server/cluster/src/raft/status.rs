@@ -108,7 +108,8 @@ impl Status {
 impl Group {
     /// Cheap: asks no other member.
     pub fn status(&self) -> Status {
-        let (watch, server) = (self.raft().metrics(), self.raft().server_metrics());
+        let watch = self.raft().metrics();
+        let server = self.raft().server_metrics();
         let metrics = watch.borrow_watched().clone();
         // These metrics are the ones that `Changes` watches. openraft updates them a moment before the rest.
         let server = server.borrow_watched().clone();

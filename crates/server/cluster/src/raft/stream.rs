@@ -82,8 +82,10 @@ where
     };
     dialer.link().await.map_err(|error| RpcError::Unreachable(Unreachable::new(&error)))?;
     let since = dialer.number();
-    let (flying, heard) = (VecDeque::with_capacity(FLYING_MAX), Instant::now());
-    let (held, ready) = (None, VecDeque::new());
+    let flying = VecDeque::with_capacity(FLYING_MAX);
+    let heard = Instant::now();
+    let held = None;
+    let ready = VecDeque::new();
     let mut session =
         Session { dialer, route, requests: Some(requests), flying, held, ready, since, heard, ended: false };
     session.send(since, first, Vec::new()).await?;

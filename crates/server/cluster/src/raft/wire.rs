@@ -109,7 +109,8 @@ impl FromWire for Append {
 
 fn take_entry(reader: &mut Reader) -> Result<Entry, Torn> {
     let id = EntryId::decode_from(reader)?;
-    let (content, kind) = (u8::decode_from(reader)?, u8::decode_from(reader)?);
+    let content = u8::decode_from(reader)?;
+    let kind = u8::decode_from(reader)?;
     let bytes = Bytes::decode_from(reader)?;
     Ok(entry(id, record::payload(Body::decode(content, kind, bytes)?)?))
 }
@@ -157,7 +158,8 @@ impl ToWire for Vote {
 
 impl FromWire for Vote {
     fn read(reader: &mut Reader) -> Result<Vote, Torn> {
-        let (term, member) = (u64::decode_from(reader)?, u64::decode_from(reader)?);
+        let term = u64::decode_from(reader)?;
+        let member = u64::decode_from(reader)?;
         Ok(if bool::decode_from(reader)? {
             Vote::new_committed(term, member)
         } else {
@@ -216,7 +218,8 @@ impl ToWire for VoteResponse {
 
 impl FromWire for VoteResponse {
     fn read(reader: &mut Reader) -> Result<VoteResponse, Torn> {
-        let (vote, last) = (Vote::read(reader)?, Option::read(reader)?);
+        let vote = Vote::read(reader)?;
+        let last = Option::read(reader)?;
         Ok(VoteResponse::new(vote, last, bool::decode_from(reader)?))
     }
 }
@@ -279,7 +282,8 @@ impl ToWire for Offer {
 
 impl FromWire for Offer {
     fn read(reader: &mut Reader) -> Result<Offer, Torn> {
-        let (vote, position) = (Vote::read(reader)?, Position::decode_from(reader)?);
+        let vote = Vote::read(reader)?;
+        let position = Position::decode_from(reader)?;
         if position.id.term > vote.leader_id.term {
             return Err(Torn::Wrong("a snapshot is newer than the leader that sends it"));
         }

@@ -75,14 +75,17 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for Corked<T> {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let (this, bytes) = (self.get_mut(), bufs.iter().map(|buf| buf.len()).sum());
+        let this = self.get_mut();
+        let bytes = bufs.iter().map(|buf| buf.len()).sum();
         if this.unsent.len() + bytes > BYTES_MAX {
             ready!(this.poll_send(cx))?;
         }
         if bytes > BYTES_MAX {
             return Pin::new(&mut this.inner).poll_write_vectored(cx, bufs);
         }
-        bufs.iter().for_each(|buf| this.unsent.extend_from_slice(buf));
+        for buf in bufs.iter() {
+            this.unsent.extend_from_slice(buf);
+        }
         Poll::Ready(Ok(bytes))
     }
 
@@ -120,7 +123,8 @@ mod tests {
     #[tokio::test]
     async fn small_writes_wait_for_the_next_turn_and_all_arrive_in_order_through_a_narrow_pipe() {
         let (near, mut far) = duplex(100);
-        let (mut corked, large) = (Corked::new(near), vec![7; BYTES_MAX + 1]);
+        let mut corked = Corked::new(near);
+        let large = vec![7; BYTES_MAX + 1];
         for small in [b"ab", b"cd"] {
             corked.write_all(small).await.unwrap();
             corked.flush().await.unwrap();

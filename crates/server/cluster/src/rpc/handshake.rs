@@ -234,7 +234,8 @@ mod tests {
 
     #[test]
     fn meetings() {
-        let (key, other) = (Key::new(HMAC_SHA256, b"one"), Key::new(HMAC_SHA256, b"other"));
+        let key = Key::new(HMAC_SHA256, b"one");
+        let other = Key::new(HMAC_SHA256, b"other");
         let cases = [
             (Some(2), Some(&key), Some(&key), None),
             (None, Some(&key), Some(&key), None),

@@ -187,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_proof_is_for_one_side_one_challenge_and_one_secret() {
-        let (key, other) = (hmac::Key::new(hmac::HMAC_SHA256, b"a"), hmac::Key::new(hmac::HMAC_SHA256, b"b"));
+        let key = hmac::Key::new(hmac::HMAC_SHA256, b"a");
+        let other = hmac::Key::new(hmac::HMAC_SHA256, b"b");
         let proof = prove(&key, Side::Dialer, b"hello", b"challenge");
         assert!(is_proof(&key, Side::Dialer, b"hello", b"challenge", &proof));
         assert!(!is_proof(&other, Side::Dialer, b"hello", b"challenge", &proof));

@@ -216,7 +216,8 @@ impl Carrier for Link {
         topic: Topic,
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Frames, CarryError>> {
-        let (link, limit) = (self.clone(), self.0.dialer.options.accept_timeout);
+        let link = self.clone();
+        let limit = self.0.dialer.options.accept_timeout;
         async move {
             let target = link.target(to)?;
             let (sent, kept) = Sent::new(sent, target.clone());

@@ -35,14 +35,17 @@ pub struct Life {
 }
 
 pub fn timing() -> Timing {
-    let (heartbeat, election) = (Duration::from_millis(20), Duration::from_millis(100));
+    let heartbeat = Duration::from_millis(20);
+    let election = Duration::from_millis(100);
     Timing { heartbeat, election: election..election * 2, patience: heartbeat / 4 }
 }
 
 impl Member {
     pub fn new(me: MemberId, net: &Net, oracle: &Oracle, sync: bool, save_every: u64) -> Member {
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        let (net, oracle, disk) = (net.clone(), oracle.clone(), Disk::default());
+        let net = net.clone();
+        let oracle = oracle.clone();
+        let disk = Disk::default();
         Member { me, disk, life: None, timing: timing(), dir, net, oracle, sync, save_every }
     }
 

@@ -32,7 +32,8 @@ impl Story {
     pub async fn begin(seed: u64) -> Story {
         let chance = Chance::new(seed);
         let count = if chance.one_in(2) { 3 } else { 5 };
-        let (sync, save_every) = (chance.one_in(3), 5 + chance.below(40));
+        let sync = chance.one_in(3);
+        let save_every = 5 + chance.below(40);
         let net = Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000)));
         let oracle = Oracle::default();
         let members = (1..=count).map(|me| Member::new(me, &net, &oracle, sync, save_every)).collect();
@@ -97,8 +98,10 @@ impl Story {
 
     /// Cuts one direction, both directions, or all connections of a member.
     fn cut(&mut self) {
-        let (all, breaking) = (1..=self.members.len() as u64, self.chance.one_in(2));
-        let (one, other) = (1 + self.chance.below(*all.end()), 1 + self.chance.below(*all.end()));
+        let all = 1..=self.members.len() as u64;
+        let breaking = self.chance.one_in(2);
+        let one = 1 + self.chance.below(*all.end());
+        let other = 1 + self.chance.below(*all.end());
         match self.chance.below(3) {
             0 => self.net.cut(one, other, breaking),
             1 => {

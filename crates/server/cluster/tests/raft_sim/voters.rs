@@ -14,12 +14,13 @@ use test_network::Net;
 
 /// Starts three members. The first one founds the group with `voters`, and leads.
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {
-    let (net, oracle) = (Net::new(1, Duration::ZERO), Oracle::default());
+    let net = Net::new(1, Duration::ZERO);
+    let oracle = Oracle::default();
     let mut members: Vec<Member> = (1..=3).map(|me| Member::new(me, &net, &oracle, true, 10)).collect();
     for member in &mut members {
         // No leader is to change because the machine is busy.
-        let (heartbeat, election) =
-            (Duration::from_millis(50), Duration::from_secs(2)..Duration::from_secs(4));
+        let heartbeat = Duration::from_millis(50);
+        let election = Duration::from_secs(2)..Duration::from_secs(4);
         member.timing = Timing { heartbeat, election, patience: Duration::ZERO };
         member.start().await;
     }

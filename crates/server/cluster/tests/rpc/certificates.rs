@@ -62,7 +62,8 @@ fn good(authority: &Authority, member: u64) -> Files {
 #[tokio::test]
 async fn good_certificates() {
     let authority = Authority::new();
-    let (first, second) = (good(&authority, 1), good(&authority, 2));
+    let first = good(&authority, 1);
+    let second = good(&authority, 2);
     let server = serve(2, second.security()).await;
     let link = link(first.security());
     link.set_addresses(only(2, server.address()));
@@ -75,7 +76,8 @@ async fn good_certificates() {
 #[tokio::test]
 async fn certificates_and_a_secret() {
     let authority = Authority::new();
-    let (first, second) = (good(&authority, 1), good(&authority, 2));
+    let first = good(&authority, 1);
+    let second = good(&authority, 2);
     let both = |files: &Files, secret| Security::new(Some(secret), Some(files.paths())).unwrap();
     let server = serve(2, both(&second, SECRET)).await;
     for (security, denied) in [
@@ -98,7 +100,8 @@ async fn certificates_and_a_secret() {
 
 #[tokio::test]
 async fn bad_certificates() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let second = good(&authority, 2);
     let server = serve(2, second.security()).await;
     let certificates = [
@@ -126,7 +129,8 @@ async fn bad_certificates() {
 /// A dialed member must show a certificate for the name that it is known by.
 #[tokio::test]
 async fn a_server_with_a_bad_certificate() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let first = good(&authority, 1);
     for certificate in [
         authority.certify(&name(3), false),
@@ -154,7 +158,8 @@ async fn a_server_without_tls() {
 #[tokio::test]
 async fn one_who_is_no_member_yet() {
     let authority = Authority::new();
-    let (first, second) = (good(&authority, 1), good(&authority, 2));
+    let first = good(&authority, 1);
+    let second = good(&authority, 2);
     let known: Arc<Mutex<Option<&str>>> = Arc::default();
     let names = known.clone();
     let mut options = options();
@@ -181,8 +186,10 @@ async fn one_who_is_no_member_yet() {
 /// A new authority and new certificates are taken while the old connections go on.
 #[tokio::test]
 async fn new_certificates() {
-    let (old, new) = (Authority::new(), Authority::new());
-    let (first, second) = (good(&old, 1), good(&old, 2));
+    let old = Authority::new();
+    let new = Authority::new();
+    let first = good(&old, 1);
+    let second = good(&old, 2);
     let security = second.security();
     let server = serve(2, security.clone()).await;
     let link_before = link(first.security());

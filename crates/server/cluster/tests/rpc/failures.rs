@@ -169,7 +169,8 @@ async fn a_server_that_is_dropped() {
 
 #[tokio::test]
 async fn addresses() {
-    let (second, third) = (serve(2, secret()).await, serve(3, secret()).await);
+    let second = serve(2, secret()).await;
+    let third = serve(3, secret()).await;
     let link = link(secret());
     is_unreachable(ask(&link, ECHO, "x").await, "not known");
     link.set_addresses(only(2, format!("localhost:{}", second.address().port())));

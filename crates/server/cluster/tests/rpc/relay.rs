@@ -24,7 +24,8 @@ impl Relay {
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let far = TcpStream::connect(server).await.unwrap();
-                let ((near_read, near_write), (far_read, far_write)) = (near.into_split(), far.into_split());
+                let (near_read, near_write) = near.into_split();
+                let (far_read, far_write) = far.into_split();
                 tokio::spawn(copy(near_read, far_write, Some(record.clone()), heard.clone()));
                 tokio::spawn(copy(far_read, near_write, None, heard.clone()));
             }

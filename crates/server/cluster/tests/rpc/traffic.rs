@@ -106,10 +106,12 @@ impl Receiver for Slow {
         _: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
-        let (sent, lead) = (self.sent.clone(), self.lead.clone());
+        let sent = self.sent.clone();
+        let lead = self.lead.clone();
         async move {
             let read = received.enumerate().then(move |(read, frame)| {
-                let (sent, lead) = (sent.clone(), lead.clone());
+                let sent = sent.clone();
+                let lead = lead.clone();
                 async move {
                     for _ in 0..100 {
                         tokio::task::yield_now().await;
@@ -130,7 +132,8 @@ impl Receiver for Slow {
 
 #[tokio::test]
 async fn a_slow_reader_holds_up_the_sender() {
-    let (sent, lead) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
+    let sent = Arc::new(AtomicU64::new(0));
+    let lead = Arc::new(AtomicU64::new(0));
     let receiver = Arc::new(Slow { sent: sent.clone(), lead: lead.clone() });
     let server = Server::start(options(), identity(2), secret(), receiver).await.unwrap();
     let link = link(secret());

@@ -25,7 +25,9 @@ fn formats_are_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     let state = State::open(dir.path().join("source")).unwrap();
     let mut batch = Batch::new();
-    pairs.iter().cloned().for_each(|(family, key, value)| batch.put(family, key, value));
+    for (family, key, value) in pairs.iter().cloned() {
+        batch.put(family, key, value);
+    }
     state.write(&batch, false).unwrap();
     let file = backup(&state);
     golden::check("backup", |samples| {

@@ -93,7 +93,9 @@ fn read_body(
     from: impl Read,
     mut each: impl FnMut(Vec<u8>, Vec<u8>) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let (mut result, mut complete, mut sum) = (Ok(()), false, Checksum::default());
+    let mut result = Ok(());
+    let mut complete = false;
+    let mut sum = Checksum::default();
     let read = read_pairs(from, |key, value| {
         // After an error the rest is only read.
         if result.is_ok() {

@@ -37,7 +37,9 @@ impl Batch {
         for (shard, runs) in lanes {
             let lane = self.lanes.entry(shard).or_default();
             for mut run in runs {
-                run.ordinals.iter_mut().for_each(|ordinal| *ordinal += first_line);
+                for ordinal in run.ordinals.iter_mut() {
+                    *ordinal += first_line;
+                }
                 self.lines = self.lines.max(run.ordinals.last().map_or(0, |last| last + 1));
                 let at = self.last_runs.entry((shard, Arc::as_ptr(&run.origin).addr())).or_insert(lane.len());
                 if lane.get_mut(*at).is_some_and(|last| append(last, &run)) {
@@ -69,7 +71,9 @@ fn append(run: &mut SourceRun, more: &SourceRun) -> bool {
     run.times.extend(&more.times);
     run.series.extend(&more.series);
     run.ordinals.extend(&more.ordinals);
-    run.fields.iter_mut().zip(&more.fields).for_each(|((_, column), (_, more))| column.append(more));
+    for ((_, column), (_, more)) in run.fields.iter_mut().zip(&more.fields) {
+        column.append(more);
+    }
     true
 }
 
@@ -118,7 +122,9 @@ mod tests {
         let origins =
             ["a", "b"].map(|name| Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: name.into() }));
         for seed in 0..50 {
-            let (chance, mut batch, mut expected) = (Chance::new(seed), Batch::new([].into()), Vec::new());
+            let chance = Chance::new(seed);
+            let mut batch = Batch::new([].into());
+            let mut expected = Vec::new();
             for _ in 0..20 {
                 let write = random_write(&chance, &origins);
                 expected.extend(points_of(&write));

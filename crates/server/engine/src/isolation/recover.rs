@@ -56,7 +56,8 @@ impl Engine {
 
     /// Makes the next start bootstrap a new cluster from the isolated engine's state.
     async fn replace_with(&self, isolated: &Engine) -> Result<(), Failure> {
-        let (member, cluster) = (self.host.replicated.me, uuid::Uuid::new_v4().to_string());
+        let member = self.host.replicated.me;
+        let cluster = uuid::Uuid::new_v4().to_string();
         isolated.membership.propose_until_applied(Command::Recover { member, cluster, now: wall() }).await?;
         self.data_dir.replace_at_next_open().map_err(Failure::transient)
     }

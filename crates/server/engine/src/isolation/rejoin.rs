@@ -93,11 +93,15 @@ impl Engine {
         let cluster = self.cluster().map_err(Failure::permanent)?;
         let mut next = Begin::load(&isolated.host.recovery.state)?.first;
 
-        let (mut points, mut is_last) = (0, isolated.options().is_quiet());
-        let (mut merged, mut left_before) = (0, u64::MAX);
+        let mut points = 0;
+        let mut is_last = isolated.options().is_quiet();
+        let mut merged = 0;
+        let mut left_before = u64::MAX;
         let pause = || {
             self.membership.set_write_target(WriteTarget::Paused);
-            isolated.host.replicas().iter().for_each(|replica| replica.intake.refuse_points());
+            for replica in isolated.host.replicas().iter() {
+                replica.intake.refuse_points();
+            }
         };
         loop {
             let started = Instant::now();
@@ -128,7 +132,8 @@ impl Engine {
                 shards.map(|(shard, (next, upto))| cluster.backfill(&isolated.host, shard, next..=upto));
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
             let has_doubled = || (0..).zip(&ends).map(|(shard, end)| logged(shard) - end).sum::<u64>() > left;
-            let (mut backfills, mut is_outpaced) = (pin!(try_join_all(backfills)), false);
+            let mut backfills = pin!(try_join_all(backfills));
+            let mut is_outpaced = false;
             let mut available_at = Instant::now();
             let sent = loop {
                 if let Ok(sent) = tokio::time::timeout(SHORT_ROUND, &mut backfills).await {

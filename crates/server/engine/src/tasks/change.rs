@@ -169,9 +169,10 @@ impl Engine {
             // Disabling a task must not wait for an unresponsive agent.
             None => self.functions(),
         };
-        let patch = match change.redefines() {
-            true => self.try_compile(|| patch(&before, change, &functions)).await??,
-            false => patch(&before, change, &functions)?,
+        let patch = if change.redefines() {
+            self.try_compile(|| patch(&before, change, &functions)).await??
+        } else {
+            patch(&before, change, &functions)?
         };
         let now = task_bytes(
             patch.script.as_ref().unwrap_or(&before.script),
@@ -253,10 +254,7 @@ impl Engine {
         self.stop_task(id).await?;
         let ending = self.end_last_run(id);
         let id = id.into();
-        let command = match ending {
-            true => Command::RetireTask { id },
-            false => Command::DeleteTask { id },
-        };
+        let command = if ending { Command::RetireTask { id } } else { Command::DeleteTask { id } };
         self.propose(command).await.map(|_| ())
     }
 

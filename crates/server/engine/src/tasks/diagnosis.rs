@@ -102,7 +102,8 @@ fn without_receiver(catalog: &Catalog, task: &Task) -> Vec<String> {
 }
 
 fn has_receiver(catalog: &Catalog, topic: &str) -> bool {
-    let (mut seen, mut waiting) = (BTreeSet::new(), vec![Name::from(topic)]);
+    let mut seen = BTreeSet::new();
+    let mut waiting = vec![Name::from(topic)];
     while let Some(topic) = waiting.pop() {
         for handler in catalog.topic(&topic).into_iter().flat_map(|topic| topic.handlers()) {
             match &handler.role {

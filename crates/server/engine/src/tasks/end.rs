@@ -37,7 +37,9 @@ impl Engine {
     /// stop in the catalog's log.
     pub(super) fn end_task(&self, id: &Name, topics: Vec<Name>, index: u64) {
         self.ending.add(id);
-        let (id, published, engine) = (id.clone(), self.host.published(), self.weak.clone());
+        let id = id.clone();
+        let published = self.host.published();
+        let engine = self.weak.clone();
         tokio::spawn(async move {
             published.await;
             close(&engine, &id, &topics, index).await;

@@ -8,7 +8,8 @@ use std::sync::Arc;
 /// True if points that are written to `target` can reach `task`. A target without a measurement keeps that of
 /// each point, so it may be any.
 fn reaches(target: &Target, task: &Task) -> bool {
-    let (db, rp) = (target.db.clone(), target.rp.clone());
+    let db = target.db.clone();
+    let rp = target.rp.clone();
     match &target.measurement {
         Some(name) => task.reads(&Origin { db, rp, name: name.clone() }),
         None => task.in_dbrps(&Origin { db, rp, name: "".into() }),

@@ -110,7 +110,8 @@ impl Engine {
             return;
         }
         let index = self.catalog().applied();
-        let (engine, id) = (self.weak.clone(), now.id.clone());
+        let engine = self.weak.clone();
+        let id = now.id.clone();
         tokio::spawn(async move {
             while let Some(engine) = engine.upgrade() {
                 if engine.membership.settle(index, Settled::Published).await {

@@ -89,13 +89,15 @@ impl Engine {
         let stored: Vec<Arc<catalog::Task>> = self.catalog().tasks_of_template(id).cloned().collect();
         let scripts = 1 + stored.len();
         let new_vars = |task: &catalog::Task| vars.get(&*task.id).filter(|vars| **vars != task.vars);
-        let (mut bytes_before, mut bytes) = (before.script.len() * scripts, script.len() * scripts);
+        let mut bytes_before = before.script.len() * scripts;
+        let mut bytes = script.len() * scripts;
         for task in &stored {
             bytes_before += task_bytes("", &task.vars, &[]);
             bytes += task_bytes("", new_vars(task).unwrap_or(&task.vars), &[]);
         }
         self.check_task_memory(bytes_before, bytes)?;
-        let (mut tasks, mut restarts) = (Vec::new(), Vec::new());
+        let mut tasks = Vec::new();
+        let mut restarts = Vec::new();
         for task in &stored {
             let mut start = None;
             if script != before.script {
@@ -132,7 +134,8 @@ impl Engine {
                 self.leave_topics(&before, &now);
             }
             if let Err(error) = self.break_cycle(&now).await {
-                let (id, error) = (now.id.clone(), error.to_string());
+                let id = now.id.clone();
+                let error = error.to_string();
                 self.propose(Command::SetTaskError { id, error }).await?;
             }
         }
@@ -209,7 +212,8 @@ mod tests {
             tokio::task::block_in_place(|| Engine::open(Options::new(dir.path()), data_dir)).unwrap();
         let script = |end: &str| format!("dbrp \"db\".\"rp\"\nstream|from()|{end}");
         engine.create_template("t".into(), script("log()")).await.unwrap();
-        let (template_id, status) = (Some("t".into()), Status::Enabled);
+        let template_id = Some("t".into());
+        let status = Status::Enabled;
         let new = NewTask { id: "a".into(), template_id, status, ..NewTask::default() };
         // Another member has read this, and starts it after the change.
         let before = engine.create_task(new).await.unwrap();

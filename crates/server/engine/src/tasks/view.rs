@@ -70,10 +70,14 @@ pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definiti
 impl TaskView {
     /// A task in a replay, with its statistics there.
     pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskStats) -> TaskView {
-        let (missing, functions, failed) = (Vec::new(), Functions::new(), figures.failed.clone());
+        let missing = Vec::new();
+        let functions = Functions::new();
+        let failed = figures.failed.clone();
         let failing_node = figures.failing_node(&running);
         let gathered = Some(figures.into_stats(running.names.len()));
-        let (running, lost, built) = (Some(running), Vec::new(), OnceLock::new());
+        let running = Some(running);
+        let lost = Vec::new();
+        let built = OnceLock::new();
         TaskView {
             task,
             running,
@@ -114,7 +118,8 @@ impl TaskView {
     }
 
     fn failing_reason(&self) -> Option<String> {
-        let (running, node) = (self.running.as_ref()?, self.failing_node?);
+        let running = self.running.as_ref()?;
+        let node = self.failing_node?;
         self.stats(running, node).failing_reason(&running.names[node])
     }
 
@@ -267,7 +272,10 @@ impl Engine {
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
         let failing_node = running.as_ref().and_then(|running| running.failing_node());
-        let (functions, missing, lost, built) = (self.functions(), Vec::new(), Vec::new(), OnceLock::new());
+        let functions = self.functions();
+        let missing = Vec::new();
+        let lost = Vec::new();
+        let built = OnceLock::new();
         let mut view = TaskView {
             task,
             running,

@@ -16,13 +16,15 @@ fn a_backup_has_the_alerts_that_could_not_be_saved() {
             scene.wait_for(&HOSTS, CRITICAL).await;
             scene.client(1).set_disk_full(true);
             let backup = scene.on(1, async |engine| {
-                let (mut backup, mut bytes) = (engine.backup().await.unwrap(), Vec::new());
+                let mut backup = engine.backup().await.unwrap();
+                let mut bytes = Vec::new();
                 while let Some(chunk) = backup.chunks.recv().await {
                     bytes.extend(chunk.unwrap());
                 }
                 bytes
             });
-            let (backup, dir) = (backup.await, tempfile::tempdir().unwrap());
+            let backup = backup.await;
+            let dir = tempfile::tempdir().unwrap();
             let data_dir = DataDir::open(dir.path()).unwrap();
             engine::backup::restore(&data_dir, &uuid::Uuid::new_v4().to_string(), 0, &*backup).unwrap();
             let catalog = load_catalog(&State::open(data_dir.state_dir()).unwrap()).unwrap();

@@ -63,7 +63,8 @@ fn start_fleet(members: &[Client], writes: &Arc<AtomicU64>) -> JoinSet<()> {
     let mut fleet = JoinSet::new();
     for (member, agent) in members.iter().flat_map(|member| (0..AGENTS_PER_MEMBER).map(move |n| (member, n)))
     {
-        let (member, writes) = (member.clone(), writes.clone());
+        let member = member.clone();
+        let writes = writes.clone();
         let identity = match agent % 2 {
             0 => identities(SHARED_ADDRESS, Connects::Once),
             _ => identities(agent, Connects::ForEachWrite),
@@ -97,13 +98,15 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
     super::scene(async || {
         for size in [1, 3] {
             let (story, members) = open(size, store::Sync::Interval(Duration::from_secs(1))).await;
-            let (member, writes) = (&members[0], Arc::default());
+            let member = &members[0];
+            let writes = Arc::default();
             let mut fleet = start_fleet(&members, &writes);
             let assert_batched = async || {
                 let before = entries(member).await;
                 writes.store(0, Relaxed);
                 sleep(FLUSH_INTERVAL).await;
-                let (entries, writes) = (entries(member).await - before, writes.load(Relaxed));
+                let entries = entries(member).await - before;
+                let writes = writes.load(Relaxed);
                 assert!(entries * 2 < writes, "{size} members: {entries} entries for {writes} writes");
             };
             sleep(FLUSH_INTERVAL).await;
@@ -130,7 +133,9 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
 fn waiting_clients_queue_behind_each_other_only_under_overload() {
     super::scene(async || {
         let (story, members) = open(3, store::Sync::Always).await;
-        members.iter().for_each(|member| member.with_disk(|log, _| log.slow_down(TICK * 5)));
+        for member in members.iter() {
+            member.with_disk(|log, _| log.slow_down(TICK * 5));
+        }
         let member = &members[0];
         for (clients, expected) in [(8, 8), (40, 9)] {
             let identity = identities(SHARED_ADDRESS, Connects::ForEachWrite);

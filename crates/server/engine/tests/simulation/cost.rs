@@ -80,7 +80,8 @@ fn whole_turns(options: &mut engine::Options) {
 async fn fleet(members: &[Client], seconds: std::ops::Range<u32>, lines: fn(u32, u32) -> String) {
     let mut writes = JoinSet::new();
     for (second, host) in seconds.flat_map(|second| (0..HOSTS).map(move |host| (second, host))) {
-        let (member, lines) = (members[host as usize % members.len()].clone(), lines(host, second));
+        let member = members[host as usize % members.len()].clone();
+        let lines = lines(host, second);
         let name = lines.clone();
         let prepare = move |write: &mut engine::Write<'_>| {
             write.set_client(engine::Client::new(host, None));

@@ -167,7 +167,9 @@ impl<S: Subscriber> Layer<S> for MessageCounter {
         event.record(&mut |field: &Field, value: &dyn Debug| {
             if field.name() == "message" {
                 let message = format!("{value:?}");
-                MESSAGES.iter().filter(|(part, _)| message.contains(part)).for_each(|(_, path)| path.count());
+                for (_, path) in MESSAGES.iter().filter(|(part, _)| message.contains(part)) {
+                    path.count();
+                }
             }
         });
     }

@@ -10,10 +10,13 @@ use test_support::until_async;
 
 /// Damages a block that no start reads.
 pub fn damage(dir: &Path) {
-    let (dir, mut batch) = (dir.join("state"), Batch::new());
+    let dir = dir.join("state");
+    let mut batch = Batch::new();
     let values =
         [0u8, 1, 2].map(|_| Vec::from_iter((0..2000).flat_map(|_| uuid::Uuid::new_v4().into_bytes())));
-    (0..).zip(&values).for_each(|(key, value)| batch.put(Family::Checkpoints, [0xfe, key], value.clone()));
+    for (key, value) in (0..).zip(&values) {
+        batch.put(Family::Checkpoints, [0xfe, key], value.clone());
+    }
     State::open(&dir).unwrap().write(&batch, true).unwrap();
     // Opening moves the write-ahead log into table files.
     drop(State::open(&dir).unwrap());
@@ -67,7 +70,8 @@ fn damaged_replicas_are_fetched_again_once_the_others_have_quorum_without_them()
 fn a_compaction_that_meets_the_damage_stops_no_write() {
     let dir = tempfile::tempdir().unwrap();
     damage(dir.path());
-    let (state, mut batch) = (State::open(dir.path().join("state")).unwrap(), Batch::new());
+    let state = State::open(dir.path().join("state")).unwrap();
+    let mut batch = Batch::new();
     batch.put(Family::Control, "kept", "1");
     batch.put(Family::Checkpoints, [0xfe, 1], vec![0; 1 << 20]);
     let found = (0..1000).any(|_| {

@@ -10,7 +10,8 @@ const INTERVAL: Duration = Duration::from_secs(4);
 
 async fn open(members: u64) -> Scene {
     let scene = Scene::open(members).await;
-    let (id, url) = (r#"{{ index .Tags "host" }}"#, scene.story.receivers.url("deadman"));
+    let id = r#"{{ index .Tags "host" }}"#;
+    let url = scene.story.receivers.url("deadman");
     let script = format!(
         "stream|from().measurement('beat').groupBy('host')|deadman(0.0, {INTERVAL:?}).id('{id}').stateChangesOnly().post('{url}')"
     );

@@ -13,8 +13,11 @@ fn the_only_member_with_egress_delivers_everything_once_and_in_order() {
     super::scene(async || {
         let scene = Scene::open(3).await;
         for online in 1..=3 {
-            (1..=3).for_each(|member| simulator::set_offline(member, member != online));
-            let (host, started) = (HOSTS[online as usize], Instant::now());
+            for member in 1..=3 {
+                simulator::set_offline(member, member != online);
+            }
+            let host = HOSTS[online as usize];
+            let started = Instant::now();
             for level in [CRITICAL, OK, WARNING] {
                 scene.write(1, &[host], level).await;
             }
@@ -81,7 +84,8 @@ fn retry_after_holds_for_the_next_owner_and_after_a_restart() {
             .define_handler(TOPIC, handler("busy", "post", json!({"url": server.url()})))
             .await
             .unwrap();
-        let (owner, started) = (scene.owner(1, TOPIC).await, Instant::now());
+        let owner = scene.owner(1, TOPIC).await;
+        let started = Instant::now();
         simulator::set_offline(owner, true);
         scene.write(1, &["a"], CRITICAL).await;
         until("the first attempt", || server.requests().len() == 1).await;

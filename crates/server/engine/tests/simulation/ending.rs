@@ -32,7 +32,8 @@ impl Story {
         }
         let begun = Instant::now();
         let mut changed = begun;
-        let (mut seen, mut reference) = (BTreeSet::new(), reference.clone());
+        let mut seen = BTreeSet::new();
+        let mut reference = reference.clone();
         loop {
             let mut wrong = self.look(&reference).await;
             if seen.insert(wrong.clone()) {
@@ -129,7 +130,8 @@ impl Story {
     /// Asks again for a removal, as operators are told to, until the member has ended.
     async fn complete_removal(&mut self) -> Result<(), String> {
         let Some(removed) = self.removed else { return Ok(()) };
-        let (begun, mut last) = (Instant::now(), None);
+        let begun = Instant::now();
+        let mut last = None;
         while self.members.iter().any(|member| member.id == removed) {
             if begun.elapsed() >= LIMIT {
                 let removed = name(removed);
@@ -174,9 +176,10 @@ impl Story {
         let accepted =
             agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
         let overtaken = rejoins.overtaken(&accepted.collect());
-        let mut verdict = match self.is_unordered() {
-            true => reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken),
-            false => reference.compare(&rows, &self.sink.accepted(), &rejoins.merged),
+        let mut verdict = if self.is_unordered() {
+            reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken)
+        } else {
+            reference.compare(&rows, &self.sink.accepted(), &rejoins.merged)
         };
         self.unkeyed.check(client, &mut verdict).await;
         let Verdict { mut wrong, excuses } = verdict.shortened();
@@ -235,7 +238,9 @@ impl Story {
         let erased = self
             .receivers
             .ignore_overtaken(|one| !one.provisional && unreported.contains(&(one.id.clone(), one.time)));
-        (0..erased).for_each(|_| Excuse::LateDuplicateErased.count());
+        for _ in 0..erased {
+            Excuse::LateDuplicateErased.count();
+        }
     }
 
     /// Ends members that were removed from the cluster, as the server does.

@@ -16,7 +16,8 @@ pub const DELAY: Duration = Duration::from_secs(12);
 /// Three members. After [`DELAY`], the receivers `reminded` and `routed` get reminders, and `later` gets escalations.
 pub async fn with_timers() -> Scene {
     let mut scene = Scene::open(3).await;
-    let (story, delay) = (&mut scene.story, format!("{DELAY:?}"));
+    let story = &mut scene.story;
+    let delay = format!("{DELAY:?}");
     for topic in [TOPIC, RECEIVED] {
         let options = json!({"url": story.receivers.url("reminded"), "repeat-interval": delay});
         story.define_handler(topic, handler("reminded", "post", options)).await.unwrap();
@@ -56,7 +57,8 @@ pub async fn fire(scene: &Scene, member: u64, hosts: &[&str]) {
 #[test]
 fn an_isolated_member_reminds_and_escalates_only_what_it_can_confirm() {
     super::scene(async || {
-        let (scene, now) = (with_timers().await, wall());
+        let scene = with_timers().await;
+        let now = wall();
         let renew = async || {
             scene
                 .on(3, async move |engine| engine.receive_alerts(prometheus_alert(now, -5, 900)).await)
@@ -168,7 +170,8 @@ fn a_member_that_dies_while_it_rejoins_delays_no_other_alert() {
 #[test]
 fn an_isolated_member_pages_again_for_an_alert_whose_recovery_it_has_withheld() {
     super::scene(async || {
-        let (mut scene, service) = (Scene::open(3).await, Server::start(|_| Response::status(202)));
+        let mut scene = Scene::open(3).await;
+        let service = Server::start(|_| Response::status(202));
         let mut tree = scene.story.receivers.tree();
         tree["receivers"][0]["pagerduty_configs"] = json!([{"routing_key": "key", "url": service.url()}]);
         scene.story.define_tree(tree).await.unwrap();
@@ -251,8 +254,8 @@ fn a_reminder_is_corrected_after_an_isolated_member_crashed_while_it_sent_the_re
         sleep(DELAY).await;
         assert_eq!(scene.story.receivers.changes("reminded", "a"), [CRITICAL, OK, CRITICAL]);
         scene.settle().await;
-        let (mut accepted, mut keys) =
-            (scene.story.receivers.accepted("reminded"), std::collections::BTreeSet::new());
+        let mut accepted = scene.story.receivers.accepted("reminded");
+        let mut keys = std::collections::BTreeSet::new();
         accepted.retain(|one| keys.insert(one.key.clone()));
         assert_eq!(accepted.last().unwrap().level, OK);
         scene.story.close().await;

@@ -21,7 +21,8 @@ impl Story {
         else {
             return;
         };
-        let (id, delay) = (client.id, Duration::from_millis(chance.below(DELAY_MAX)));
+        let id = client.id;
+        let delay = Duration::from_millis(chance.below(DELAY_MAX));
 
         match chance.below(12) {
             0 | 6 => {
@@ -55,12 +56,16 @@ impl Story {
             }
             5 | 9 => {
                 self.log.note("all disks have space".to_owned());
-                clients.iter().for_each(|client| client.set_disk_full(false));
+                for client in clients.iter() {
+                    client.set_disk_full(false);
+                }
             }
             10 => {
                 Fault::BrokenEgress.count();
                 self.log.note(format!("{} cannot reach the receivers", name(id)));
-                self.members.iter().for_each(|member| simulator::set_offline(member.id, member.id == id));
+                for member in self.members.iter() {
+                    simulator::set_offline(member.id, member.id == id);
+                }
             }
             _ => {}
         }
@@ -103,7 +108,9 @@ impl Story {
     /// Replaces all that is slow or broken.
     pub fn renew_hardware(&self) {
         self.cluster.net.heal();
-        self.members.iter().for_each(|member| simulator::set_offline(member.id, false));
+        for member in self.members.iter() {
+            simulator::set_offline(member.id, false);
+        }
         for client in self.clients.lock().iter() {
             client.set_disk_full(false);
             client.with_disk(|log, state| {

@@ -53,7 +53,9 @@ pub async fn can_stop(client: &Client, id: u64) -> bool {
 /// Writes new points to all shards.
 async fn probe(client: &Client) -> Result<(), String> {
     let mut lines = String::new();
-    (0..HOSTS).for_each(|host| writeln!(lines, "probes,host=h{host} value=1 1").unwrap());
+    for host in 0..HOSTS {
+        writeln!(lines, "probes,host=h{host} value=1 1").unwrap();
+    }
     write_lines(client, uuid::Uuid::new_v4().to_string(), lines).await
 }
 
@@ -244,7 +246,9 @@ fn full_disks_are_reported_and_writes_fail_with_the_reason() {
         .await;
         until_async("a write", async || probe(&clients[1]).await.ok()).await;
         assert!(!can_stop(&clients[1], clients[2].id).await);
-        clients.iter().for_each(|client| client.set_disk_full(true));
+        for client in clients.iter() {
+            client.set_disk_full(true);
+        }
         let why = until_async("a failed write", async || probe(&clients[1]).await.err()).await;
         assert!(why.contains("cannot write to its disk"), "{why}");
         until_async("the failure", async || !health(&clients[1]).await.unwrap().failures.is_empty()).await;

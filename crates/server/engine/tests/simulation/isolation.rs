@@ -387,7 +387,8 @@ fn a_slow_member_rejoins_while_points_keep_coming() {
         }
         scene.client(3).with_disk(|log, _| log.slow_down(Duration::from_millis(20)));
         scene.story.restart_all().await.unwrap();
-        let (has_rejoined, mut points) = (AtomicBool::new(false), 4 * HOSTS.len());
+        let has_rejoined = AtomicBool::new(false);
+        let mut points = 4 * HOSTS.len();
         let load = async {
             while !has_rejoined.load(Relaxed) {
                 scene.write(3, &["busy"], if points % 40 < 20 { CRITICAL } else { OK }).await;
@@ -516,7 +517,8 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
     super::scene(async || {
         let mut scene = Scene::open(3).await;
         for full in 1..=3 {
-            let (host, writer) = (HOSTS[full as usize], full % 3 + 1);
+            let host = HOSTS[full as usize];
+            let writer = full % 3 + 1;
             scene.client(full).set_disk_full(true);
             scene.write(writer, &[host], CRITICAL).await;
             for receiver in ["script", "topic", "published", "escalated"] {

@@ -29,7 +29,8 @@ impl Log {
     }
 
     pub fn note(&self, text: String) {
-        let (at, written) = (self.0.begun.elapsed().as_millis(), self.written());
+        let at = self.0.begun.elapsed().as_millis();
+        let written = self.written();
         self.0.lines.lock().push(format!("{at:>6} ms, {written:>3} bodies: {text}"));
     }
 

@@ -159,7 +159,8 @@ impl Member {
         builder.worker_threads(1).thread_name(name(self.id)).enable_all();
         let runtime = simulator::in_group(self.id, || builder.build());
         let runtime = runtime.map_err(|error| error.to_string())?;
-        let (options, path) = (self.options(), self.dir.path().to_owned());
+        let options = self.options();
+        let path = self.dir.path().to_owned();
         let opened = runtime.spawn(async move {
             let data_dir = DataDir::open(path).map_err(|error| error.to_string())?;
             let opened = tokio::task::block_in_place(|| Engine::open(options, data_dir));
@@ -191,7 +192,9 @@ impl Member {
 
     /// Leaves checkpoints to the server's own schedule, until the next start.
     pub fn stop_forcing_checkpoints(&self) {
-        self.life.iter().for_each(|life| life.checkpoints.abort());
+        for life in self.life.iter() {
+            life.checkpoints.abort();
+        }
     }
 
     /// Kills the member, and waits until nothing uses its disk any more. With `power_off` it loses what was not
@@ -264,7 +267,8 @@ impl Member {
 
     pub fn client(&self) -> Option<Client> {
         let life = self.life.as_ref()?;
-        let (engine, runtime) = (Arc::downgrade(&life.engine), life.runtime.handle().clone());
+        let engine = Arc::downgrade(&life.engine);
+        let runtime = life.runtime.handle().clone();
         Some(Client { id: self.id, engine, runtime })
     }
 

@@ -159,7 +159,8 @@ fn play(seed: u64, reference: &str) {
 
 /// Runs seeds on all cores.
 fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
-    let (reference, next) = (block_on(Reference::new()).encode(), AtomicUsize::new(0));
+    let reference = block_on(Reference::new()).encode();
+    let next = AtomicUsize::new(0);
     let work = || {
         let seeds = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)));
         // A long run can be interrupted, and its failures can be examined while it continues.
@@ -198,7 +199,8 @@ fn a_cluster_with_faults_ends_like_a_single_server_without() {
     let coverage = coverage(&outcomes);
     print(&coverage.table());
     let total = |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, one)| time(one)).sum::<Duration>();
-    let (virtual_time, real_time) = (total(|one| one.virtual_time), total(|one| one.real_time));
+    let virtual_time = total(|one| one.virtual_time);
+    let real_time = total(|one| one.real_time);
     print(&format!("{count} seeds took {virtual_time:.0?} of virtual time and {real_time:.1?} of real time"));
     let failed: Vec<u64> =
         outcomes.iter().filter(|(_, one)| !one.has_passed).map(|(seed, _)| *seed).collect();

@@ -72,7 +72,9 @@ impl SimNetwork {
             let cluster = known.remove(&me).map(|(_, cluster)| cluster).unwrap_or_default();
             known.insert(me, (about, cluster));
         }
-        let (seen, forgotten, changes) = (Mutex::default(), Mutex::default(), watch::Sender::new(0));
+        let seen = Mutex::default();
+        let forgotten = Mutex::default();
+        let changes = watch::Sender::new(0);
         Arc::new_cyclic(|weak| SimNetwork { weak: weak.clone(), net, cards, me, seen, forgotten, changes })
     }
 
@@ -95,7 +97,8 @@ impl SimNetwork {
             let since =
                 before.filter(|before| before.alive == alive).map_or(about.started, |seen| seen.since);
             if alive || before.is_some() {
-                let (about, cluster) = (about.clone(), cluster.clone());
+                let about = about.clone();
+                let cluster = cluster.clone();
                 now.push(Seen { about, cluster, alive, left: false, since });
             }
         }

@@ -26,7 +26,8 @@ impl Story {
     /// Frees the series of a member's router, or of the shards that it leads, some time later.
     pub fn free_series(&mut self) {
         let Some(client) = self.client() else { return };
-        let (of_router, delay) = (self.chance.one_in(3), Duration::from_millis(self.chance.below(500)));
+        let of_router = self.chance.one_in(3);
+        let delay = Duration::from_millis(self.chance.below(500));
         let whose = if of_router { "router" } else { "shards" };
         self.log.note(format!("{} frees the series of its {whose} in {delay:?}", name(client.id)));
         self.orders.spawn(async move {

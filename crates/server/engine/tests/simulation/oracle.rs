@@ -44,7 +44,9 @@ impl Verdict {
     fn accept(&mut self, excuse: Excuse, fields: &[&str], event: &Value, expected: &mut Value) {
         if fields.iter().any(|field| expected[field] != event[field]) {
             self.excuses.push(excuse);
-            fields.iter().for_each(|field| expected[field] = event[field].clone());
+            for field in fields.iter() {
+                expected[field] = event[field].clone();
+            }
         }
     }
 }
@@ -103,7 +105,8 @@ fn is_retracted_before_first_window(deliveries: &[(String, String)], position: u
 
 impl Reference {
     pub async fn new() -> Reference {
-        let (dir, sink) = (tempfile::tempdir().expect("a folder"), Sink::start(200));
+        let dir = tempfile::tempdir().expect("a folder");
+        let sink = Sink::start(200);
         let member = Member::open(dir.path()).await;
         let receivers = Receivers::start();
         for (id, script) in points::scripts(&format!("http://{}/", sink.address), &receivers.url("script")) {
@@ -179,9 +182,10 @@ impl Reference {
         for (endpoint, expected) in &self.rows {
             let found = rows.get(endpoint).map_or(&[][..], Vec::as_slice);
             if found != expected {
-                let (found, expected): (BTreeSet<_>, BTreeSet<_>) =
-                    (found.iter().collect(), expected.iter().collect());
-                let (more, less) = (found.difference(&expected), expected.difference(&found));
+                let found: BTreeSet<_> = found.iter().collect();
+                let expected: BTreeSet<_> = expected.iter().collect();
+                let more = found.difference(&expected);
+                let less = expected.difference(&found);
                 verdict.wrong.push(format!(
                     "{endpoint} shows {:?} instead of {:?}",
                     more.take(SHOWN_MAX).collect::<Vec<_>>(),

@@ -43,8 +43,8 @@ pub struct Pager {
 
 impl Pager {
     pub async fn define(story: &Story) -> Result<Pager, String> {
-        let (judge, chance) =
-            (Arc::new(Mutex::new(Judge::new(story.log.clone()))), Chance::new(story.chance.next_u64()));
+        let judge = Arc::new(Mutex::new(Judge::new(story.log.clone())));
+        let chance = Chance::new(story.chance.next_u64());
         let receiving = judge.clone();
         let receiver = Server::start(move |request| receiving.lock().receive(request));
         let rules = Rules::draw(receiver.url(), story.receivers.tree(), &chance);
@@ -56,8 +56,9 @@ impl Pager {
         for (rule, (task, _)) in RULES.into_iter().enumerate() {
             story.define_task(task, &rules.script(rule, &chance)).await?;
         }
-        let (clients, log, has_homes) =
-            (story.clients.clone(), story.log.clone(), story.cluster.alone_after.is_some());
+        let clients = story.clients.clone();
+        let log = story.log.clone();
+        let has_homes = story.cluster.alone_after.is_some();
         let team = Arc::new(Team { judge, rules, clients, chance, log, has_homes });
         Ok(Pager {
             team,
@@ -72,7 +73,8 @@ impl Pager {
     pub fn start(&mut self) {
         self.observer.spawn(observe(self.team.clone()));
         for host in (0..HOSTS).map(Some).chain([None]) {
-            let (team, is_stopping) = (self.team.clone(), self.is_stopping.clone());
+            let team = self.team.clone();
+            let is_stopping = self.is_stopping.clone();
             self.actors.spawn(async move {
                 while !is_stopping.load(Relaxed) {
                     match host {
@@ -112,7 +114,8 @@ impl Pager {
 
     /// Call this when the cluster has recovered. Returns all violations of the run.
     pub async fn finish(&self) -> Vec<String> {
-        let (team, deadline) = (&self.team, TICK * (DELAY + 2 * RETRY + 2) as u32);
+        let team = &self.team;
+        let deadline = TICK * (DELAY + 2 * RETRY + 2) as u32;
         team.log.note("the cluster has recovered".to_owned());
         team.judge.lock().is_calm = true;
         let steps = async {
@@ -159,7 +162,8 @@ async fn observe(team: Arc<Team>) {
 
 fn view(engine: &Engine) -> View {
     let state = |id @ (rule, host): (usize, usize)| {
-        let ((task, topic), catalog) = (RULES[rule], engine.catalog());
+        let (task, topic) = RULES[rule];
+        let catalog = engine.catalog();
         let topics = &catalog.alerting().topics;
         // A recovered alert gives way to a later one with its ID.
         let latest = topics.latest(topic, &host_name(host)).map_or(0, |alert| alert.state.time);

@@ -114,7 +114,8 @@ pub fn next_point(host: &str) -> String {
 
 /// Line protocol with a point of each host of the writer and of some visitors, times in seconds.
 pub fn body(writer: u64, number: u64) -> String {
-    let (mut lines, time) = (String::new(), START + number);
+    let mut lines = String::new();
+    let time = START + number;
     for host in writer * HOSTS..(writer + 1) * HOSTS {
         let level = Chance::new((host << 32) | ((number + host * 7) / CALM)).below(3);
         let value = [40, 75, 92][level as usize] + number % 5;

@@ -107,7 +107,8 @@ impl Story {
 
     /// Waits until every shard has a leader, and all running replicas have what any of them has now.
     pub async fn catch_up(&mut self) -> bool {
-        let (begun, mut goals) = (Instant::now(), [0; SHARDS as usize]);
+        let begun = Instant::now();
+        let mut goals = [0; SHARDS as usize];
         for (shard, group) in self.groups().await {
             goals[shard as usize] = group.last_index.max(goals[shard as usize]);
         }

@@ -65,7 +65,8 @@ impl Rejoins {
 
 #[test]
 fn only_a_later_event_of_another_member_overtakes() {
-    let (firing, recovery) = (event_key("a", 0, Level::Critical), event_key("a", 1_000_000_000, Level::Ok));
+    let firing = event_key("a", 0, Level::Critical);
+    let recovery = event_key("a", 1_000_000_000, Level::Ok);
     let is_overtaken = |recovered_in: u64, accepted: &[&EventKey]| {
         let queued = [(firing.clone(), [1].into()), (recovery.clone(), [recovered_in].into())];
         let rejoins = Rejoins { queued: queued.into(), ..Rejoins::default() };

@@ -275,7 +275,8 @@ fn new_points_do_not_overtake_those_that_a_member_took_alone() {
         let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
         story.define_tasks().await.unwrap();
         story.prepare().await.unwrap();
-        let (net, clients) = (story.cluster.net.clone(), story.clients.lock().clone());
+        let net = story.cluster.net.clone();
+        let clients = story.clients.lock().clone();
         let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
         let cut = |other: &Client| {
             net.cut(member.id, other.id, true);
@@ -293,7 +294,8 @@ fn new_points_do_not_overtake_those_that_a_member_took_alone() {
         let unheard = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
         let heard = others.iter().find(|other| other.id != unheard.id).expect("there are two");
         until_async("the leader of the control group", async || {
-            let (leads, to) = (leader(others, None).await?, name(heard.id));
+            let leads = leader(others, None).await?;
+            let to = name(heard.id);
             if leads.id != heard.id {
                 leads.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
             }
@@ -336,7 +338,9 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
         let clients = story.clients.lock().clone();
         let [member, others @ ..] = &clients[..] else { panic!("no member runs") };
         // Nothing that is written now gets to their disks.
-        others.iter().for_each(|other| other.with_disk(|log, _| log.slow_down(FLUSH_TIME)));
+        for other in others.iter() {
+            other.with_disk(|log, _| log.slow_down(FLUSH_TIME));
+        }
         for number in 0..20 {
             until_async("a write", async || write(member, 0, number).await.ok()).await;
         }
@@ -345,7 +349,9 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
             member.close(engine.expect("it ran")).await;
         }
 
-        story.members.iter_mut().for_each(|member| member.set_alone_after(Duration::from_millis(300)));
+        for member in story.members.iter_mut() {
+            member.set_alone_after(Duration::from_millis(300));
+        }
         story.members[0].start().await.unwrap();
         let member = story.members[0].client().expect("it runs");
         for number in 0..21 {
@@ -400,7 +406,9 @@ fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
         let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
         story.prepare().await.unwrap();
         story.define_tasks().await.unwrap();
-        (1..=3).for_each(|id| story.cut_off(id));
+        for id in 1..=3 {
+            story.cut_off(id);
+        }
         story.black_out().await.unwrap();
         let clients = story.clients.lock().clone();
         for client in clients {

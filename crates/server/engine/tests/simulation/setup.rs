@@ -86,7 +86,8 @@ impl Story {
     /// Defines the tasks that read the writers' points, and their handlers.
     pub async fn define_tasks(&self) -> Result<(), String> {
         self.define_routes().await?;
-        let (sink, receiver) = (format!("http://{}/", self.sink.address), self.receivers.url("script"));
+        let sink = format!("http://{}/", self.sink.address);
+        let receiver = self.receivers.url("script");
         for (id, script) in points::scripts(&sink, &receiver) {
             self.define_task(id, &script).await?;
         }

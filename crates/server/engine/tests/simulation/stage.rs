@@ -89,7 +89,8 @@ impl Scene {
     }
 
     pub async fn write_to(&self, member: u64, measurement: &str, hosts: &[&str], level: &str) {
-        let (client, seconds) = (self.client(member), self.seconds.fetch_add(1, Relaxed) + 1);
+        let client = self.client(member);
+        let seconds = self.seconds.fetch_add(1, Relaxed) + 1;
         let lines: String = hosts.iter().map(|host| point(measurement, host, level, seconds)).collect();
         until_async("a write", async || write_lines(&client, seconds.to_string(), lines.clone()).await).await;
     }

@@ -54,7 +54,8 @@ pub struct Story {
 impl Story {
     /// Founds a cluster of three members, or starts a member alone.
     pub async fn begin(seed: u64) -> Result<Story, String> {
-        let (chance, hardware) = (Chance::new(seed), Chance::new(seed ^ 0x1234));
+        let chance = Chance::new(seed);
+        let hardware = Chance::new(seed ^ 0x1234);
         let is_scattered = seed % 8 == 6;
         let cluster = Cluster {
             net: Net::new(seed ^ 0xabcd, Duration::from_micros(chance.below(3000))),
@@ -205,7 +206,9 @@ impl Story {
     /// Sets the status with which all receivers respond.
     pub fn answer(&self, status: u16) {
         self.sink.answer(status);
-        self.pager.iter().for_each(|pager| pager.answer(status));
+        for pager in self.pager.iter() {
+            pager.answer(status);
+        }
         self.receivers.set_down(status != 200);
     }
 
@@ -215,7 +218,8 @@ impl Story {
         for (at, client) in clients.into_iter().enumerate() {
             let is_first = at == 0;
             let seen = client.ask(|engine| async move {
-                let (status, catalog) = (engine.local_status(), engine.catalog());
+                let status = engine.local_status();
+                let catalog = engine.catalog();
                 let mut lines = vec![format!("the control group: {:?}", status.control)];
                 for (view, (shard, place)) in status.shards.iter().zip(catalog.places()) {
                     lines.push(format!("shard {shard}: {place:?}, {:?}", view.group));
@@ -231,7 +235,8 @@ impl Story {
                 }
                 for (name, topic) in catalog.topics().filter(|_| is_first) {
                     for state in topic.events(model::Level::Ok) {
-                        let (id, log) = (&state.id, &catalog.alerting().log);
+                        let id = &state.id;
+                        let log = &catalog.alerting().log;
                         let keys = topic
                             .handlers()
                             .iter()
@@ -374,7 +379,9 @@ impl Story {
         if self.members.iter().any(|member| member.clock_offset != self.skew) {
             Excuse::ClocksSetForward.count();
         }
-        self.members.iter_mut().for_each(|member| member.set_clock(self.skew));
+        for member in self.members.iter_mut() {
+            member.set_clock(self.skew);
+        }
     }
 
     /// Starts a new member, which joins by itself.
@@ -399,7 +406,8 @@ impl Story {
         let at = self.chance.below(self.members.len() as u64) as usize;
         let (Some(client), removed) = (self.client(), self.members[at].id) else { return };
         self.removed = Some(removed);
-        let (log, removed) = (self.log.clone(), name(removed));
+        let log = self.log.clone();
+        let removed = name(removed);
         Fault::Removal.count();
         log.note(format!("{} is to remove {removed}", name(client.id)));
         self.orders.spawn(async move {

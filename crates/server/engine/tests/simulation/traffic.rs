@@ -60,7 +60,8 @@ async fn measure(members: u64) {
     sleep(Duration::from_secs(SECONDS)).await;
     let idle = (story.cluster.net.traffic().0 - busy.0) / SECONDS;
     let points = (WRITES_PER_SECOND * SECONDS * LINES) as f64;
-    let (messages, bytes) = ((busy.0 - before.0) as f64 / points, (busy.1 - before.1) as f64 / points);
+    let messages = (busy.0 - before.0) as f64 / points;
+    let bytes = (busy.1 - before.1) as f64 / points;
     print(&format!(
         "{members} members: {messages:.3} messages and {bytes:.0} bytes per point, {idle} messages a second when idle"
     ));

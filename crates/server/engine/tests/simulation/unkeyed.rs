@@ -50,7 +50,9 @@ impl Ledger {
     fn attempt(&mut self, writer: u64) -> [String; 2] {
         let next = self.series.len();
         let hosts = self.hosts.entry(writer).or_insert_with(|| [next, next + 1].map(|n| format!("u{n}")));
-        hosts.iter().for_each(|host| self.series.entry(host.clone()).or_default().attempted += 1);
+        for host in hosts.iter() {
+            self.series.entry(host.clone()).or_default().attempted += 1;
+        }
         hosts.clone()
     }
 

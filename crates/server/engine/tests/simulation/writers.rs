@@ -25,7 +25,8 @@ pub type Clients = Arc<Mutex<Vec<Client>>>;
 pub async fn write_all((writer, home): (u64, Option<MemberId>), chance: Chance, clients: Clients, log: Log) {
     for number in 0..BODIES {
         let begun = Instant::now();
-        let (mut last, mut timeout) = (String::new(), TIMEOUT_MIN);
+        let mut last = String::new();
+        let mut timeout = TIMEOUT_MIN;
         loop {
             let written = write_once((writer, home), number, &chance, &clients);
             let why = match tokio::time::timeout(timeout, written).await {

@@ -58,7 +58,8 @@ impl FakeInfluxdb {
 
 fn respond(request: &Request, state: &mut State) -> Response {
     let path = request.target().trim_end_matches('?').to_owned();
-    let (mut status, mut text) = (204, String::new());
+    let mut status = 204;
+    let mut text = String::new();
     if path.starts_with("/api/v2/query") {
         let asked = request.json();
         let now: jiff::Timestamp = asked["now"].as_str().and_then(|now| now.parse().ok()).expect("a time");

@@ -49,7 +49,8 @@ fn respond(request: &Request, deployment: &mut Deployment) -> Response {
             return Response::never();
         }
     }
-    let (version, replicas) = (deployment.version, deployment.replicas);
+    let version = deployment.version;
+    let replicas = deployment.replicas;
     let text =
         format!(r#"{{"metadata":{{"resourceVersion":"{version}"}},"spec":{{"replicas":{replicas}}}}}"#);
     Response::new(status, &[], text)

@@ -72,7 +72,8 @@ impl Member {
         let data_dir = DataDir::open(dir).map_err(|error| error.to_string())?;
         let opened = tokio::task::block_in_place(|| Engine::open(options, data_dir));
         let engine = opened.map_err(|error| error.to_string())?;
-        let (jobs, listeners) = (jobs::Jobs::start(&engine).await, listeners::Listeners::start(&engine));
+        let jobs = jobs::Jobs::start(&engine).await;
+        let listeners = listeners::Listeners::start(&engine);
         engine.reconcile().await;
         Ok(Member { engine, jobs, listeners, dir: Folder(dir.to_owned()) })
     }
@@ -170,7 +171,8 @@ impl Member {
 pub async fn three(dirs: &[tempfile::TempDir; 3], change: impl Fn(&mut Options)) -> Vec<Member> {
     let addresses = cluster::three();
     let open = |number: usize| {
-        let (addresses, change) = (&addresses, &change);
+        let addresses = &addresses;
+        let change = &change;
         Member::open_with(dirs[number - 1].path(), move |options| {
             cluster::clustered(options, number, addresses);
             change(options);

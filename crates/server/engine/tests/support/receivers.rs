@@ -55,7 +55,8 @@ impl Receivers {
             if let Some((_, gate)) = gate {
                 let _ = gate.recv();
             }
-            let (event, mut state) = (request.json(), served.lock());
+            let event = request.json();
+            let mut state = served.lock();
             if state.is_down {
                 return Response::status(500);
             }
@@ -179,7 +180,8 @@ impl Receivers {
     /// Checks the invariant for the receiver `script` and those of [`Self::routes`]: the last notification of each alert has
     /// the level that [`TOPIC`] has. Returns the violations.
     pub fn violations(&self, catalog: &Catalog) -> Vec<String> {
-        let (mut alerts, mut groups) = (BTreeMap::new(), BTreeMap::new());
+        let mut alerts = BTreeMap::new();
+        let mut groups = BTreeMap::new();
         if let Some(topic) = catalog.topic(TOPIC) {
             for state in topic.events(Level::Info) {
                 let dc = topic.tags(&state.id).and_then(|tags| tags.get("dc")).unwrap_or_default();
@@ -281,9 +283,10 @@ pub fn point(measurement: &str, host: &str, level: &str, seconds: u64) -> String
 /// The alert `Down` as the API passes it on from Prometheus. `start` and `end` are seconds after `now`.
 pub fn prometheus_alert(now: Time, start: i64, end: i64) -> Vec<(Arc<Event>, Time)> {
     let [start, end] = [start, end].map(|seconds| now + seconds * 1_000_000_000);
-    let (level, previous, time, duration) = match end <= now {
-        true => (Level::Ok, Level::Critical, end, end - start),
-        false => (Level::Critical, Level::Ok, start, 0),
+    let (level, previous, time, duration) = if end <= now {
+        (Level::Ok, Level::Critical, end, end - start)
+    } else {
+        (Level::Critical, Level::Ok, start, 0)
     };
     let state =
         EventState { id: "Down".into(), message: "Down".into(), details: "".into(), time, duration, level };

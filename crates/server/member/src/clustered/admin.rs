@@ -103,7 +103,8 @@ impl Member {
 
     /// The names of the members whose places new servers are waiting to take.
     pub(super) fn returned_empty(&self) -> BTreeSet<String> {
-        let (catalog, seen) = (self.catalog(), self.network.seen());
+        let catalog = self.catalog();
+        let seen = self.network.seen();
         let is_new = |id| catalog.member(id).is_none() && catalog.removed(id).is_none();
         let names =
             seen.iter().filter(|seen| seen.alive && is_new(seen.about.id)).map(|seen| &seen.about.name);
@@ -111,7 +112,8 @@ impl Member {
     }
 
     fn member_views(&self) -> Vec<MemberView> {
-        let (unusable_services, returned_empty) = (self.host.unusable_services(), self.returned_empty());
+        let unusable_services = self.host.unusable_services();
+        let returned_empty = self.returned_empty();
         let catalog = self.catalog();
         let seen = self.network.seen();
         let exposed_handlers = &self.host.options.exposed_handlers;
@@ -463,7 +465,9 @@ mod tests {
 
     #[test]
     fn status_follows_the_catalog_unless_gossip_is_newer() {
-        let (here, silent, departed) = (Some((true, false)), Some((false, false)), Some((false, true)));
+        let here = Some((true, false));
+        let silent = Some((false, false));
+        let departed = Some((false, true));
         for (committed, gossiped, quorum, expected) in [
             (Alive, here, true, (MemberStatus::Alive, 200)),
             (Alive, None, true, (MemberStatus::Alive, 100)),

@@ -58,7 +58,10 @@ async fn send_all(
 ) -> Result<u64, Failure> {
     let mut log = from.recovery.log.read(group(sender.shard), *entries.start()..*entries.end() + 1);
     let known = directory.lock().len();
-    let (mut decoder, mut sent, mut bytes, mut points) = (Decoder::new(), VecDeque::new(), 0, 0);
+    let mut decoder = Decoder::new();
+    let mut sent = VecDeque::new();
+    let mut bytes = 0;
+    let mut points = 0;
     loop {
         let read = tokio::task::block_in_place(|| {
             let records = log.by_ref().take(READ_BATCH_MAX);

@@ -41,7 +41,9 @@ pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) ->
     let propose =
         async |kind, bytes| group.propose(Proposal { kind, bytes }).await.map_err(Failure::transient);
     let nonce = uuid::Uuid::new_v4().as_u64_pair().0;
-    let (mut first, mut parts, mut bytes) = (None, 0, 0);
+    let mut first = None;
+    let mut parts = 0;
+    let mut bytes = 0;
     let mut batch = Changes::default();
     let mut remaining = changes.0.into_iter().flat_map(|change| change.cut(PART_BYTES)).peekable();
     while let Some(change) = remaining.next() {
@@ -62,7 +64,8 @@ pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) ->
 
 /// Reads the changes of the checkpoint whose end entry has index `at`.
 pub fn read(log: &Log, shard: u32, end: &End, at: u64) -> Result<Batch, Failure> {
-    let (mut changes, mut parts) = (Changes::default(), 0);
+    let mut changes = Changes::default();
+    let mut parts = 0;
     for record in log.read(group(shard), end.first..at) {
         let entry = read_committed(record.map_err(Failure::transient)?).map_err(Failure::permanent)?;
         let Content::Proposal(proposal) = entry.content else { continue };

@@ -63,7 +63,8 @@ impl Leader {
         let saved = Arc::new(Saved::of(&state, SHARD).unwrap());
         let machine =
             ShardMachine { feed: feed.clone(), saved: saved.clone(), log: log.clone(), state: state.clone() };
-        let (timing, spool) = (Timing::default(), dir.path().join("snapshots"));
+        let timing = Timing::default();
+        let spool = dir.path().join("snapshots");
         let options = Options { me: ME, group: group(SHARD), timing, sync: false, spool, joins: false };
         let security = Security::new(Some("a secret of a member that is alone in its tests"), None).unwrap();
         let link = Link::new(Identity::new(ME, "alone", "cluster"), security, LinkOptions::default());
@@ -81,7 +82,8 @@ impl Leader {
     async fn lead(&self) {
         drop(self.replica.feed.lead());
         let term = self.replica.group.last_entry().await.unwrap().unwrap().term;
-        let (directory, runs) = (Directory::default(), BTreeMap::new());
+        let directory = Directory::default();
+        let runs = BTreeMap::new();
         let led = Led { directory, taken: Taken::default(), runs, clock: 0 };
         self.replica.intake.open(self.replica.journal.clone(), term, led, Room::new(usize::MAX));
     }
@@ -96,7 +98,8 @@ impl Leader {
 
     /// The last index of the saved checkpoint, and the indexes whose changes it contains.
     fn saved(&self) -> (u64, Vec<u64>) {
-        let (mut entries, prefix) = (Vec::new(), prefix(SHARD));
+        let mut entries = Vec::new();
+        let prefix = prefix(SHARD);
         let each = |key: &[u8], _: &[u8]| {
             entries.extend(key[prefix.len()..].try_into().map(u64::from_be_bytes));
         };
@@ -139,7 +142,9 @@ async fn a_replica_that_missed_a_checkpoint_accepts_a_full_one() {
     // Simulates a checkpoint from another member, which has those at 20 and 30; this member has the one at 10.
     let other = State::open(leader._dir.path().join("other")).unwrap();
     let mut changes = Changes::default();
-    [20_u64, 30].iter().for_each(|index| changes.set(&index.to_be_bytes(), b"changed".to_vec()));
+    for index in [20_u64, 30].iter() {
+        changes.set(&index.to_be_bytes(), b"changed".to_vec());
+    }
     changes.set(POSITION, position(30).encode());
     other.write(&changes.into_batch(SHARD), false).unwrap();
     let held = leader.replica.hold_checkpoints().await;

@@ -78,7 +78,8 @@ mod tests {
         let number =
             |host: usize| directory.lock().number(&origin, &TagSet::new([("host", &*host.to_string())]));
         let series: Vec<u32> = hosts.map(number).collect();
-        let (times, ordinals) = (vec![0; series.len()], (0..series.len() as u32).collect());
+        let times = vec![0; series.len()];
+        let ordinals = (0..series.len() as u32).collect();
         let entry = Entry {
             runs: vec![SourceRun { origin, times, series, ordinals, fields: Vec::new() }],
             ..Entry::default()
@@ -94,13 +95,17 @@ mod tests {
 
     #[test]
     fn the_leader_reads_the_same_hosts_when_series_are_many_or_were_freed() {
-        let (before, after) = (Arc::default(), Arc::default());
-        let (mut encoder, mut decoder, mut defined) = (Encoder::default(), Decoder::new(), Vec::new());
+        let before = Arc::default();
+        let after = Arc::default();
+        let mut encoder = Encoder::default();
+        let mut decoder = Decoder::new();
+        let mut defined = Vec::new();
         for (directory, hosts, frames, is_outdated) in
             [(&before, 5..8, 1, false), (&before, 0..SERIES_MAX + 10, 2, false), (&after, 6..9, 1, true)]
         {
             let mut write = write(directory, hosts.clone());
-            let (encoded, mut found) = (encoder.encode(&mut write), Vec::new());
+            let encoded = encoder.encode(&mut write);
+            let mut found = Vec::new();
             assert_eq!((encoded.len(), encoder.is_outdated_by(&write)), (frames, is_outdated));
             for frame in encoded {
                 let entry = decoder.decode(&frame[HEADER..], defined.len() as u32).unwrap();

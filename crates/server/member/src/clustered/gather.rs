@@ -93,7 +93,8 @@ impl Member {
         let others = voters.iter().filter(|id| **id != self.me());
         let mut responses: FuturesUnordered<_> =
             others.map(|id| self.membership().call(*id, &call, CRASHES_QUORUM_TIMEOUT)).collect();
-        let (mut missing, mut crashes) = (voters.len() / 2, Vec::new());
+        let mut missing = voters.len() / 2;
+        let mut crashes = Vec::new();
         let majority = Instant::now() + CRASHES_QUORUM_TIMEOUT;
         let mut limit = majority;
         while let Ok(Some(response)) = timeout_at(limit, responses.next()).await {

@@ -13,7 +13,9 @@ pub fn declare(samples: &mut Samples) {
     // The snapshots of the catalog and of a shard are their keys and values.
     let encode = |pairs: &Vec<(Vec<u8>, Vec<u8>)>| {
         let mut bytes = Vec::new();
-        pairs.iter().for_each(|(key, value)| write_pair(&mut bytes, key, value).unwrap());
+        for (key, value) in pairs.iter() {
+            write_pair(&mut bytes, key, value).unwrap();
+        }
         bytes
     };
     let pairs = vec![(b"key".to_vec(), b"value".to_vec()), (b"empty".to_vec(), Vec::new())];

@@ -13,7 +13,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 impl Member {
     /// Checkpoints the shard after the requests of its `httpPost` nodes, so that the next leader does not repeat them.
     pub(super) async fn checkpoint_posts(&self, replica: &GroupReplica) {
-        let (effects, shard) = (&self.host.effects, replica.shard);
+        let effects = &self.host.effects;
+        let shard = replica.shard;
         let last_post = effects.last_post_index(shard);
         let is_needed = || replica.intake.is_open() && replica.saved.get().0 < last_post;
         let saved = async {

@@ -160,7 +160,8 @@ impl Member {
         let accepted = self.observations.lock().accepted.clone();
         let is_accepted = |shard: &u32| accepted.get(shard).is_some_and(|at| at.elapsed() < AVAILABLE_FOR);
         // The leader of an idle shard does not notice that its followers cannot write.
-        let (failing, catalog) = (self.members_with_disk_failure(), self.catalog());
+        let failing = self.members_with_disk_failure();
+        let catalog = self.catalog();
         let is_full = |shard: u32| {
             catalog.place(shard).is_some_and(|place| has_majority(&place.voters, |id| failing.contains(&id)))
         };
@@ -235,7 +236,8 @@ impl Member {
 
     /// Why this member does not have its replicas up to date. An isolated member cannot catch up, and only needs to have them.
     fn incomplete(&self) -> Option<String> {
-        let (me, is_isolated) = (self.me(), *self.isolated.borrow());
+        let me = self.me();
+        let is_isolated = *self.isolated.borrow();
         if self.status_of(me).is_none() {
             return Some("this member has not joined a cluster yet".to_owned());
         }
@@ -311,8 +313,11 @@ impl Member {
     }
 
     async fn reasons_to_keep(&self, id: MemberId) -> Vec<String> {
-        let (status, uuid, name) = (self.status().await, self.uuid_of(id), self.name_of(id));
-        let (mut reasons, catalog) = (self.quorums_lost_without(id, &status), self.catalog());
+        let status = self.status().await;
+        let uuid = self.uuid_of(id);
+        let name = self.name_of(id);
+        let mut reasons = self.quorums_lost_without(id, &status);
+        let catalog = self.catalog();
         // During a change of voters a group needs a majority of both the old and the new ones.
         let control = self.control.status();
         let is_placed = |((_, place), (replicas, _)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {

@@ -76,7 +76,9 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
 pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
     let mut last_check = (Instant::now(), false);
-    let (mut was_frozen, mut was_stalled, mut writable_since) = (false, false, Instant::now());
+    let mut was_frozen = false;
+    let mut was_stalled = false;
+    let mut writable_since = Instant::now();
     loop {
         let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
         lost = if leader { None } else { lost.or_else(|| Some(Instant::now())) };
@@ -186,8 +188,8 @@ impl Member {
         }
         let index = {
             let catalog = self.catalog();
-            let (alerting, is_own) =
-                (catalog.alerting(), |topic| catalog.is_owner(self.me(), catalog::Duty::Topic(topic)));
+            let alerting = catalog.alerting();
+            let is_own = |topic| catalog.is_owner(self.me(), catalog::Duty::Topic(topic));
             let queued = alerting.outbox.lanes.iter().filter(|(_, lane)| !lane.pending.is_empty());
             // What the interim owner has planned is known only to it.
             let planned = alerting.log.receivers().iter().filter(|(id, _)| alerting.may_need_plans(**id));

@@ -48,7 +48,8 @@ impl Member {
 
     /// Repeats the current state, because the notifications that a member had `in_flight` may have replaced it.
     pub async fn doubt_deliveries(&self, member: MemberId, in_flight: BTreeMap<GroupKey, Content>) {
-        let (now, limits) = (self.host.recovery.clock.wall(), self.replicated().outbox_limits());
+        let now = self.host.recovery.clock.wall();
+        let limits = self.replicated().outbox_limits();
         let revision = self.catalog().alerting().revision;
         let doubt = |(key, content)| PlanResult {
             key,

@@ -215,7 +215,9 @@ fn move_replicas(
     if wanted.is_empty() || is_placed(status, &wanted) && place.voters == place.replicas {
         return;
     }
-    let (member, replica, status) = (member.clone(), replica.clone(), status.clone());
+    let member = member.clone();
+    let replica = replica.clone();
+    let status = status.clone();
     state.moving = Some(tokio::spawn(async move {
         if let Err(why) = change_voters(&member, &replica, &wanted, &status).await {
             tracing::info!(shard = replica.shard, %why, "the shard's members cannot be changed yet; retrying");
@@ -310,7 +312,8 @@ mod tests {
             // An earlier leader was lost between the two steps of the change.
             (vec![1, 2, 3], true, vec![], false),
         ] {
-            let (voters, learners) = (voters.into_iter().collect(), learners.into_iter().collect());
+            let voters = voters.into_iter().collect();
+            let learners = learners.into_iter().collect();
             let status = Status { voters, is_changing, learners, ..Status::default() };
             assert_eq!(is_placed(&status, &wanted), expected, "{status:?}");
         }

@@ -39,7 +39,9 @@ fn is_migrated(entry: &Committed) -> bool {
 
 /// Converts standalone data into the Raft state of a cluster's first member.
 pub fn adopt(host: &Host) -> Result<(), Error> {
-    let (log, state, me) = (&host.recovery.log, &host.recovery.state, host.replicated.me);
+    let log = &host.recovery.log;
+    let state = &host.recovery.state;
+    let me = host.replicated.me;
     let index = host.catalog().applied();
     if is_clustered(log, state)? || index == 0 && log.groups().is_empty() {
         return Ok(());
@@ -80,7 +82,9 @@ impl ControlMachine {
     /// Applies nothing if a command cannot be decoded: skipping it would make this catalog diverge from the others.
     fn apply_run(&self, entries: &[Committed]) -> io::Result<Vec<Bytes>> {
         let mut position = self.replicated.store.positions().applied.unwrap_or_default();
-        let (mut commands, mut offsets, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut commands = Vec::new();
+        let mut offsets = Vec::new();
+        let mut bytes = 0;
         for (offset, entry) in entries.iter().enumerate() {
             position.id = entry.id;
             match &entry.content {
@@ -183,7 +187,8 @@ mod tests {
 
     fn open(data_dir: &DataDir) -> ControlMachine {
         let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
-        let (handlers, runtime) = (Handlers::new(Default::default()), tokio::runtime::Handle::current());
+        let handlers = Handlers::new(Default::default());
+        let runtime = tokio::runtime::Handle::current();
         let deliverer =
             Deliverer::new(Default::default(), handlers, tokio::sync::mpsc::channel(1).0, runtime);
         let replicated = ReplicatedState::new(

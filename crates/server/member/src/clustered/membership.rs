@@ -30,12 +30,14 @@ impl Membership for Member {
     fn begin(self: Arc<Self>) -> Result<(), Error> {
         let host = &self.host;
         for sender in &self.senders {
-            let (sender, member) = (sender.clone(), self.clone());
+            let sender = sender.clone();
+            let member = self.clone();
             let write_target = member.write_target.subscribe();
             host.spawn(async move { sender.run(&member, write_target).await });
         }
         for sender in &self.loopback_senders {
-            let (sender, member) = (sender.clone(), self.clone());
+            let sender = sender.clone();
+            let member = self.clone();
             host.spawn(async move { sender.run_to_cluster(&member).await });
         }
         host.spawn(join::join_cluster(Arc::downgrade(&self), host.options.server.cluster_id.clone()));
@@ -63,7 +65,8 @@ impl Membership for Member {
     /// Sends the points to the leaders of their shards.
     fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
         let Points { lanes, directories, mut named } = points;
-        let (clock, limit) = (self.host.recovery.clock.now(), self.host.options.write_timeout);
+        let clock = self.host.recovery.clock.now();
+        let limit = self.host.options.write_timeout;
         // The other shards keep working, and the client need not wait for one that cannot respond.
         let is_routed = !*self.isolated.borrow();
         let (lost, lanes): (Lanes, Lanes) =
@@ -92,7 +95,8 @@ impl Membership for Member {
     fn ready(&self, limit: Duration) -> BoxFuture<'_, Result<(), Failure>> {
         async move {
             let deadline = tokio::time::Instant::now() + limit;
-            let (mut current, mut backfill_done) = (self.current.subscribe(), self.backfill_done.subscribe());
+            let mut current = self.current.subscribe();
+            let mut backfill_done = self.backfill_done.subscribe();
             if timeout_at(deadline, current.wait_for(|current| *current)).await.is_err() {
                 return Err(Failure::Transient(self.why_not_current()));
             }

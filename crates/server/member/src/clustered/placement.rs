@@ -128,7 +128,8 @@ impl Member {
     /// The placement that follows from the current members. `None` before the first one.
     pub(super) fn wanted_places(&self) -> Option<Vec<Place>> {
         let catalog = self.catalog();
-        let (cluster, current) = (catalog.cluster()?, self.places());
+        let cluster = catalog.cluster()?;
+        let current = self.places();
         let place =
             || placement::place(cluster.shards, cluster.replication as usize, &self.candidates(), &current);
         (!current.is_empty()).then(place)

@@ -212,14 +212,15 @@ impl Member {
         };
         let missing: Vec<String> = status.voters.iter().filter(|id| !self.is_seen(**id)).map(name).collect();
         let needed = status.voters.len() / 2 + 1;
-        Some(match missing.is_empty() {
-            true => "the control group is electing a leader; try again in a moment".to_owned(),
-            false => format!(
+        Some(if missing.is_empty() {
+            "the control group is electing a leader; try again in a moment".to_owned()
+        } else {
+            format!(
                 "no quorum: {} of {} voting members are needed, missing {}; start them again with their data, or see kapacitorctl status",
                 needed,
                 status.voters.len(),
                 missing.join(", ")
-            ),
+            )
         })
     }
 }

@@ -92,9 +92,10 @@ impl Member {
         live: &BTreeSet<MemberId>,
     ) -> Result<(BTreeMap<MemberId, ReplicaState>, u64), ClusterError> {
         let ask = async |id: MemberId| {
-            let state = match id == self.me() {
-                true => Ok(self.describe(shard).await),
-                false => self.membership().call(id, &GetReplica(shard), CALL_TIMEOUT).await,
+            let state = if id == self.me() {
+                Ok(self.describe(shard).await)
+            } else {
+                self.membership().call(id, &GetReplica(shard), CALL_TIMEOUT).await
             };
             let silent =
                 |why| format!("{} does not say what it has of shard {shard}: {why}", self.name_of(id));
@@ -183,9 +184,10 @@ impl Member {
     }
 
     async fn restart_shard(&self, source: MemberId, call: ForceVoter) -> Result<(), ClusterError> {
-        let is_forced = match source == self.me() {
-            true => self.force_voter(&call),
-            false => self.membership().call(source, &call, CALL_TIMEOUT).await.map_err(cluster_error)?,
+        let is_forced = if source == self.me() {
+            self.force_voter(&call)
+        } else {
+            self.membership().call(source, &call, CALL_TIMEOUT).await.map_err(cluster_error)?
         };
         let begun = Instant::now();
         while is_forced && begun.elapsed() < RESTART_TIMEOUT {
@@ -195,7 +197,8 @@ impl Member {
                 return Ok(());
             }
         }
-        let (name, shard) = (self.name_of(source), call.shard);
+        let name = self.name_of(source);
+        let shard = call.shard;
         Err(ClusterError::Unavailable(format!("{name} has not restarted shard {shard}: see its log")))
     }
 }

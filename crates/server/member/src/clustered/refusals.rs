@@ -47,7 +47,8 @@ mod tests {
 
     #[test]
     fn old_rejections_expire() {
-        let (refusals, start) = (Refusals::default(), Instant::now());
+        let refusals = Refusals::default();
+        let start = Instant::now();
         let counts = |count: u64| Counts::from([("secret".to_owned(), count), ("other".to_owned(), 0)]);
         refusals.sample(start, counts(0));
         refusals.sample(start + SAMPLE_INTERVAL / 2, counts(7));

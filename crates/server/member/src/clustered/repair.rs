@@ -49,7 +49,8 @@ impl Member {
     pub(super) async fn repair(&self) -> Result<(), Failure> {
         let Some(damage) = self.host.recovery.state.damage() else { return Ok(()) };
         self.check_spare().await?;
-        let (recovery, shards) = (self.host.recovery.clone(), self.host.options.shards);
+        let recovery = self.host.recovery.clone();
+        let shards = self.host.options.shards;
         let state = recovery.state.clone();
         let verified =
             spawn_blocking(move || state.verify(Family::Control).and_then(|()| state.verify(Family::Raft)));

@@ -136,7 +136,8 @@ impl Journal for GroupJournal {
     /// Replicates the checkpoint to all members of the group.
     fn save(&self, checkpoint: &mut Checkpoint) -> BoxFuture<'_, Result<bool, Failure>> {
         let changes = std::mem::take(&mut checkpoint.changes);
-        let (base, index) = (checkpoint.base, checkpoint.index);
+        let base = checkpoint.base;
+        let index = checkpoint.index;
         async move { checkpoint::send(&self.0, (base, index), changes).await }.boxed()
     }
 }
@@ -261,7 +262,8 @@ impl SnapshotSource for CheckpointSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
         let prefix = prefix(self.shard);
         let mut out = BufWriter::new(out);
-        let (mut written, mut position) = (Ok(()), Position::default());
+        let mut written = Ok(());
+        let mut position = Position::default();
         self.state
             .scan(Family::Checkpoints, &prefix, |key, value| {
                 let key = &key[prefix.len()..];

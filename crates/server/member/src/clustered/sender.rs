@@ -41,7 +41,8 @@ impl Sender {
     /// Runs for the lifetime of the member.
     pub async fn run(&self, member: &Member, mut write_target: watch::Receiver<WriteTarget>) {
         let mut unacked: VecDeque<Write> = VecDeque::new();
-        let (mut backoff, mut hint) = (LEADER_BACKOFF, None);
+        let mut backoff = LEADER_BACKOFF;
+        let mut hint = None;
         loop {
             if unacked.is_empty() {
                 self.wait_for_write().await;
@@ -140,7 +141,8 @@ impl Sender {
             Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
             Err(_) => return Ended::Lost,
         };
-        let (mut encoder, mut sent) = (Encoder::default(), 0);
+        let mut encoder = Encoder::default();
+        let mut sent = 0;
         loop {
             while sent < unacked.len() {
                 for frame in encoder.encode(&mut unacked[sent]) {

@@ -63,7 +63,8 @@ impl Receiver for Service {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
-        let (member, service) = (self.member(from, topic), Service(self.0.clone()));
+        let member = self.member(from, topic);
+        let service = Service(self.0.clone());
         // A leader that has missed its own removal would keep its followers through the streams that are open.
         let received =
             received.take_while(move |_| std::future::ready(!service.is_barred(from, topic))).boxed();

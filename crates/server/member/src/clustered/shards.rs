@@ -89,11 +89,14 @@ async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
 }
 
 async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupReplica>, Failure> {
-    let (host, recovery) = (&member.host, &member.host.recovery);
+    let host = &member.host;
+    let recovery = &member.host.recovery;
     let saved = Arc::new(Saved::of(&recovery.state, shard).map_err(Failure::transient)?);
-    let (worker, backlog) = (host.worker(shard).clone(), host.backlog.clone());
+    let worker = host.worker(shard).clone();
+    let backlog = host.backlog.clone();
     let feed = Arc::new(Feed::new(shard, worker, backlog, saved.get().0));
-    let (log, state) = (recovery.log.clone(), recovery.state.clone());
+    let log = recovery.log.clone();
+    let state = recovery.state.clone();
     let machine = ShardMachine { feed: feed.clone(), saved: saved.clone(), log, state };
     let options = raft::Options {
         me: member.me(),
@@ -104,7 +107,8 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
         joins,
     };
     let carrier = member.carrier.clone();
-    let (log, state) = (recovery.log.clone(), recovery.state.clone());
+    let log = recovery.log.clone();
+    let state = recovery.state.clone();
     let group = Group::start(options, log, state, carrier, machine).await;
     let group = group.map_err(Failure::transient)?;
     let replica = Replica::new(Arc::new(GroupJournal(group.clone())), feed, recovery.clock.clone());
@@ -147,7 +151,8 @@ async fn delete_replica(member: &Member, shard: u32) {
 
 /// Makes the stopped replica the shard's only voter: see [`super::recovery`].
 async fn force_voter(member: &Member, ForceVoter { shard, term, empty_after }: ForceVoter) {
-    let (recovery, me) = (member.host.recovery.clone(), member.me());
+    let recovery = member.host.recovery.clone();
+    let me = member.me();
     let forced = tokio::task::spawn_blocking(move || {
         let position = raft::force_voter(&recovery.log, &recovery.state, group(shard), me, term, empty_after);
         let Some(position) = position.map_err(Failure::transient)? else { return Ok(()) };
@@ -203,10 +208,14 @@ impl Member {
         self.network.set_addresses(addresses);
         let seen = self.network.seen();
         let gone = |id: &MemberId| self.catalog().removed(*id).is_some();
-        seen.iter().map(|seen| seen.about.id).filter(gone).for_each(|id| self.network.forget(id));
+        for id in seen.iter().map(|seen| seen.about.id).filter(gone) {
+            self.network.forget(id);
+        }
         let alive: BTreeSet<MemberId> =
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
-        alive.difference(before).for_each(|id| self.network.retry_now(*id));
+        for id in alive.difference(before) {
+            self.network.retry_now(*id);
+        }
         alive
     }
 
@@ -263,9 +272,10 @@ impl Member {
         let gone = place.voters.iter().filter(|id| !self.is_seen(**id));
         let gone: Vec<String> =
             gone.filter_map(|id| catalog.member(*id)).map(|member| member.name.to_string()).collect();
-        match gone.is_empty() {
-            true => format!("shard {shard} has not responded"),
-            false => format!("shard {shard} has not responded, missing {}", gone.join(", ")),
+        if gone.is_empty() {
+            format!("shard {shard} has not responded")
+        } else {
+            format!("shard {shard} has not responded, missing {}", gone.join(", "))
         }
     }
 

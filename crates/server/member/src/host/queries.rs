@@ -121,7 +121,8 @@ impl Host {
     ) -> Vec<(u32, T)> {
         let read = Arc::new(read);
         let request = |worker: &Arc<Worker>| {
-            let (read, (reply, wait)) = (read.clone(), oneshot::channel::<Vec<(u32, T)>>());
+            let read = read.clone();
+            let (reply, wait) = oneshot::channel::<Vec<(u32, T)>>();
             worker.push(Job::Read(Box::new(move |shards| {
                 let wanted = shards.into_iter().take_while(|_| !reply.is_closed());
                 let found = wanted.map(|(number, shard)| (number, read(shard))).collect();
@@ -140,7 +141,8 @@ impl Host {
     }
 
     pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
-        let (asked, search) = (alerts.clone(), *search);
+        let asked = alerts.clone();
+        let search = *search;
         let mut shards = self.read_shards(LIVE_TIMEOUT, move |shard| shard.live(&asked, search)).await;
         if let Some((_, live)) = shards.first_mut() {
             live.extend(self.possibly_evicted(alerts));
@@ -172,7 +174,8 @@ impl Host {
 
     /// The trace of an alert in the shards that run here.
     pub async fn trace(&self, GetTrace(topic, id): &GetTrace) -> Option<AlertTrace> {
-        let (topic, id) = (topic.clone(), id.clone());
+        let topic = topic.clone();
+        let id = id.clone();
         let shards = self.read_shards(TRACE_TIMEOUT, move |shard| shard.trace(&topic, &id)).await;
         shards.into_iter().find_map(|(_, trace)| trace)
     }

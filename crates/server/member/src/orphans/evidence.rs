@@ -123,7 +123,8 @@ impl<'a> Evidence<'a> {
 
     /// The records of an alert in the topics of its node.
     fn originals(&self, alert: &Alert) -> Vec<&'a Alert> {
-        let (alerting, source) = (self.catalog.alerting(), &alert.source);
+        let alerting = self.catalog.alerting();
+        let source = &alert.source;
         let mut topics = alerting.topics_of(&source.task);
         topics.push(source.topic.clone());
         topics
@@ -159,7 +160,8 @@ impl<'a> Evidence<'a> {
 
     /// A topic, and those whose alerts are published or escalated to it.
     fn upstream(&self, topic: &'a Name) -> BTreeSet<&'a str> {
-        let (mut found, mut waiting) = (BTreeSet::from([&**topic]), vec![topic]);
+        let mut found = BTreeSet::from([&**topic]);
+        let mut waiting = vec![topic];
         while let Some(target) = waiting.pop() {
             for &(from, handler) in &self.handlers {
                 let copies = !matches!(handler.role, Role::Aggregate(_));

@@ -20,7 +20,8 @@ pub struct RunEvent {
 impl RunEvent {
     /// Whether it is a later state of the same alert. Backfilled points can make an older event follow a newer one.
     fn repeats(&self, earlier: &RunEvent) -> bool {
-        let (one, other) = (&self.event, &earlier.event);
+        let one = &self.event;
+        let other = &earlier.event;
         self.revision == earlier.revision
             && one.state.time >= other.state.time
             && (&one.task, &one.node, &one.topics) == (&other.task, &other.node, &other.topics)

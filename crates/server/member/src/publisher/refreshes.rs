@@ -33,7 +33,8 @@ impl Refreshes {
         queue: &mut Queue,
     ) -> Option<()> {
         let mut next = Some(messages.recv().await?);
-        let (deadline, mut bytes) = (Instant::now() + DELAY_MAX, 0);
+        let deadline = Instant::now() + DELAY_MAX;
+        let mut bytes = 0;
         while let Some(message) = next.take() {
             match message {
                 Published::Events(more) if may_wait(host, &more) && self.exceeds_burst() => {
@@ -58,7 +59,8 @@ impl Refreshes {
 }
 
 fn may_wait(host: &Host, more: &Events) -> bool {
-    let (catalog, now) = (host.catalog(), host.recovery.clock.wall());
+    let catalog = host.catalog();
+    let now = host.recovery.clock.wall();
     let alerting = catalog.alerting();
     // A replayed event has been counted.
     let is_new_refresh = |event| alerting.is_refresh(event, now) && !alerting.marks.is_taken(event);

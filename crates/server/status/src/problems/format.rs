@@ -52,7 +52,9 @@ pub fn are(number: usize) -> &'static str {
 /// Formats a duration in its two largest units.
 pub fn span(seconds: i64) -> String {
     let seconds = seconds.max(0);
-    let (minutes, hours, days) = (seconds / 60, seconds / 3600, seconds / 86_400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3600;
+    let days = seconds / 86_400;
     match () {
         () if days > 0 => format!("{days}d{}h", hours % 24),
         () if hours > 0 => format!("{hours}h{}m", minutes % 60),

@@ -48,9 +48,10 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     }
     let missing = missing(status, control);
     let voters = control.voters.len();
-    let consequence = match any_isolated(status) {
-        true => "until then no task can be changed",
-        false => "until then no task can be changed, and alerts wait",
+    let consequence = if any_isolated(status) {
+        "until then no task can be changed"
+    } else {
+        "until then no task can be changed, and alerts wait"
     };
     let needed = needed(control, missing.len());
     if needed > 0 {

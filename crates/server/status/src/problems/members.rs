@@ -127,7 +127,9 @@ pub(super) fn replicas(status: &ClusterStatus, found: &mut Vec<Problem>) {
 
 pub(super) fn relays(status: &ClusterStatus, found: &mut Vec<Problem>) {
     for ((one, other), via) in &status.details.relays {
-        let (one, other, via) = (status.name(one), status.name(other), status.name(via));
+        let one = status.name(one);
+        let other = status.name(other);
+        let via = status.name(via);
         found.push(warning(
             format!("the link between {one} and {other} is down: {via} relays their traffic"),
             format!("check the network and the firewalls between their peer ports, and keep {via} running"),

@@ -23,14 +23,16 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let mut stopped = missing(status, control);
     // A voter that is no longer a member is being replaced.
     stopped.retain(|name| status.member(name).is_some());
-    let advice = match stopped.is_empty() {
-        true => WAIT.to_owned(),
-        false => format!(
+    let advice = if stopped.is_empty() {
+        WAIT.to_owned()
+    } else {
+        format!(
             "start {} again, or replace what is lost: kapacitorctl member add HOST:9091, then kapacitorctl member remove ID",
             list(&stopped, "and")
-        ),
+        )
     };
-    let (working, voters) = (status.working_voters(control, None).count(), control.voters.len());
+    let working = status.working_voters(control, None).count();
+    let voters = control.voters.len();
     let state = if status.details.disk_failures.is_empty() { "are up" } else { "can write" };
     found.push(critical(
         format!("the control group {tolerance}: {working} of {voters} voters {state}"),
@@ -48,10 +50,13 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
     // A missing member usually affects all groups, and is reported once.
     let is_reported = status.control.leader.is_none()
         || reduced(status, &status.control, None, catalog::CONTROL_VOTERS_MAX).is_some();
-    let tolerated = |shard: &ShardView| match is_unreplicated(status, shard) {
-        true => Some(0),
-        false => reduced(status, &shard.group, Some(shard.shard), status.replication_factor as usize)
-            .filter(|_| !is_reported),
+    let tolerated = |shard: &ShardView| {
+        if is_unreplicated(status, shard) {
+            Some(0)
+        } else {
+            reduced(status, &shard.group, Some(shard.shard), status.replication_factor as usize)
+                .filter(|_| !is_reported)
+        }
     };
     let affected: Vec<&ShardView> = status.shards.iter().filter(|shard| tolerated(shard).is_some()).collect();
     let Some(least) = affected.iter().filter_map(|shard| tolerated(shard)).min() else { return };

@@ -43,7 +43,9 @@ impl<'a> Call<'a> {
                 return Err(Error::TooLarge { bytes, limit: CALL_MAX });
             }
             let mut hasher = crc32fast::Hasher::new();
-            record.parts.iter().for_each(|part| hasher.update(part));
+            for part in record.parts.iter() {
+                hasher.update(part);
+            }
             items.push(Item {
                 group: record.group,
                 index: record.index,
@@ -118,7 +120,9 @@ impl Queue {
         let mut bytes = Vec::with_capacity(call.size as usize);
         let mut records = Vec::with_capacity(call.items.len());
         for item in &call.items {
-            item.parts.iter().for_each(|part| bytes.extend_from_slice(part));
+            for part in item.parts.iter() {
+                bytes.extend_from_slice(part);
+            }
             let Item { group, index, kind, len, crc, .. } = *item;
             records.push(StagedRecord { group, index, kind, len, crc });
         }

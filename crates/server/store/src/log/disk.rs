@@ -155,18 +155,12 @@ impl Faults {
     }
 
     fn allocating(&self) -> io::Result<()> {
-        match self.no_allocation.load(SeqCst) {
-            true => Err(io::Error::from_raw_os_error(libc::ENOSPC)),
-            false => Ok(()),
-        }
+        if self.no_allocation.load(SeqCst) { Err(io::Error::from_raw_os_error(libc::ENOSPC)) } else { Ok(()) }
     }
 
     fn syncing(&self) -> io::Result<()> {
         std::thread::sleep(Duration::from_micros(self.sync_delay.load(SeqCst)));
-        match self.no_sync.load(SeqCst) {
-            true => Err(io::Error::from_raw_os_error(libc::EIO)),
-            false => Ok(()),
-        }
+        if self.no_sync.load(SeqCst) { Err(io::Error::from_raw_os_error(libc::EIO)) } else { Ok(()) }
     }
 
     fn reading(&self) -> io::Result<()> {

@@ -41,7 +41,8 @@ fn reopened(dir: &Path, group: u64) -> Vec<u64> {
 #[test]
 fn a_write_that_meets_a_full_disk_anywhere_leaves_no_trace() {
     for space in (0..500).step_by(7) {
-        let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+        let dir = tempfile::tempdir().unwrap();
+        let disk = Disk::default();
         let log = open(dir.path(), &disk);
         append(&log, 1, 1..3, 100).unwrap();
         disk.faults.space.store(space, SeqCst);
@@ -60,7 +61,8 @@ fn a_write_that_meets_a_full_disk_anywhere_leaves_no_trace() {
 
 #[test]
 fn a_power_failure_takes_what_was_not_flushed() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..2, 100).unwrap();
     append(&log, 1, 2..51, 10).unwrap();
@@ -81,7 +83,8 @@ fn a_power_failure_takes_what_was_not_flushed() {
 
 #[test]
 fn a_process_that_dies_right_after_a_failed_write_loses_nothing() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..10, 100).unwrap();
     disk.faults.space.store(333, SeqCst);
@@ -91,7 +94,8 @@ fn a_process_that_dies_right_after_a_failed_write_loses_nothing() {
 
 #[test]
 fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = open(dir.path(), &disk);
     let mut next = 1;
     while next < 60 {
@@ -117,7 +121,8 @@ fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
 
 #[test]
 fn the_log_goes_on_when_space_returns() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = open(dir.path(), &disk);
     disk.faults.no_allocation.store(true, SeqCst);
     let mut next = 1;
@@ -135,7 +140,8 @@ fn the_log_goes_on_when_space_returns() {
 
 #[test]
 fn a_failed_call_does_not_fail_the_calls_that_fit() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = std::sync::Arc::new(open(dir.path(), &disk));
     // Callers that queue behind a held writer are written together by the first of them.
     let held = log.writer.lock();
@@ -161,7 +167,8 @@ fn a_failed_call_does_not_fail_the_calls_that_fit() {
 
 #[test]
 fn after_a_failed_flush_nothing_is_accepted() {
-    let (dir, disk) = (tempfile::tempdir().unwrap(), Disk::default());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..2, 10).unwrap();
     let record = Record { group: 1, index: 2, kind: 0, parts: &[] };

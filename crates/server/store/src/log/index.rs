@@ -170,7 +170,8 @@ impl Index {
 
     /// See [`super::Log::pinning_index`].
     pub(crate) fn pinning_index(&self, id: u64) -> Option<u64> {
-        let (group, recent) = (self.groups.get(&id)?, *self.segments.keys().nth_back(1)?);
+        let group = self.groups.get(&id)?;
+        let recent = *self.segments.keys().nth_back(1)?;
         let old = group.slots.partition_point(|slot| slot.segment < recent) as u64;
         Some(group.first + old.checked_sub(1)?)
     }

@@ -79,9 +79,10 @@ impl Reader {
         if self.slots.is_empty() {
             let count = usize::try_from(self.end - self.next).unwrap_or(SLOTS).min(SLOTS);
             let index = self.around.index.lock();
-            self.next = match self.with_purged {
-                true => index.slots_on_disk(self.group, self.next, count, &mut self.slots),
-                false => index.slots(self.group, self.next, count, &mut self.slots)?,
+            self.next = if self.with_purged {
+                index.slots_on_disk(self.group, self.next, count, &mut self.slots)
+            } else {
+                index.slots(self.group, self.next, count, &mut self.slots)?
             };
             if self.next >= self.end {
                 return Ok(None);
@@ -102,9 +103,10 @@ impl Reader {
     /// A segment may be removed or recycled while it is read. That is a purge, not damage.
     fn explain(&self, error: Error) -> Error {
         let index = self.around.index.lock();
-        let is_there = match self.with_purged {
-            true => index.has_on_disk(self.group, self.next),
-            false => index.holds(self.group, self.next),
+        let is_there = if self.with_purged {
+            index.has_on_disk(self.group, self.next)
+        } else {
+            index.holds(self.group, self.next)
         };
         if is_there {
             return error;
@@ -145,7 +147,8 @@ impl Reader {
 /// Returns how many bytes to read at `slot`: up to the last of the `next` entries that lie close together.
 /// Bytes that are not written yet are left out, because the window would still have their old content later.
 fn reach(next: &VecDeque<Slot>, slot: Slot, written: Position) -> usize {
-    let (mut span, mut count) = (0, 0);
+    let mut span = 0;
+    let mut count = 0;
     for next in next.iter().take_while(|next| next.segment == slot.segment) {
         let distance = next.offset.saturating_sub(slot.offset) as usize;
         if distance + WINDOW_MIN > WINDOW_MAX {
@@ -155,9 +158,10 @@ fn reach(next: &VecDeque<Slot>, slot: Slot, written: Position) -> usize {
     }
     let dense = count > 0 && span / count <= GAP_MAX;
     let reach = if dense { span + WINDOW_MIN } else { WINDOW_MIN };
-    match written.segment() == slot.segment {
-        true => reach.min(written.offset().saturating_sub(slot.offset) as usize),
-        false => reach,
+    if written.segment() == slot.segment {
+        reach.min(written.offset().saturating_sub(slot.offset) as usize)
+    } else {
+        reach
     }
 }
 
@@ -182,7 +186,9 @@ impl OpenSegment {
             return Err(Error::corrupt(&path, 0, "the segment is not there"));
         };
         let file = File::open(&path).map_err(|source| Error::io("open", &path, 0, source))?;
-        let (disk, window, window_at) = (around.disk.clone(), Bytes::new(), 0);
+        let disk = around.disk.clone();
+        let window = Bytes::new();
+        let window_at = 0;
         Ok(OpenSegment { number, salt, path, file, disk, window, window_at })
     }
 

@@ -28,7 +28,8 @@ pub(crate) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// Starts at the first record.
     pub(crate) fn new(file: &'a File, salt: u64, len: u64) -> Scanner<'a> {
-        let (window, window_at) = (Vec::new(), 0);
+        let window = Vec::new();
+        let window_at = 0;
         Scanner { file, salt, len, at: SEGMENT_HEADER, window, window_at, reach: WINDOW }
     }
 
@@ -116,10 +117,12 @@ mod tests {
 
     #[test]
     fn a_record_is_found_after_any_number_of_zeros() {
-        let (salt, block) = (7, ZEROS.len() as u64);
+        let salt = 7;
+        let block = ZEROS.len() as u64;
         let around_window = WINDOW as u64 - block..WINDOW as u64 + block;
         for offset in (SEGMENT_HEADER + 8..3 * block).chain(around_window).step_by(8) {
-            let (file, len) = (tempfile::tempfile().unwrap(), offset + 3 * block);
+            let file = tempfile::tempfile().unwrap();
+            let len = offset + 3 * block;
             file.set_len(len).unwrap();
             file.write_all_at(&Header::control(Op::Seal, 0, 0, 0).encode(salt, offset), offset).unwrap();
             let mut scanner = Scanner::new(&file, salt, len);

@@ -131,10 +131,8 @@ impl Syncer {
     pub(crate) fn wait(&self, position: Position) -> impl Future<Output = Result<()>> + Send + use<> {
         let position = self.reachable(position);
         let mut progress = self.progress.subscribe();
-        let early = match self.durable() >= position {
-            true => Some(Ok(())),
-            false => self.request(position).err().map(Err),
-        };
+        let early =
+            if self.durable() >= position { Some(Ok(())) } else { self.request(position).err().map(Err) };
         async move {
             if let Some(result) = early {
                 return result;
@@ -219,7 +217,8 @@ impl Syncer {
         let mut dirty_since = None;
         let mut idle_since = None;
         loop {
-            let (written, durable) = (self.written.load(SeqCst), self.durable.load(SeqCst));
+            let written = self.written.load(SeqCst);
+            let durable = self.durable.load(SeqCst);
             if written > durable {
                 let since = *dirty_since.get_or_insert_with(Instant::now);
                 if state.stop || state.want > durable || self.due(since) {

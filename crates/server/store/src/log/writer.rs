@@ -116,7 +116,8 @@ impl<'a> Run<'a> {
 impl Writer {
     /// Continues `segment` at `offset`.
     pub(crate) fn new(around: Arc<Surroundings>, segment: Arc<Segment>, offset: u64, size: u64) -> Writer {
-        let (ends, scratch) = (HashMap::new(), Vec::new());
+        let ends = HashMap::new();
+        let scratch = Vec::new();
         Writer { around, segment, offset, size, ends, scratch }
     }
 
@@ -185,7 +186,9 @@ impl Writer {
             synced,
         };
         run.copy(&header.encode(self.segment.salt, offset));
-        item.parts.iter().for_each(|part| run.part(part));
+        for part in item.parts.iter() {
+            run.part(part);
+        }
         run.pad();
         let slot = Slot { segment: self.segment.number, offset: offset as u32 };
         run.entries.push((item.group, item.index, slot));

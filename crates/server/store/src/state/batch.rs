@@ -43,7 +43,8 @@ impl Batch {
     }
 
     pub fn put(&mut self, family: Family, key: impl Into<Vec<u8>>, value: impl Into<Vec<u8>>) {
-        let (key, value) = (key.into(), value.into());
+        let key = key.into();
+        let value = value.into();
         self.bytes += key.len() + value.len();
         self.changes.push((family, Change::Put(key, value)));
     }

@@ -218,7 +218,9 @@ async fn feed(
     next: Instant,
     has_output: &Notify,
 ) -> Result<u64, udf::Closed> {
-    let (mut taken, mut bytes, mut saw_output) = (0, 0, false);
+    let mut taken = 0;
+    let mut bytes = 0;
+    let mut saw_output = false;
     loop {
         let has_some = taken > 0 || saw_output;
         let is_full = bytes >= ROUND_BYTES || calls.is_empty();
@@ -358,7 +360,8 @@ impl Effects {
 
     /// Notifies a node that its agent from an earlier process or leadership term is gone.
     pub(crate) fn lose_agent(&self, start: Arc<Call>) {
-        let (effects, term) = (self.weak.clone(), self.term(start.identity.shard));
+        let effects = self.weak.clone();
+        let term = self.term(start.identity.shard);
         self.runtime.spawn(async move { report(&effects, term, &start, End::Gone).await });
     }
 }

@@ -135,7 +135,8 @@ mod tests {
             lines: compress(lines.as_bytes()),
             points,
         };
-        let (mut stored, mut requests) = (BTreeSet::new(), 0);
+        let mut stored = BTreeSet::new();
+        let mut requests = 0;
         let mut parts = Parts::new(&all, 1);
         while let Some(part) = parts.current() {
             let Influx::Write { lines, points, .. } = part else { panic!("no write: {part:?}") };
@@ -151,7 +152,8 @@ mod tests {
                 stored.extend(numbers);
                 Ok(())
             } else {
-                let (url, reason) = (String::new(), "no".to_owned());
+                let url = String::new();
+                let reason = "no".to_owned();
                 Err(Error::Refused { url, status: 400, reason, dropped: None, retry_after: None })
             };
             parts.settle(named, &outcome);

@@ -35,7 +35,9 @@ impl Router for One {
 type Read = (String, TagSet, BTreeMap<String, Value>, Time);
 
 fn read(lines: &[u8]) -> Result<Vec<Read>, String> {
-    let (mut router, mut index, mut builder) = (One::default(), SeriesIndex::default(), Builder::new());
+    let mut router = One::default();
+    let mut index = SeriesIndex::default();
+    let mut builder = Builder::new();
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     parser.feed(lines, &mut index, &mut router, &mut builder);
     parser.finish(&mut index, &mut router, &mut builder).map_err(|error| error.to_string())?;

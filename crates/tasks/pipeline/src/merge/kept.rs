@@ -77,7 +77,9 @@ impl Kept {
             });
             let column = Arc::make_mut(&mut old.fields[at].column);
             column.pad_sparse(len);
-            picked.iter().for_each(|&row| column.push_from(&new.column, row as usize));
+            for &row in picked.iter() {
+                column.push_from(&new.column, row as usize);
+            }
         }
         for field in old.fields.iter_mut().filter(|field| field.column.len() < end) {
             Arc::make_mut(&mut field.column).pad_sparse(end);

@@ -25,7 +25,8 @@ fn part() -> impl Strategy<Value = (Rows, Vec<Plain>)> {
     let row = (0..2_u8, 0..3_u32, 0..9_i64, value(), value());
     (prop::collection::vec(row, 0..80), any::<bool>(), any::<bool>(), any::<bool>()).prop_map(
         |(rows, one, ids, floats)| {
-            let (mut v, mut w) = (Column::default(), Column::default());
+            let mut v = Column::default();
+            let mut w = Column::default();
             let mut plain = Vec::new();
             let db = |n: u8| format!("d{}", if one { 0 } else { n });
             for (d, tag, time, a, b) in &rows {
@@ -37,13 +38,15 @@ fn part() -> impl Strategy<Value = (Rows, Vec<Plain>)> {
                 w.push_option(b.clone());
             }
             let origin = |n| Arc::new(Origin { db: db(n).into(), rp: "".into(), name: "m".into() });
-            let origins = match one {
-                true => OriginColumn::One(origin(0)),
-                false => OriginColumn::Many(Arc::new(rows.iter().map(|row| origin(row.0)).collect())),
+            let origins = if one {
+                OriginColumn::One(origin(0))
+            } else {
+                OriginColumn::Many(Arc::new(rows.iter().map(|row| origin(row.0)).collect()))
             };
-            let tags = match ids {
-                true => TagColumn::Series(Arc::new(rows.iter().map(|row| row.1).collect())),
-                false => TagColumn::Sets(Arc::new(rows.iter().map(|row| tags(row.1)).collect())),
+            let tags = if ids {
+                TagColumn::Series(Arc::new(rows.iter().map(|row| row.1).collect()))
+            } else {
+                TagColumn::Sets(Arc::new(rows.iter().map(|row| tags(row.1)).collect()))
             };
             let field = |name: &str, column| Field { name: name.into(), column: Arc::new(column) };
             let made = Rows {
@@ -65,7 +68,9 @@ fn tags(number: u32) -> TagSet {
 fn series() -> SeriesTable {
     let mut table = SeriesTable::default();
     let origin = Arc::new(Origin { db: "d0".into(), rp: "".into(), name: "m".into() });
-    (0..3).for_each(|number| table.push(model::Series { origin: origin.clone(), tags: tags(number) }));
+    for number in 0..3 {
+        table.push(model::Series { origin: origin.clone(), tags: tags(number) });
+    }
     table
 }
 

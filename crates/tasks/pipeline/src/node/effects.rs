@@ -206,7 +206,8 @@ impl Log {
     /// The message and the pairs as Kapacitor logs them, with the reason of an error as a pair of
     /// its own. The number of points is added if it is more than one.
     pub fn parts(&self) -> (&str, String) {
-        let (message, mut pairs) = (self.message.as_str(), String::new());
+        let message = self.message.as_str();
+        let mut pairs = String::new();
         let (message, why) = match message.split_once(": ") {
             Some((what, why)) if self.points > 0 => (what, Some(why)),
             _ => (message, None),

@@ -99,7 +99,8 @@ impl Autoscale {
             (Platform::Swarm | Platform::Ec2, "") => &*self.name_tag,
             (_, tag) => tag,
         };
-        let (namespace, kind) = (&*self.resource.namespace, &*self.resource.kind);
+        let namespace = &*self.resource.namespace;
+        let kind = &*self.resource.kind;
         let tags = [(&*self.namespace_tag, namespace), (&*self.kind_tag, kind), (name_tag, name)];
         tags.into_iter().filter(|(tag, _)| !tag.is_empty())
     }

@@ -198,7 +198,9 @@ impl Node for Operator {
             Message::None => Message::None,
             Message::Stream(run) => self.stream(cx, states, run),
             Message::Batches(mut batches) => {
-                batches.iter_mut().for_each(|batch| self.batch(cx, states, batch));
+                for batch in batches.iter_mut() {
+                    self.batch(cx, states, batch);
+                }
                 Message::Batches(batches)
             }
         }
@@ -242,7 +244,9 @@ impl Node for Operator {
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Timed>) -> Vec<Flow> {
         let now = cx.now;
-        let (mut out, mut next, mut groups) = (Vec::new(), Time::MAX, 0_i64);
+        let mut out = Vec::new();
+        let mut next = Time::MAX;
+        let mut groups = 0_i64;
         for (group, timed) in states.iter() {
             groups += 1;
             if timed.deadline <= now {

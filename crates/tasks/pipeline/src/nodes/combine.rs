@@ -169,7 +169,9 @@ impl Node for Operator {
     type State = Set;
 
     fn release_series(&self, states: &mut States<Set>, series: &SeriesTable) {
-        states.used().into_iter().for_each(|group| states.get(group).kept.release_series(series));
+        for group in states.used() {
+            states.get(group).kept.release_series(series);
+        }
     }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Set>, inputs: &mut [Message]) -> Message {

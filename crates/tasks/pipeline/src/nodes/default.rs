@@ -117,7 +117,8 @@ impl Node for Operator {
             Message::Stream(mut run) => {
                 self.fill(cx, states, &mut run.rows);
                 if !self.tags.is_empty() {
-                    let (allowance, node) = (cx.allowance, cx.name);
+                    let allowance = cx.allowance;
+                    let node = cx.name;
                     states.get(0).regroup(cx, &mut run, |group| {
                         allowance.expect(0, node);
                         self.group(group)
@@ -213,7 +214,9 @@ fn constant(value: &Value, len: usize) -> Column {
         Value::Bool(v) => Column::from(vec![v; len]),
         _ => {
             let mut column = Column::default();
-            (0..len).for_each(|_| column.push(value.clone()));
+            for _ in 0..len {
+                column.push(value.clone());
+            }
             column
         }
     }
@@ -238,7 +241,8 @@ fn fill(column: &Column, value: &Value) -> Option<(Column, u64)> {
         }
         _ => {}
     }
-    let (mut filled, mut out) = (0, Column::default());
+    let mut filled = 0;
+    let mut out = Column::default();
     for row in 0..len {
         match column.get(row) {
             None | Some(Value::Null) => {

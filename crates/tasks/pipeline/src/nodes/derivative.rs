@@ -88,7 +88,8 @@ impl Derivative {
         rows: &Rows,
         mut replace: impl FnMut(usize, (Time, f64)) -> Option<(Time, f64)>,
     ) -> (Vec<u32>, Vec<f64>) {
-        let (mut kept, mut values) = (Vec::new(), Vec::new());
+        let mut kept = Vec::new();
+        let mut values = Vec::new();
         let mut unused = Unused::default();
         let column = rows.column(&self.field);
         for row in 0..rows.len() {

@@ -54,7 +54,8 @@ impl Eval {
 
 impl Definition for Eval {
     fn validate(&self, _parents: usize) -> Result<(), String> {
-        let (names, lambdas) = (self.names.len(), self.lambdas.len());
+        let names = self.names.len();
+        let lambdas = self.lambdas.len();
         if names != lambdas {
             return Err(format!(
                 "must specify same number of expressions and .as() names: got {names} as names, and {lambdas} expressions."
@@ -106,10 +107,7 @@ impl Node for Operator {
                     Some(kept) => Arc::new(kept.iter().map(|&row| run.groups[row as usize]).collect()),
                 };
                 let run = Run { rows, groups, groups_end: run.groups_end };
-                match run.rows.is_empty() {
-                    true => Message::None,
-                    false => Message::Stream(self.regroup(cx, run)),
-                }
+                if run.rows.is_empty() { Message::None } else { Message::Stream(self.regroup(cx, run)) }
             }
             Message::Batches(mut batches) => {
                 for batch in &mut batches {
@@ -254,7 +252,8 @@ impl Operator {
             return seen.tags.clone();
         }
         let mut sets: Vec<TagSet> = Vec::with_capacity(seen.len());
-        let (mut failed, mut first) = (0, "");
+        let mut failed = 0;
+        let mut first = "";
         for row in 0..seen.len() {
             cx.expect_bytes(0);
             let mut tags = seen.tags.get(row, cx.series).clone();

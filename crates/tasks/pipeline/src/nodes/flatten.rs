@@ -275,9 +275,10 @@ fn message(cx: &Cx<'_>, out: Out) -> Message {
     let empty = Name::from("");
     let origin = |name: &Name| Arc::new(Origin { db: empty.clone(), rp: empty.clone(), name: name.clone() });
     let one = origin(first);
-    let origins = match out.names.iter().all(|name| name == first) {
-        true => OriginColumn::One(one),
-        false => OriginColumn::Many(Arc::new(out.names.iter().map(origin).collect())),
+    let origins = if out.names.iter().all(|name| name == first) {
+        OriginColumn::One(one)
+    } else {
+        OriginColumn::Many(Arc::new(out.names.iter().map(origin).collect()))
     };
     let tags = out.groups.iter().map(|&group| cx.group(group).tags).collect();
     let groups_end = out.groups.iter().max().map_or(0, |max| max + 1);

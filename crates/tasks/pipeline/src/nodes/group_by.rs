@@ -122,7 +122,9 @@ impl Node for OfBatches {
     const BY_GROUP: bool = false;
 
     fn release_series(&self, states: &mut States<Collected>, series: &SeriesTable) {
-        states.get(0).groups.values_mut().for_each(|points| points.rows.release_series(series));
+        for points in states.get(0).groups.values_mut() {
+            points.rows.release_series(series);
+        }
     }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Collected>, inputs: &mut [Message]) -> Message {

@@ -83,7 +83,8 @@ impl HttpPost {
 
 impl Definition for HttpPost {
     fn validate(&self, _parents: usize) -> Result<(), String> {
-        let (urls, endpoints) = (self.urls.len(), self.endpoints.len());
+        let urls = self.urls.len();
+        let endpoints = self.endpoints.len();
         if urls >= 2 {
             return Err(format!("httpPost expects 0 or 1 arguments, got {urls}"));
         }
@@ -96,9 +97,10 @@ impl Definition for HttpPost {
         if urls + endpoints == 2 {
             return Err("only one endpoint and url may be specified".into());
         }
-        match self.headers.keys().any(|name| name.eq_ignore_ascii_case("authenticate")) {
-            true => Err("cannot set 'authenticate' header".into()),
-            false => Ok(()),
+        if self.headers.keys().any(|name| name.eq_ignore_ascii_case("authenticate")) {
+            Err("cannot set 'authenticate' header".into())
+        } else {
+            Ok(())
         }
     }
 
@@ -119,10 +121,8 @@ impl Definition for HttpPost {
             return Err("must provide url or endpoint: the url is empty".into());
         }
         let of_script = self.endpoints.is_empty();
-        let url = parse(&endpoint.url).map_err(|error| match of_script {
-            true => format!("error in url templating: {error}"),
-            false => error,
-        })?;
+        let url = parse(&endpoint.url)
+            .map_err(|error| if of_script { format!("error in url templating: {error}") } else { error })?;
         let mut headers: BTreeMap<String, String> = endpoint.headers.clone();
         let body = endpoint.row_template.as_deref().map(parse).transpose()?;
         let mut set = |name: &str, value: &str| {
@@ -132,7 +132,9 @@ impl Definition for HttpPost {
         if body.is_none() {
             set("Content-Type", "application/json");
         }
-        self.headers.iter().for_each(|(name, value)| set(name, value));
+        for (name, value) in self.headers.iter() {
+            set(name, value);
+        }
         let post = Post {
             missing,
             url,
@@ -193,7 +195,9 @@ impl Post {
         let url = self.url.render_marked(&view).map(|url| url.to_url()).map_err(|error| {
             format!("failed to marshal row data json: failed to execute url template: {error}")
         })?;
-        let (headers, basic, timeout) = (self.headers.clone(), self.basic.clone(), self.timeout);
+        let headers = self.headers.clone();
+        let basic = self.basic.clone();
+        let timeout = self.timeout;
         Ok(Request::Post { url, headers, basic, body: body.into_bytes(), timeout, capture: self.capture })
     }
 
@@ -208,7 +212,10 @@ impl Post {
             }
         };
         let identity = cx.next_identity();
-        let (task, node, quiet, answered) = (cx.task.clone(), cx.name.clone(), cx.quiet, self.answered);
+        let task = cx.task.clone();
+        let node = cx.name.clone();
+        let quiet = cx.quiet;
+        let answered = self.answered;
         cx.effects.calls.push(Call { identity, task, node, quiet, answered, request });
         Some((identity.index, identity.sequence))
     }
@@ -433,7 +440,8 @@ impl WithCode {
                     let group = self.intern(cx, kept.group.clone());
                     let mut rows = kept.rows();
                     self.set_code(&mut rows, code);
-                    let (origin, ordinal) = (kept.origin(), flows.len() as u32);
+                    let origin = kept.origin();
+                    let ordinal = flows.len() as u32;
                     Flow::Data(Message::Batches(vec![Batch { group, ordinal, origin, tags, time, rows }]))
                 }
                 What::Mark { group, barrier } => {

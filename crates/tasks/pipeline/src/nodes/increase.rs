@@ -71,8 +71,9 @@ impl Node for Increase {
             Message::Stream(run) if self.is_enabled => run,
             unchanged => return unchanged,
         };
-        let (mut kept, mut columns, mut unusable) =
-            (Vec::new(), vec![Column::default(); self.fields.len()], 0);
+        let mut kept = Vec::new();
+        let mut columns = vec![Column::default(); self.fields.len()];
+        let mut unusable = 0;
         let mut results = vec![None; self.fields.len()];
         for row in 0..run.rows.len() {
             let series = states.get(run.groups[row]).0.get(key(run.rows.tags.get(row, cx.series)), cx.now);

@@ -225,7 +225,8 @@ impl Node for Operator {
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Output>) -> Vec<Flow> {
         if states.due() == Time::MIN {
             if self.node.create && cx.is_home() {
-                let (db, rp) = (self.node.database.clone(), self.node.retention_policy.clone());
+                let db = self.node.database.clone();
+                let rp = self.node.retention_policy.clone();
                 self.call(cx, Influx::CreateDatabase { db, rp }, true);
             }
             states.set_due(cx.now.saturating_add(self.node.flush_interval));
@@ -335,8 +336,10 @@ impl Operator {
         }
         let lines = compress(&text);
         let bytes = lines.len();
-        let (db, rp) = (place.0.to_string(), place.1.to_string());
-        let (consistency, precision) = (self.node.consistency.clone(), self.node.precision.clone());
+        let db = place.0.to_string();
+        let rp = place.1.to_string();
+        let consistency = self.node.consistency.clone();
+        let precision = self.node.precision.clone();
         let call = self.call(cx, Influx::Write { db, rp, consistency, precision, lines, points }, true);
         waiting.push_back(Waiting { call, points, bytes });
     }

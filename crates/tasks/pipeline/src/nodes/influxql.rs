@@ -107,7 +107,8 @@ static KINDS: [Kind; 21] = [
     kind("stddev", "stddev", STREAM, |a| of_field(a, "stddev", Method::Stddev)),
     kind("elapsed", "elapsed", None, |a| {
         a.exactly(2)?;
-        let (field, unit) = (a.get(0)?, a.get::<Duration>(1)?.0);
+        let field = a.get(0)?;
+        let unit = a.get::<Duration>(1)?.0;
         Ok(definition("elapsed", field, Method::Elapsed(unit)))
     }),
     kind("difference", "difference", None, |a| of_field(a, "difference", Method::Difference)),
@@ -132,7 +133,8 @@ fn of_field(a: &Args<'_>, name: &'static str, method: Method) -> Result<Box<dyn 
 
 fn best(a: &Args<'_>, name: &'static str, method: fn(i64) -> Method) -> Result<Box<dyn Definition>, Refused> {
     a.between(2, usize::MAX)?;
-    let (n, field) = (a.get(0)?, a.get(1)?);
+    let n = a.get(0)?;
+    let field = a.get(1)?;
     // As in Kapacitor, further fields and tags are accepted but add nothing to the result.
     a.rest::<String>(2)?;
     Ok(definition(name, field, method(n)))
@@ -141,7 +143,9 @@ fn best(a: &Args<'_>, name: &'static str, method: fn(i64) -> Method) -> Result<B
 fn forecast(a: &Args<'_>, with_fit: bool) -> Result<Box<dyn Definition>, Refused> {
     a.exactly(4)?;
     let field = a.get(0)?;
-    let (horizon, season, interval) = (a.get(1)?, a.get(2)?, a.get::<Duration>(3)?.0);
+    let horizon = a.get(1)?;
+    let season = a.get(2)?;
+    let interval = a.get::<Duration>(3)?.0;
     let method = Method::HoltWinters(HoltWinters { horizon, season, interval, with_fit });
     Ok(definition("holtWinters", field, method))
 }

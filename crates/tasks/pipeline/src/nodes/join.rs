@@ -117,10 +117,7 @@ pub fn most_specific(parents: &[GroupBy]) -> GroupBy {
 }
 
 pub fn check_idle_timeout(timeout: i64) -> Result<(), String> {
-    match timeout < 0 {
-        true => Err("idleTimeout must not be negative: 0s waits forever".into()),
-        false => Ok(()),
-    }
+    if timeout < 0 { Err("idleTimeout must not be negative: 0s waits forever".into()) } else { Ok(()) }
 }
 
 impl Definition for Join {

@@ -75,7 +75,8 @@ impl Definition for Loopback {
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        let (db, rp) = (&self.database, &self.retention_policy);
+        let db = &self.database;
+        let rp = &self.retention_policy;
         if cx.dbrps.iter().any(|(own, policy)| **own == **db && **policy == **rp) {
             let quoted = |name| tick::quote(name);
             return Err(format!("loop detected on dbrp: {}.{}", quoted(db), quoted(rp)));
@@ -155,7 +156,10 @@ impl Operator {
 
     fn send(&self, cx: &mut Cx<'_>, lines: Vec<u8>) {
         let identity = cx.next_identity();
-        let (task, node, db, rp) = (cx.task.clone(), cx.name.clone(), self.db.clone(), self.rp.clone());
+        let task = cx.task.clone();
+        let node = cx.name.clone();
+        let db = self.db.clone();
+        let rp = self.rp.clone();
         cx.effects.writes.push(Write { identity, task, node, db, rp, lines });
     }
 }

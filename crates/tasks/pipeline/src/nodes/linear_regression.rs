@@ -125,8 +125,8 @@ impl Moments {
 
     /// Adds points whose origin is `offset` later.
     fn add(&mut self, other: &Moments, offset: Time) {
-        let (time, value) =
-            (other.mean_time + offset as f64 - self.mean_time, other.mean_value - self.mean_value);
+        let time = other.mean_time + offset as f64 - self.mean_time;
+        let value = other.mean_value - self.mean_value;
         let share = other.count / (self.count + other.count);
         self.time_squares += other.time_squares + time * time * self.count * share;
         self.products += other.products + time * value * self.count * share;
@@ -170,8 +170,9 @@ impl Node for Regression {
             Message::None => {}
             Message::Stream(run) => {
                 for (row, value) in self.values(cx, &run.rows) {
-                    let (group, ordinal, name) =
-                        (run.groups[row], run.rows.ordinals[row], run.rows.name(row));
+                    let group = run.groups[row];
+                    let ordinal = run.rows.ordinals[row];
+                    let name = run.rows.name(row);
                     if let Some((time, line)) =
                         self.slide(states.get(group), run.rows.times[row], value, cx.now)
                     {
@@ -188,11 +189,14 @@ impl Node for Regression {
                 // A stream is ordered by ordinal.
                 batches.sort_by_key(|batch| batch.ordinal);
                 for batch in batches {
-                    let (mut moments, time) = (Moments::default(), batch.time);
+                    let mut moments = Moments::default();
+                    let time = batch.time;
                     for (row, value) in self.values(cx, &batch.rows) {
                         moments.add(&Moments::point(value), batch.rows.times[row].saturating_sub(time));
                     }
-                    let (group, ordinal, name) = (batch.group, batch.ordinal, &batch.origin.name);
+                    let group = batch.group;
+                    let ordinal = batch.ordinal;
+                    let name = &batch.origin.name;
                     self.emit(
                         &mut sent,
                         moments.line(),
@@ -229,7 +233,8 @@ impl Regression {
             Some(_) => return None,
             None => {}
         }
-        let (from, mut result) = (start.saturating_sub(self.period), None);
+        let from = start.saturating_sub(self.period);
+        let mut result = None;
         if newest.is_some_and(|newest| start > newest) {
             steps.moments.retain(|start, _| *start >= from);
             result = (steps.begun <= from).then(|| (start, self.line(steps, start)));
@@ -249,7 +254,9 @@ impl Regression {
             return line;
         }
         let mut all = Moments::default();
-        steps.moments.iter().for_each(|(origin, step)| all.add(step, origin - end));
+        for (origin, step) in steps.moments.iter() {
+            all.add(step, origin - end);
+        }
         all.line()
     }
 
@@ -269,7 +276,9 @@ impl Regression {
             ("time_to_threshold", remaining.map(|nanos| nanos / self.unit as f64)),
         ];
         for (name, value) in fields {
-            value.into_iter().for_each(|value| sent.push_field(&name.into(), Value::Float(value)));
+            for value in value {
+                sent.push_field(&name.into(), Value::Float(value));
+            }
         }
         sent.push_place(place);
     }

@@ -84,7 +84,9 @@ impl Node for Operator {
 
 impl Operator {
     fn write(&self, cx: &mut Cx<'_>, message: &str, pairs: String) {
-        let (task, node, message) = (cx.task.clone(), cx.name.clone(), message.to_owned());
+        let task = cx.task.clone();
+        let node = cx.name.clone();
+        let message = message.to_owned();
         cx.effects.logs.push(crate::node::Log { level: self.level, task, node, message, pairs, points: 0 });
     }
 
@@ -125,7 +127,9 @@ impl Operator {
         let points: Vec<String> = (0..batch.rows.len()).map(point).collect();
         let frame = frame();
         self.write(cx, "begin batch", frame.clone());
-        points.into_iter().for_each(|pairs| self.write(cx, "batch point", pairs));
+        for pairs in points {
+            self.write(cx, "batch point", pairs);
+        }
         self.write(cx, "end batch", frame);
     }
 

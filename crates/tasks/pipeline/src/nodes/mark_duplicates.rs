@@ -132,7 +132,8 @@ impl MarkDuplicates {
         {
             return None;
         }
-        let (group, time) = (cx.group(run.groups[row]).tags, run.rows.times[row]);
+        let group = cx.group(run.groups[row]).tags;
+        let time = run.rows.times[row];
         let identity = run.rows.tags.get(row, cx.series).get(&self.identity).filter(|tag| !tag.is_empty())?;
         let name = group.get(&self.name).filter(|tag| !tag.is_empty())?;
         let value = finite(&run.rows.value(&self.field, row)?)?;

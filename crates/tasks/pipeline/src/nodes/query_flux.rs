@@ -91,7 +91,9 @@ impl Definition for QueryFlux {
 
 impl Question for QueryFlux {
     fn at(&self, stop: Time) -> Influx {
-        let (query, org, org_id) = (self.text.clone(), self.org.clone(), self.org_id.clone());
+        let query = self.text.clone();
+        let org = self.org.clone();
+        let org_id = self.org_id.clone();
         Influx::Flux { query, org, org_id, now: stop }
     }
 

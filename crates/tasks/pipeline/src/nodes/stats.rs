@@ -124,7 +124,9 @@ impl Node for Stats {
         if let Some(first) = self.isolation.as_ref().and_then(|isolation| isolation.began_by(cx.identity))
             && let Message::Stream(run) = &inputs[0]
         {
-            run.groups.iter().for_each(|group| states.get(*group).note_seen(first));
+            for group in run.groups.iter() {
+                states.get(*group).note_seen(first);
+            }
         }
         // Points that it taps do not count as collected.
         cx.stats.collected.subtract(inputs[0].count());
@@ -139,7 +141,8 @@ impl Node for Stats {
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Sent>) -> Vec<Flow> {
-        let (due, now) = (states.due(), cx.now);
+        let due = states.due();
+        let now = cx.now;
         if due == Time::MIN {
             // The task has just started. Only the shard that takes all its points emits.
             if !cx.is_home() {
@@ -175,7 +178,9 @@ impl Stats {
             .map(|group| (cx.group(group), states.peek(group).map_or(0, Sent::count)))
             .collect();
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
-        let (mut tags, mut groups, mut emitted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut tags = Vec::new();
+        let mut groups = Vec::new();
+        let mut emitted = Vec::new();
         for (Group { tags: of_group, name }, count) in sent {
             // In a grouping by measurement, the group takes the measurement of these points.
             let name = name.map(|_| origin.name.clone());

@@ -81,7 +81,8 @@ impl Latest {
         if previous.time.is_some_and(|then| is_late(time, then, now)) {
             return None;
         }
-        let (mut sum, mut count) = (0.0, 0);
+        let mut sum = 0.0;
+        let mut count = 0;
         if previous.is_new {
             for sample in self.0.values_mut() {
                 sample.is_new = false;
@@ -103,18 +104,21 @@ impl Node for SumSeries {
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Latest>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
-        let (mut sent, mut unusable) = (Sent::default(), 0);
+        let mut sent = Sent::default();
+        let mut unusable = 0;
         for row in 0..run.rows.len() {
             let Some(value) = run.rows.value(&self.field, row).as_ref().and_then(finite) else {
                 unusable += 1;
                 continue;
             };
-            let (group, time) = (run.groups[row], run.rows.times[row]);
+            let group = run.groups[row];
+            let time = run.rows.times[row];
             let series = key(run.rows.tags.get(row, cx.series));
             let Some((sum, count)) = states.get(group).add(series, time, value, cx.now) else { continue };
             sent.push_field(&"count".into(), Value::Int(count));
             sent.push_field(&"sum".into(), Value::Float(sum));
-            let (ordinal, name) = (run.rows.ordinals[row], run.rows.name(row));
+            let ordinal = run.rows.ordinals[row];
+            let name = run.rows.name(row);
             sent.push_place(Place { group, ordinal, name, tags: cx.group(group).tags, time });
         }
         if unusable > 0 {

@@ -68,7 +68,8 @@ impl Node for Trickle {
 /// The points have the batch's name, and no database.
 fn points(batch: Batch) -> Rows {
     let mut rows = batch.rows;
-    let (db, rp) = (Name::from(""), Name::from(""));
+    let db = Name::from("");
+    let rp = Name::from("");
     rows.origins = OriginColumn::One(Arc::new(Origin { db, rp, name: batch.origin.name.clone() }));
     rows.ordinals = Arc::new(vec![batch.ordinal; rows.len()]);
     rows

@@ -57,7 +57,8 @@ impl Udf {
             )));
         }
         if info.wants != edge {
-            let (wants, got) = (info.wants.name(), edge.name());
+            let wants = info.wants.name();
+            let got = edge.name();
             return Err(call.refuse(format!("it takes a {wants} edge, and this is a {got} edge")));
         }
         Ok(Udf { function: name.to_owned(), info, options: Vec::new() })

@@ -179,7 +179,9 @@ impl<E: Edge> Node for Operator<E> {
     const TIMED: bool = true;
 
     fn release_series(&self, states: &mut States<Self::State>, series: &SeriesTable) {
-        self.state(states).kept.iter_mut().for_each(|kept| E::release_series(kept, series));
+        for kept in self.state(states).kept.iter_mut() {
+            E::release_series(kept, series);
+        }
     }
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>, inputs: &mut [Message]) -> Message {

@@ -189,7 +189,8 @@ impl Held {
         let count = u64::from(self.count);
         let ints = self.kind_and_unused & KIND == INTS;
         let unused = self.unused();
-        let (float, int) = (f64::from_bits(self.sum), self.sum as i64);
+        let float = f64::from_bits(self.sum);
+        let int = self.sum as i64;
         let acc = match fold {
             _ if count == 0 => Acc::of_nothing(fold),
             Fold::Sum if ints => Some(Acc::SumInt(int)),

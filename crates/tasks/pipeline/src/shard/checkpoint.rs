@@ -250,9 +250,10 @@ impl Shard {
             Ok(())
         })?;
         let mut stale = Vec::new();
-        match has_stale_summaries {
-            true => stale.push(ARRIVALS.to_vec()),
-            false => self.load_arrivals(source)?,
+        if has_stale_summaries {
+            stale.push(ARRIVALS.to_vec());
+        } else {
+            self.load_arrivals(source)?;
         }
         let sweep = outline.sweep;
         let held = self.load_groups(source, outline)?;
@@ -274,9 +275,10 @@ impl Shard {
                 self.tasks.fail(at, failure);
             }
             self.load_states(source, at)?;
-            match has_stale_summaries {
-                true => stale.push(summaries_prefix(&saved.id)),
-                false => self.tasks[at].load_summaries(source)?,
+            if has_stale_summaries {
+                stale.push(summaries_prefix(&saved.id));
+            } else {
+                self.tasks[at].load_summaries(source)?;
             }
             self.tasks[at].load_traces(source)?;
         }
@@ -286,7 +288,9 @@ impl Shard {
         self.due = self.next_due();
         // Starting the tasks has asked for deletions, but the values are in use.
         self.saved.dropped = stale;
-        refused.iter().for_each(|id| self.saved.task_stopped(id));
+        for id in refused.iter() {
+            self.saved.task_stopped(id);
+        }
         for at in held {
             self.release_space(at);
         }

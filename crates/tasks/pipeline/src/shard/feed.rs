@@ -32,7 +32,9 @@ impl Shard {
         let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
         let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
         if let Some(arrivals) = &mut self.arrivals {
-            arrived.iter().for_each(|run| arrivals.touch_all(&run.series, entry.clock));
+            for run in arrived.iter() {
+                arrivals.touch_all(&run.series, entry.clock);
+            }
         }
         let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
         for space in &mut self.spaces {
@@ -127,7 +129,8 @@ impl Shard {
         let task = running.task.clone();
         let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
         // Each run counts once for the source, however many of its `from` nodes want it.
-        let (mut came, mut counted) = (0, BTreeSet::new());
+        let mut came = 0;
+        let mut counted = BTreeSet::new();
         for of_source in wanted.chunk_by(|a, b| a.source == b.source) {
             let number = of_source[0].source;
             let source = &task.sources[number];
@@ -139,7 +142,9 @@ impl Shard {
                 allowance,
                 node: &task.names[source.node],
             };
-            let (mut dropped, mut passed, mut failed) = (0, 0, (0, None));
+            let mut dropped = 0;
+            let mut passed = 0;
+            let mut failed = (0, None);
             let space = running.spaces[source.node].1;
             let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
             for &Wanted { run, ref candidates, .. } in of_source {

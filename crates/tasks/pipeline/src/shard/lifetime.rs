@@ -14,7 +14,9 @@ impl Running {
     /// Drops all state that nodes have of groups of a space.
     pub(super) fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
         for (summary, spaces) in self.summaries.iter_mut().zip(&self.spaces) {
-            summary.iter_mut().filter(|one| one.space(*spaces) == space).for_each(|one| one.forget(groups));
+            for one in summary.iter_mut().filter(|one| one.space(*spaces) == space) {
+                one.forget(groups);
+            }
         }
         for (node, operator) in self.task.operators.iter().enumerate() {
             let (Some(operator), Some(Some(states))) = (operator, self.states.get_mut(node)) else {
@@ -24,13 +26,19 @@ impl Running {
                 continue;
             }
             if operator.node.by_group() {
-                groups.iter().for_each(|&group| operator.node.forget(&mut **states, group));
+                for &group in groups.iter() {
+                    operator.node.forget(&mut **states, group);
+                }
             }
             if let Some(traces) = &mut self.traces[node] {
-                groups.iter().for_each(|&group| traces.remove(group));
+                for &group in groups.iter() {
+                    traces.remove(group);
+                }
             }
             let seen = &mut self.seen[node];
-            groups.iter().for_each(|&group| seen.remove(group));
+            for &group in groups.iter() {
+                seen.remove(group);
+            }
             operator.stats.groups[shard as usize].store(seen.count(), Relaxed);
         }
     }

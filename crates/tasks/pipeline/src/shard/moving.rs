@@ -26,9 +26,13 @@ impl Shard {
                     shard.start(task.clone(), running.definition.clone(), running.restored.clone());
                     // The nodes have had their first tick.
                     let slot = shard.position(&task.id).expect("the task was just started");
-                    shard.tasks[slot].states.iter_mut().flatten().for_each(|states| states.cancel_tick());
+                    for states in shard.tasks[slot].states.iter_mut().flatten() {
+                        states.cancel_tick();
+                    }
                     let idle = shard.spaces.iter_mut().filter_map(|space| space.idle.as_mut());
-                    idle.for_each(|idle| idle.set_now(clock));
+                    for idle in idle {
+                        idle.set_now(clock);
+                    }
                 }),
             }
             if task.placement.fixed_shard(self.shards).is_some_and(|home| home != self.number) {

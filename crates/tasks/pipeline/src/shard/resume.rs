@@ -30,7 +30,9 @@ impl Shard {
                 }
                 for &child in &graph.nodes[node].children {
                     if let Some(bases) = typed::<Before>(&mut running.states[child]) {
-                        bases.used().into_iter().for_each(|group| *bases.get(group) = Before::default());
+                        for group in bases.used() {
+                            *bases.get(group) = Before::default();
+                        }
                     }
                 }
             }

@@ -125,7 +125,9 @@ impl Running {
         }
         self.summaries = std::mem::take(&mut old.summaries);
         for (node, summary) in self.summaries.iter_mut().enumerate() {
-            summary.iter_mut().for_each(|summary| summary.transfer(is_continued(node)));
+            for summary in summary.iter_mut() {
+                summary.transfer(is_continued(node));
+            }
         }
     }
 }

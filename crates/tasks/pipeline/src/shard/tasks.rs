@@ -122,7 +122,8 @@ impl Tasks {
 
     /// Adds a task that has not failed, and whose id is free.
     pub fn insert(&mut self, mut running: Running) {
-        let (slot, task) = (self.slots.vacant_key(), &running.task.clone());
+        let slot = self.slots.vacant_key();
+        let task = &running.task.clone();
         self.by_id.insert(task.id.clone(), slot);
         if !running.timed.is_empty() {
             self.timed.insert(task.id.clone(), slot);

@@ -39,7 +39,8 @@ impl Running {
             return Ok(());
         }
         source.scan(&traces_prefix(&self.task.id), &mut |key, value| {
-            let (node, group) = (number(&key[..key.len().saturating_sub(4)])? as usize, number(key)?);
+            let node = number(&key[..key.len().saturating_sub(4)])? as usize;
+            let group = number(key)?;
             if let (Some(Some(traces)), Some(Some(states))) =
                 (self.traces.get_mut(node), self.states.get(node))
             {

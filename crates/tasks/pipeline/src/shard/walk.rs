@@ -124,7 +124,9 @@ impl Stage<'_> {
             }
             if running.task.graph.nodes[node].kind.grouped {
                 let seen = &mut running.seen[node];
-                inputs.iter().for_each(|input| seen.add_message(input));
+                for input in inputs.iter() {
+                    seen.add_message(input);
+                }
                 stats.groups[self.shard as usize].store(seen.count(), Relaxed);
             }
         }
@@ -171,7 +173,9 @@ impl Stage<'_> {
             Message::None => {}
             Message::Stream(run) => idle.touch(&run.groups, run.groups_end),
             Message::Batches(batches) => {
-                batches.iter().for_each(|batch| idle.touch(&[batch.group], batch.group + 1));
+                for batch in batches.iter() {
+                    idle.touch(&[batch.group], batch.group + 1);
+                }
             }
         }
     }
@@ -182,14 +186,19 @@ impl Stage<'_> {
         let flows = operator.node.turn(&mut cx, states, turn);
         operator.stats.health.record(is_query_response.into(), cx.errors, cx.now);
         let data = || flows.iter().filter_map(Flow::data);
-        let (messages, points) = (data().map(Message::count).sum(), data().map(Message::points).sum());
+        let messages = data().map(Message::count).sum();
+        let points = data().map(Message::points).sum();
         self.charge(&running.task.names[node], points);
         if operator.half != Some(Half::Window) {
             operator.stats.emitted.add(messages);
-            data().for_each(|message| operator.stats.recent.note(message, self.series, self.now));
+            for message in data() {
+                operator.stats.recent.note(message, self.series, self.now);
+            }
         }
         if let Some(summary) = running.summary(node) {
-            data().for_each(|message| summary.note_output(message, self.now));
+            for message in data() {
+                summary.note_output(message, self.now);
+            }
         }
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The answer to a query.

@@ -41,7 +41,8 @@ impl Activity {
 
     /// The periods in which there were points, the latest first. They may adjoin.
     pub fn periods(&self) -> impl Iterator<Item = Range<Time>> {
-        let (last, end) = (self.minute / CELL_MINUTES, Time::from(self.minute) + 1);
+        let last = self.minute / CELL_MINUTES;
+        let end = Time::from(self.minute) + 1;
         let cells = (last.saturating_sub(CELLS - 1)..=last).rev();
         cells.filter(|cell| self.cells[bit(*cell).0] & bit(*cell).1 != 0).map(move |cell| {
             let start = Time::from(cell * CELL_MINUTES);
@@ -54,16 +55,21 @@ impl Activity {
         let mut other = *other;
         other.extend_to(self.minute);
         self.extend_to(other.minute);
-        self.cells.iter_mut().zip(other.cells).for_each(|(own, other)| *own |= other);
+        for (own, other) in self.cells.iter_mut().zip(other.cells) {
+            *own |= other;
+        }
     }
 
     /// Moves the end of the ring forward, over cells without points.
     fn extend_to(&mut self, minute: u32) {
-        let (first, last) = (self.minute / CELL_MINUTES + 1, minute / CELL_MINUTES);
+        let first = self.minute / CELL_MINUTES + 1;
+        let last = minute / CELL_MINUTES;
         if last >= first + CELLS {
             self.cells = [0; WORDS];
         } else {
-            (first..=last).map(bit).for_each(|(word, mask)| self.cells[word] &= !mask);
+            for (word, mask) in (first..=last).map(bit) {
+                self.cells[word] &= !mask;
+            }
         }
         self.minute = self.minute.max(minute);
     }
@@ -91,7 +97,9 @@ mod tests {
 
     fn of(minutes: &[u32]) -> Activity {
         let mut activity = Activity::default();
-        minutes.iter().for_each(|minute| activity.advance(*minute));
+        for minute in minutes.iter() {
+            activity.advance(*minute);
+        }
         activity
     }
 

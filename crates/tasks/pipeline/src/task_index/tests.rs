@@ -94,9 +94,12 @@ fn the_index_changes_neither_events_nor_statistics() {
         for index in 1..60 {
             let id = format!("t{}", chance.below(8));
             if chance.one_in(10) {
-                sides.iter_mut().for_each(|shard| shard.stop(&id));
+                for shard in sides.iter_mut() {
+                    shard.stop(&id);
+                }
             } else if chance.one_in(3) {
-                let (script, filter) = (chance.pick(SCRIPTS).unwrap(), chance.pick(FILTERS).unwrap());
+                let script = chance.pick(SCRIPTS).unwrap();
+                let filter = chance.pick(FILTERS).unwrap();
                 for (shard, (prefix, is_indexed)) in sides.iter_mut().zip([("", true), ("TRUE AND ", false)])
                 {
                     let script = script.replace("lambda: F", &format!("lambda: {prefix}{filter}"));
@@ -146,7 +149,8 @@ fn a_point_runs_only_the_task_that_it_matches_however_many_there_are() {
         }
         let series =
             |number| Series { origin: origin("m"), tags: TagSet::new([("s", format!("s{number}"))]) };
-        let (new_series, run) = ((0..10).map(series).collect(), run_of("m", (0..10).collect(), 1, 0));
+        let new_series = (0..10).map(series).collect();
+        let run = run_of("m", (0..10).collect(), 1, 0);
         shard.apply(
             1,
             Entry { clock: 1, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
@@ -169,8 +173,8 @@ fn points_that_the_index_skips_show_that_a_filter_works() {
         start(&mut shard, &task);
         for (at, service) in (0..).zip(services) {
             let tags = TagSet::new(Some(("s", *service)).filter(|_| !service.is_empty()));
-            let (new_series, runs) =
-                (vec![Series { origin: origin("m"), tags }], vec![run_of("m", vec![at], 1, 0)]);
+            let new_series = vec![Series { origin: origin("m"), tags }];
+            let runs = vec![run_of("m", vec![at], 1, 0)];
             let entry = Entry { clock: at.into(), first_series: at, new_series, runs, named: Vec::new() };
             shard.apply(at.into(), entry, &mut Effects::default());
         }

@@ -66,7 +66,9 @@ impl Draw {
     }
 
     fn state(&mut self) -> EventState {
-        let (id, time, level) = (self.alert().to_string(), self.near(), self.level());
+        let id = self.alert().to_string();
+        let time = self.near();
+        let level = self.level();
         let duration = self.pick(&[0, time]);
         EventState { message: format!("{id} is {level}"), id, details: String::new(), time, duration, level }
     }
@@ -137,7 +139,8 @@ impl Draw {
     }
 
     fn task_command(&mut self) -> Command {
-        let (id, now) = (Name::from(self.pick(&TASKS)), self.now);
+        let id = Name::from(self.pick(&TASKS));
+        let now = self.now;
         let topic = self.anonymous(&id);
         match self.below(15) {
             0..=2 => Command::CreateTask { task: task(id), now },
@@ -184,8 +187,11 @@ impl Draw {
     }
 
     fn command_of_version_3(&mut self) -> Command {
-        let (older, topic) = (self.command(), self.topic());
-        let (now, limits, member) = (self.now, OutboxLimits::default(), self.below(2));
+        let older = self.command();
+        let topic = self.topic();
+        let now = self.now;
+        let limits = OutboxLimits::default();
+        let member = self.below(2);
         let events = self.some(|draw| (draw.event(), draw.below(now as u64)));
         let reminding = serde_json::from_str(r#"{"path":"/alerts.log","repeat-interval":"1s"}"#).unwrap();
         match self.below(80) {
@@ -218,12 +224,14 @@ impl Draw {
 
     fn command(&mut self) -> Command {
         self.now += 1;
-        let (now, topic) = (self.now, self.topic());
+        let now = self.now;
+        let topic = self.topic();
         let limits =
             OutboxLimits { entries_max: self.pick(&[5, 50]), age_max: 100, ..OutboxLimits::default() };
         let id = DeliveryId(self.below(now as u64));
         let alerts = self.some(|draw| (draw.topic(), draw.alert(), draw.level()));
-        let (author, comment) = ("operator".to_owned(), String::new());
+        let author = "operator".to_owned();
+        let comment = String::new();
         match self.below(70) {
             0..=11 => self.task_command(),
             12 => Command::SetTopicHandlers { topic, handlers: self.script_handlers() },

@@ -50,7 +50,9 @@ impl Store {
 #[test]
 fn logs_and_their_conversion_give_the_released_catalogs() {
     for (seed, expected) in recorded(include_str!("v2.txt")) {
-        let (log, mut store, mut digests) = (commands::log(seed as u64), Store::default(), 0);
+        let log = commands::log(seed as u64);
+        let mut store = Store::default();
+        let mut digests = 0;
         for commands in log.chunks(STRIDE) {
             let (first, second) = commands.split_at(seed % STRIDE);
             assert_eq!(store.apply(first) + store.apply(second), STRIDE);
@@ -63,7 +65,8 @@ fn logs_and_their_conversion_give_the_released_catalogs() {
 
 #[test]
 fn commands_after_the_raise_are_left_to_the_caller() {
-    let (mut log, mut store) = (commands::log(0), Store::default());
+    let mut log = commands::log(0);
+    let mut store = Store::default();
     log[49] = (50, Command::RaiseVersion { version: 3 });
     log[99] = (100, Command::RaiseVersion { version: OLDEST });
     assert_eq!(store.apply(&log), 100);
@@ -72,7 +75,8 @@ fn commands_after_the_raise_are_left_to_the_caller() {
 
 #[test]
 fn a_replayed_log_changes_nothing() {
-    let (log, mut store) = (commands::log(0), Store::default());
+    let log = commands::log(0);
+    let mut store = Store::default();
     store.apply(&log);
     let digest = store.catalog().digest();
     store.apply(&log);
@@ -82,7 +86,9 @@ fn a_replayed_log_changes_nothing() {
 #[test]
 fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
     for (seed, expected) in recorded(include_str!("v3.txt")) {
-        let (mut store, mut catalog, mut digests) = (Store::default(), Catalog::new(), 0);
+        let mut store = Store::default();
+        let mut catalog = Catalog::new();
+        let mut digests = 0;
         for commands in commands::log_of_version_3(seed as u64).chunks(STRIDE) {
             catalog = store.catalog();
             commands.iter().for_each(|(index, command)| _ = frozen::apply(&mut catalog, *index, command));
@@ -90,8 +96,9 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
             digests ^= catalog.digest();
         }
 
-        let (index, raise, mut restarted) =
-            (catalog.applied() + 1, Command::RaiseVersion { version: 4 }, store.catalog());
+        let index = catalog.applied() + 1;
+        let raise = Command::RaiseVersion { version: 4 };
+        let mut restarted = store.catalog();
         frozen::apply(&mut catalog, index, &raise).unwrap();
         frozen::apply(&mut restarted, index, &raise).unwrap();
         store.save(&mut catalog);

@@ -78,7 +78,9 @@ impl Migration<'_> {
             runs.push((revision, definition));
             Ok(Some(value))
         })?;
-        runs.into_iter().for_each(|(revision, definition)| self.runs.note_catalog_run(revision, definition));
+        for (revision, definition) in runs {
+            self.runs.note_catalog_run(revision, definition);
+        }
         Ok(())
     }
 
@@ -126,7 +128,8 @@ mod tests {
     #[test]
     fn a_restricted_catalog_keeps_levels_and_drops_what_format_1_did_not_record() {
         let state = ("a", "message", "", 1i64, 0i64, Level::Critical);
-        let (origin, no_data) = (("cpu", "task", "host=a", "", TagSet::new([("host", "a")])), (0u8, 0u8));
+        let origin = ("cpu", "task", "host=a", "", TagSet::new([("host", "a")]));
+        let no_data = (0u8, 0u8);
         let event =
             ((0u32, 1u64, 0u32), vec!["t"], state, Level::Ok, true, origin, no_data, "alert2", [0u8; 3]);
         let publish = converted((4u32, vec![event], 1i64, (100u32, 1u64 << 20, i64::MAX)));

@@ -83,7 +83,8 @@ impl Migration<'_> {
         name: String,
         mut convert: impl FnMut(u8, &[u8]) -> Result<Proposal, String>,
     ) -> Result<(), Cause> {
-        let (group, applied) = (group(shard), self.applied(shard)?);
+        let group = group(shard);
+        let applied = self.applied(shard)?;
         if applied > 0 {
             self.new.log.purge(group, applied)?;
         }

@@ -62,7 +62,8 @@ fn state(t: &mut Transcoder<'_>, task: &Task, node: usize, clock: Time) -> Resul
 /// Format 2 stores a list with many equal items as its distinct values, followed by the index of each item's value.
 fn deduplicate<T: DeserializeOwned + Serialize + Eq + Hash>(t: &mut Transcoder<'_>) -> Result {
     let items: Vec<T> = t.take()?;
-    let (mut values, mut known) = (Vec::new(), HashMap::new());
+    let mut values = Vec::new();
+    let mut known = HashMap::new();
     let index = |item| {
         *known.entry(item).or_insert_with(|| {
             values.push(item);

@@ -48,7 +48,8 @@ pub(super) fn unrecorded(
 impl Search<'_> {
     fn in_group(&self, topic: &Name, key: &GroupKey) -> Option<Listing> {
         let logged = self.state.log.get(key);
-        let (listing, notified_at) = (logged.listing.as_deref()?, logged.notified_at());
+        let listing = logged.listing.as_deref()?;
+        let notified_at = logged.notified_at();
         // An occurrence can continue under another task or topic than the listed one.
         let firing: BTreeSet<_> =
             members(self.state, key).into_iter().map(|alert| (&*alert.state.id, alert.starts())).collect();
@@ -68,7 +69,8 @@ impl Search<'_> {
 
     /// The period from a listed alert's first recovery until it last began to fire. Without a known start, it covers the whole handover.
     fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
-        let (key, now) = (&listed.key, self.context.now);
+        let key = &listed.key;
+        let now = self.context.now;
         // Until the backfill, the record can be missing or older than the listing that a rejoining member has merged.
         if self.state.awaits_backfill(&key.topic, &key.id) && !has_later_event(self.state, listed) {
             return None;

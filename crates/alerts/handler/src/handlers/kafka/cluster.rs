@@ -181,11 +181,12 @@ fn sasl(table: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> 
         "SCRAM-SHA-512" => SaslConfig::ScramSha512(credentials),
         "OAUTHBEARER" => {
             let client = clients.get(false).map_err(|error| error.to_string())?;
-            let (tokens, fixed) =
-                (Arc::new(Tokens::new(grant(table), client)), table.sasl_access_token.clone());
+            let tokens = Arc::new(Tokens::new(grant(table), client));
+            let fixed = table.sasl_access_token.clone();
             SaslConfig::Oauthbearer(OauthBearerCredentials {
                 callback: Arc::new(move || {
-                    let (tokens, fixed) = (tokens.clone(), fixed.clone());
+                    let tokens = tokens.clone();
+                    let fixed = fixed.clone();
                     Box::pin(async move {
                         if fixed.is_empty() { tokens.get().await.map_err(Into::into) } else { Ok(fixed) }
                     })

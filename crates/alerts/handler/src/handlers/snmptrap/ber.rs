@@ -29,7 +29,9 @@ impl Oid {
         }
         let mut bytes = Vec::new();
         put_base_128(&mut bytes, u64::from(*first) * 40 + u64::from(*second));
-        rest.iter().for_each(|number| put_base_128(&mut bytes, u64::from(*number)));
+        for number in rest.iter() {
+            put_base_128(&mut bytes, u64::from(*number));
+        }
         Some(Oid(bytes))
     }
 }

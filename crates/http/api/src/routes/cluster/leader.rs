@@ -56,7 +56,8 @@ impl Order {
                 found.map(Some).ok_or_else(|| ClusterError::NoMember(name.clone()))
             }
         };
-        let (from, to) = (id(&self.from)?, id(&self.to)?);
+        let from = id(&self.from)?;
+        let to = id(&self.to)?;
         if from.is_some() && from == to {
             return Err(ClusterError::Invalid("from and to are the same member".to_owned()));
         }

@@ -23,7 +23,8 @@ fn log(run: &FluxRun) -> impl Iterator<Item = FluxLog> {
 }
 
 fn view(task: u64, run: &FluxRun) -> api_types::FluxRun {
-    let (task_id, id) = (format!("{task:016x}"), format!("{:016x}", run.id));
+    let task_id = format!("{task:016x}");
+    let id = format!("{:016x}", run.id);
     let own = format!("{BASE}/{task_id}/runs/{id}");
     let mut links = links(&own, &[("logs", "/logs"), ("retry", "/retry"), ("self", "")]);
     links.insert("task".into(), format!("{BASE}/{task_id}"));

@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn the_encoding_applies_only_to_compressed_messages() {
-        let (plain, compressed) = (b"\0\0\0\0\x01x", b"\x01\0\0\0\x01x");
+        let plain = b"\0\0\0\0\x01x";
+        let compressed = b"\x01\0\0\0\x01x";
         assert!(matches!(packed(plain, "zstd"), Ok(Packed::Plain(b"x"))));
         assert!(matches!(packed(compressed, "deflate"), Ok(Packed::Deflate(b"x"))));
         let unknown = Error::Malformed("unknown compression: use gzip, deflate or none".to_owned());

@@ -56,7 +56,8 @@ impl Text {
 
     /// Repeats the last family under its deprecated name, which breaks Prometheus' naming conventions.
     pub fn deprecated_alias(&mut self, name: &'static str, kind: Kind) {
-        let (current, samples) = (self.name, self.out[self.samples_start..].to_owned());
+        let current = self.name;
+        let samples = self.out[self.samples_start..].to_owned();
         self.family(name, kind, &format!("Deprecated: use {current}."));
         for sample in samples.split_inclusive('\n') {
             self.out.push_str(name);

@@ -10,7 +10,8 @@ const SECRET: &str = "s3cret";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_handler_is_added_tested_and_deleted() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(200)));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::status(200));
     shows(&server.get("/console/receivers").await, &["There are no receivers"]);
     let url = format!("{}/hook?token={SECRET}", receiver.url());
     let secrets = [("option-url", &*url), ("option-headers", "Authorization: Bearer s3cret")];
@@ -45,7 +46,8 @@ async fn a_handler_is_added_tested_and_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_receiver_shows_its_queue_and_error() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(503)));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::status(503));
     let url = format!("{}/?token={SECRET}", receiver.url());
     let handler = json!({"id": "pager", "kind": "post", "options": {"url": url}});
     call(&server, "POST", "alerts/topics/disk/handlers", handler).await;
@@ -66,7 +68,8 @@ async fn a_failing_receiver_shows_its_queue_and_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_added_tested_and_deleted() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::new(200, &[], "ok")));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::new(200, &[], "ok"));
     let new_handler = "/console/receivers/new-handler?kind=slack";
     shows(&server.get(new_handler).await, &["This service is not enabled"]);
     let url = format!("{}/{SECRET}", receiver.url());
@@ -81,8 +84,8 @@ async fn a_service_is_added_tested_and_deleted() {
         shows(&form.submit(&server).await, &["already configured"]);
         assert_eq!(text(&server.get(new_handler).await).contains("not enabled"), kind != "slack");
 
-        let (address, before) =
-            (format!("/console/receivers/service?kind={kind}&name={name}"), receiver.requests());
+        let address = format!("/console/receivers/service?kind={kind}&name={name}");
+        let before = receiver.requests();
         let tested = Form::new(&address, &[("do", "test")]).submit(&server).await;
         shows(&tested, &["was delivered"]);
         assert_eq!(receiver.requests().len(), before.len() + 1, "{kind}");
@@ -113,7 +116,8 @@ async fn every_kind_has_its_forms() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_receiver_of_the_routing_tree_is_tested() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::status(200)));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::status(200));
     let webhook = json!({"url": format!("{}/{SECRET}", receiver.url())});
     let receivers = json!([{"name": "ops/eu", "webhook_configs": [webhook]}, {"name": "blackhole"}]);
     let config = json!({"route": {"receiver": "ops/eu"}, "receivers": receivers});
@@ -150,7 +154,8 @@ async fn a_second_workspace_is_added() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
-    let (server, receiver) = (Fixture::start(0).await, Server::start(|_| Response::new(200, &[], "ok")));
+    let server = Fixture::start(0).await;
+    let receiver = Server::start(|_| Response::new(200, &[], "ok"));
     let options =
         json!({"url": format!("{}/?token={SECRET}", receiver.url()), "headers": {"Authorization": SECRET}});
     call(
@@ -163,8 +168,8 @@ async fn an_edit_keeps_the_secrets_that_it_does_not_replace() {
     let slack =
         json!({"set": {"enabled": true, "url": format!("{}/{SECRET}", receiver.url()), "channel": "#old"}});
     call(&server, "POST", "config/slack/", slack).await;
-    let (handler, service) =
-        ("/console/receivers/handler?topic=disk&id=hook", "/console/receivers/service?kind=slack");
+    let handler = "/console/receivers/handler?topic=disk&id=hook";
+    let service = "/console/receivers/service?kind=slack";
     let open = async |address: &str| {
         let page = server.get(&format!("{address}&edit=yes")).await;
         assert!(!page.text().contains(SECRET), "{}", page.text());

@@ -30,7 +30,8 @@ async fn edit(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_library_is_set_up_for_the_data_that_arrives() {
-    let (server, slack) = (Fixture::start(0).await, Server::start(|_| Response::new(200, &[], "ok")));
+    let server = Fixture::start(0).await;
+    let slack = Server::start(|_| Response::new(200, &[], "ok"));
     write(&server, |_| "system,host=web1 load5=0.5,n_cpus=4i".to_owned()).await;
     shows(&server.get("/console").await, &["Ready-made rules for telegraf", "Set up 7 rules"]);
     let form = Form::open(&server, "/console/setup?set=telegraf").await;

@@ -66,7 +66,8 @@ async fn an_edit_of_the_same_cell_or_row_is_a_conflict() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_values_save_nothing_and_stay_in_the_form() {
     let server = start().await;
-    let (form, before) = (Form::open(&server, PAGE).await.with_cell("cpu", "warn", "81"), rows(&server));
+    let form = Form::open(&server, PAGE).await.with_cell("cpu", "warn", "81");
+    let before = rows(&server);
     for (form, expected) in [
         (form.clone().with_cell("cpu", "crit", "9O"), "\"9O\" is not a number"),
         (form.clone().adding("db2", "crit", "high"), "\"high\" is not a number"),

@@ -189,8 +189,8 @@ impl Collector {
     }
 
     fn of_service(&self, Item { metadata, spec, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
-        let (host, meta) =
-            (service_host(&metadata.name, &metadata.namespace), self.meta().object("service", metadata));
+        let host = service_host(&metadata.name, &metadata.namespace);
+        let meta = self.meta().object("service", metadata);
         tcp(&spec.ports.0).try_for_each(|port| sink(address(&host, port.port), meta.port("service", port)))
     }
 
@@ -204,7 +204,8 @@ impl Collector {
 
     fn of_endpoints(&self, Item { metadata, subsets, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
         if parse(metadata.annotations.as_deref()).contains_key(OVER_CAPACITY) {
-            let (service, namespace) = (&metadata.name, &metadata.namespace);
+            let service = &metadata.name;
+            let namespace = &metadata.namespace;
             tracing::warn!(
                 service,
                 namespace,

@@ -53,7 +53,9 @@ impl Task {
     }
 
     fn is_fresh(&mut self, envelope: &Envelope<'_>) -> bool {
-        let (id, sent, wall) = (envelope.id, envelope.sent, unix_ms());
+        let id = envelope.id;
+        let sent = envelope.sent;
+        let wall = unix_ms();
         match envelope.body {
             Body::Answer { challenge, .. } if self.freshness.is_answer(id, sent, wall, challenge) => true,
             _ => self.freshness.is_fresh(id, sent, wall),
@@ -62,7 +64,8 @@ impl Task {
 
     /// Refuses a datagram, and challenges its sender to an answer that does not depend on its clock.
     fn too_old(&mut self, envelope: &Envelope<'_>, at: SocketAddr, now: Instant) {
-        let (id, sender) = (envelope.id, envelope.address.to_owned());
+        let id = envelope.id;
+        let sender = envelope.address.to_owned();
         self.reject(Reject::TooOld, at, &sender, now);
         if self.freshness.may_ask(id, now) {
             let hello = self.hello(now);

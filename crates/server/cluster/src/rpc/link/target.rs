@@ -259,7 +259,8 @@ mod tests {
         for (is_cheap, expected) in
             [(true, [50, 100, 150, 150, 150, 150]), (false, [50, 100, 200, 400, 800, 1000])]
         {
-            let (mut backoff, now) = (DialFailures::default(), Instant::now());
+            let mut backoff = DialFailures::default();
+            let now = Instant::now();
             assert!(backoff.wait(now).is_none());
             for expected in expected.map(Duration::from_millis) {
                 backoff.failed(now, is_cheap, CarryError::Refused("for a test".to_owned()));

@@ -97,7 +97,8 @@ impl Acceptor {
             self.0.counters.reject(Rejected::Other, &from, "too many concurrent connections");
             return;
         };
-        let (acceptor, admitted) = (self.clone(), admitted.clone());
+        let acceptor = self.clone();
+        let admitted = admitted.clone();
         tokio::spawn(async move {
             let wire = acceptor.0.wire(stream, from).await;
             drop(handshake);

@@ -85,7 +85,8 @@ pub(super) fn shared_alerts(task: &Task) -> Vec<usize> {
 /// Describes a row that an alert node shows, if it is a conflict.
 pub(super) fn conflict(node: &str, row: &Row) -> Option<String> {
     let values = row.values.first().filter(|_| &*row.name == CONFLICT)?;
-    let (mut raising, mut lowering) = (Vec::new(), Vec::new());
+    let mut raising = Vec::new();
+    let mut lowering = Vec::new();
     for (tag, value) in row.columns.iter().zip(values) {
         let Some(Value::Str(value)) = value else { continue };
         raising.push(format!("{tag}={}", row.tags.get(tag).unwrap_or_default()));

@@ -19,7 +19,8 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     let places: Vec<_> = task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
     let is_read = |one: &&Ingress| places.iter().any(|(db, rp)| **db == *one.db && **rp == *one.rp);
     let (here, elsewhere): (Vec<&Ingress>, Vec<&Ingress>) = ingress.iter().partition(is_read);
-    let (node, wanted) = (&task.names[source.node], source.measurement.as_deref());
+    let node = &task.names[source.node];
+    let wanted = source.measurement.as_deref();
     if here.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.measurement)) {
         return None;
     }
@@ -28,9 +29,12 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     let is_periodic =
         wanted.is_some_and(|wanted| PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX));
     // A rare event may occur in another database first.
-    let candidates = elsewhere.into_iter().filter(|one| match has_measurement(one) {
-        true => here.is_empty() || is_periodic || is_similar(one),
-        false => here.is_empty() && is_similar(one),
+    let candidates = elsewhere.into_iter().filter(|one| {
+        if has_measurement(one) {
+            here.is_empty() || is_periodic || is_similar(one)
+        } else {
+            here.is_empty() && is_similar(one)
+        }
     });
     if let Some(Ingress { db, rp, .. }) = candidates.max_by_key(|one| (has_measurement(one), is_similar(one)))
     {
@@ -40,7 +44,8 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
         };
         return Some(format!("{node} receives no points: they are written to \"{db}\".\"{rp}\"; {remedy}"));
     }
-    let (wanted, other) = (wanted?, here.first()?);
+    let wanted = wanted?;
+    let other = here.first()?;
     if let Some(near) = here.iter().find(|one| is_typo(wanted, &one.measurement)) {
         let near = &near.measurement;
         return Some(format!(
@@ -106,8 +111,10 @@ fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
 /// `http_5xx`, are meant to.
 pub(super) fn is_typo(one: &str, other: &str) -> bool {
     let chars = |name: &str| name.to_lowercase().chars().collect::<Vec<char>>();
-    let (left, right) = (chars(one), chars(other));
-    let (mut left, mut right) = (&left[..], &right[..]);
+    let left = chars(one);
+    let right = chars(other);
+    let mut left = &left[..];
+    let mut right = &right[..];
     while let ([a, rest @ ..], [b, other_rest @ ..]) = (left, right)
         && a == b
     {

@@ -160,7 +160,8 @@ impl Judge {
     }
 
     fn accept(&mut self, endpoint: &str, key: &str, body: &Value) {
-        let (got, is_provisional) = (self.read(key, body), body["provisional"] == true);
+        let got = self.read(key, body);
+        let is_provisional = body["provisional"] == true;
         let mark = if is_provisional { " (provisional)" } else { "" };
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
         let is_routed = body["alerts"].is_array();

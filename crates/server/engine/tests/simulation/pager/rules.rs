@@ -51,7 +51,8 @@ impl Rules {
 
     /// Thresholds, text and the number of the alert node vary. A point's level is always a tenth of its value.
     pub fn script(&self, rule: usize, chance: &Chance) -> String {
-        let ((task, topic), margin) = (RULES[rule], chance.below(10));
+        let (task, topic) = RULES[rule];
+        let margin = chance.below(10);
         let branch = if chance.one_in(2) { "data|httpOut('last')" } else { "" };
         let post = if rule == 0 { format!(".post('{}/script')", self.url) } else { String::new() };
         format!(

@@ -163,7 +163,9 @@ impl Team {
         Fault::Acknowledgement.count();
         self.judge.lock().model().alerts.entry(alert).or_default().is_acknowledged = true;
         let acknowledge = |engine| async move {
-            let (engine, id, task) = (on_call(engine), host_name(host), RULES[rule].0);
+            let engine = on_call(engine);
+            let id = host_name(host);
+            let task = RULES[rule].0;
             let mut alerts = Vec::new();
             for (name, topic) in engine.catalog().alerting().topics.iter() {
                 let firing = topic.firing().filter(|(of, alert)| ***of == *id && *alert.source.task == *task);

@@ -46,7 +46,9 @@ impl Clocks {
 
     /// Moves the start of each running period to the next point, by [`start`].
     pub fn restart(&mut self) {
-        self.reached.iter_mut().flatten().for_each(|since| *since = Time::MAX);
+        for since in self.reached.iter_mut().flatten() {
+            *since = Time::MAX;
+        }
     }
 
     /// Whether the period of a level above `current` is running.

@@ -24,8 +24,8 @@ impl InlineKind {
     fn hint(&self, refused: Refused) -> Refused {
         match (refused, self.properties.as_slice()) {
             (Refused::Here(why), [first, ..]) if why.ends_with(TOO_MANY) => {
-                let (method, names) =
-                    (self.method.name, self.properties.iter().map(|property| property.name));
+                let method = self.method.name;
+                let names = self.properties.iter().map(|property| property.name);
                 let names = names.collect::<Vec<_>>().join(", ");
                 Refused::Here(format!("{why}; write .{method}().{}(…). It has: {names}", first.name))
             }

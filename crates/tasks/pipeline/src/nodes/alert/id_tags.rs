@@ -58,7 +58,8 @@ impl Probe<'_> {
     /// Whether another value of `tag` gives another ID, whichever branch the other tags select.
     fn determines(&self, tag: &str) -> bool {
         let padding = "x".repeat(PADDING);
-        let (first, second) = (format!("{padding}1{padding}"), format!("{padding}2{padding}"));
+        let first = format!("{padding}1{padding}");
+        let second = format!("{padding}2{padding}");
         self.words.iter().copied().chain(["", &padding]).all(|others| {
             // A point whose ID cannot be rendered has no event.
             let id = self.render(tag, &first, others);

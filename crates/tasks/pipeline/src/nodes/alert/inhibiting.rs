@@ -67,7 +67,9 @@ impl Node for Inhibiting {
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) -> Vec<Flow> {
-        states.used().into_iter().for_each(|group| self.forget(states, group));
+        for group in states.used() {
+            self.forget(states, group);
+        }
         self.0.let_go(cx, states);
         Vec::new()
     }

@@ -91,7 +91,9 @@ impl Marks {
                 // Each point of a batch gets the texts of the one event.
                 cx.expect_bytes(events.iter().map(|event| text(event).len()).sum());
                 let mut column = Column::of(Kind::Str);
-                events.iter().for_each(|event| column.push_str(text(event)));
+                for event in events.iter() {
+                    column.push_str(text(event));
+                }
                 rows.set_field(field.into(), Arc::new(column));
             }
         };

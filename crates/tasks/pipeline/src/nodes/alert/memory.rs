@@ -63,15 +63,18 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
             return Vec::new();
         }
         let timelines: Vec<Timeline> = states.iter().map(|memory| memory.timeline).collect();
-        let bytes = match warm_ups.is_empty() {
-            true => postcard::to_allocvec(&timelines),
-            false => postcard::to_allocvec(&(timelines, warm_ups)),
+        let bytes = if warm_ups.is_empty() {
+            postcard::to_allocvec(&timelines)
+        } else {
+            postcard::to_allocvec(&(timelines, warm_ups))
         };
         bytes.expect("plain values always encode")
     },
     read: |states, bytes| {
         let (timelines, rest): (Vec<Timeline>, _) = postcard::take_from_bytes(bytes)?;
-        states.iter_mut().zip(timelines).for_each(|(memory, timeline)| memory.timeline = timeline);
+        for (memory, timeline) in states.iter_mut().zip(timelines) {
+            memory.timeline = timeline;
+        }
         let warm_ups: Vec<(u32, WarmUp)> =
             if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
         for (at, warm_up) in warm_ups {
@@ -85,7 +88,8 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
 /// Gives an alert that starts from scratch the clocks of its predecessor, and what its groups need to expire. Its levels come from the topics, because its IDs may
 /// have changed.
 pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
-    let (old, new): (&dyn Any, &mut dyn Any) = (old, new);
+    let old: &dyn Any = old;
+    let new: &mut dyn Any = new;
     let (Some(old), Some(new)) = (old.downcast_ref::<States<Memory>>(), new.downcast_mut::<States<Memory>>())
     else {
         return;

@@ -230,11 +230,13 @@ impl Node for Operator {
 
     fn forget(&self, states: &mut States<Memory>, group: u32) {
         let Some(memory) = states.peek(group) else { return };
-        let (level, last) = (memory.level, memory.last());
+        let level = memory.level;
+        let last = memory.last();
         let has_more = memory.legacy.is_some() || memory.departed.is_some();
-        let (legacy, departed) = match has_more {
-            true => (states.get(group).legacy.take(), states.get(group).departed.take()),
-            false => (None, None),
+        let (legacy, departed) = if has_more {
+            (states.get(group).legacy.take(), states.get(group).departed.take())
+        } else {
+            (None, None)
         };
         states.forget(group);
         if departed.is_some() {
@@ -261,7 +263,8 @@ impl Operator {
     ) -> Message {
         let events = cx.effects.events.len();
         let mut evaluation = Evaluation::new(&self.rules, &run.rows, cx, states);
-        let (mut triggered, mut late) = (Vec::new(), 0);
+        let mut triggered = Vec::new();
+        let mut late = 0;
         let columns = self.watched_columns(cx, states, &run.rows);
         for (row, &group) in run.groups.iter().enumerate() {
             if !self.accepts(cx, states, group, run.rows.times[row]) {
@@ -300,7 +303,8 @@ impl Operator {
         row: usize,
         context: &mut FeedContext<'_>,
     ) -> bool {
-        let (rows, group) = (&run.rows, run.groups[row]);
+        let rows = &run.rows;
+        let group = run.groups[row];
         let series = cx.series;
         let tags = rows.tags.get(row, series);
         self.restore_earlier(cx, states, group, rows.name(row), tags, context);
@@ -368,7 +372,9 @@ impl Operator {
             self.trace(cx, batch.group, &batch.rows, row, level, Some(batch));
         }
         let time = if self.all || level == Level::Ok { batch.time } else { batch.rows.times[highest] };
-        let (name, tags, rows) = (&batch.origin.name, &batch.tags, &batch.rows);
+        let name = &batch.origin.name;
+        let tags = &batch.tags;
+        let rows = &batch.rows;
         let point = Observed { name, tags, time, rows, row: highest, batch: Some(&*batch) };
         let Some(turn) = self.observe(cx, states, batch.group, level, point) else { return false };
         let about = About {
@@ -394,7 +400,9 @@ impl Operator {
         if evaluation.is_silent() && current == Level::Ok {
             return (Level::Ok, 0);
         }
-        let (mut lowest, mut highest, mut at) = (Level::Critical, Level::Ok, 0);
+        let mut lowest = Level::Critical;
+        let mut highest = Level::Ok;
+        let mut at = 0;
         for row in 0..batch.rows.len() {
             let level = determine(current, |slot| evaluation.result(cx, states, batch.group, slot, row));
             lowest = lowest.min(level);

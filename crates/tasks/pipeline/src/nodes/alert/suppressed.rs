@@ -41,7 +41,10 @@ impl Suppressed {
         let mut kept = before.or_else(|| {
             let memory =
                 Reservation::new(cx.budget.filter(|budget| budget.has_trace_capacity(true))?.clone());
-            let (name, tags, fields, id) = (name.clone(), tags.clone(), Vec::new(), OnceCell::new());
+            let name = name.clone();
+            let tags = tags.clone();
+            let fields = Vec::new();
+            let id = OnceCell::new();
             Some(Box::new(Suppressed { name, tags, time, fields, id, batch: None, memory }))
         })?;
         if kept.name != *name || kept.tags != *tags {

@@ -22,7 +22,8 @@ fn handlers() -> [InlineKind; 2] {
         &Method { name: "log", open: |a| Ok(vec![("path", a.one::<String>()?.into())]), ..Method::PLAIN };
     let page = &Method { name: "page", ..Method::PLAIN };
     let mode = |set| vec![Property { name: "mode", option: "mode", set }];
-    let (number, text) = (mode(field::<i64>), mode(field::<String>));
+    let number = mode(field::<i64>);
+    let text = mode(field::<String>);
     [
         InlineKind { name: "log", method: log, properties: number },
         InlineKind { name: "pager", method: page, properties: text },
@@ -34,7 +35,8 @@ type Point = (u8, Option<i64>, Time);
 
 fn task(script: &str) -> Arc<Task> {
     let program = tick::parse(script).expect("a good script");
-    let (vars, deadman) = (BTreeMap::new(), deadman::Settings::default());
+    let vars = BTreeMap::new();
+    let deadman = deadman::Settings::default();
     let compiled =
         compile_with(&program, TaskType::Stream, &vars, Mode::Task, &deadman, &handlers(), &BTreeMap::new())
             .expect("a good script");
@@ -73,7 +75,8 @@ fn run(script: &str, restored: Restored, points: &[Point], cut: usize) -> (Vec<E
     let task = task(script);
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::from(&b""[..]), restored);
-    let (mut effects, mut known) = (Effects::default(), Vec::new());
+    let mut effects = Effects::default();
+    let mut known = Vec::new();
     for (index, points) in points.chunks(cut.max(1)).enumerate() {
         shard.apply(index as u64, entry(points, &mut known), &mut effects);
     }
@@ -170,13 +173,19 @@ impl Config {
         let mut script =
             "stream|from().measurement('m').groupBy('h')|alert().id('{{ .Group }}').details('')".to_owned();
         for (at, name) in ["info", "warn", "crit"].into_iter().enumerate() {
-            self.above[at].iter().for_each(|v| script += &format!(".{name}(lambda: \"v\" > {v})"));
-            self.below[at].iter().for_each(|v| script += &format!(".{name}Reset(lambda: \"v\" < {v})"));
+            for v in self.above[at].iter() {
+                script += &format!(".{name}(lambda: \"v\" > {v})");
+            }
+            for v in self.below[at].iter() {
+                script += &format!(".{name}Reset(lambda: \"v\" < {v})");
+            }
         }
         if let Some((low, high, history)) = self.flapping {
             script += &format!(".flapping({low:?}, {high:?}).history({history})");
         }
-        self.changes_only.iter().for_each(|ns| script += &format!(".stateChangesOnly({}u)", ns / 1000));
+        for ns in self.changes_only.iter() {
+            script += &format!(".stateChangesOnly({}u)", ns / 1000);
+        }
         if self.no_recoveries {
             script += ".noRecoveries()";
         }
@@ -251,7 +260,8 @@ impl Plain {
         pairs.extend((2..n).rev().map(|earlier| change(earlier - 1, earlier)));
         pairs.truncate(n - 1);
         let step = (1.2 - 1.2 / 1.5) / (n - 1) as f64;
-        let (mut weight, mut sum) = (1.2 / 1.5, 0.0);
+        let mut weight = 1.2 / 1.5;
+        let mut sum = 0.0;
         for changed in pairs {
             sum += if changed { weight } else { 0.0 };
             weight += step;

@@ -52,7 +52,9 @@ struct Comparison<'e> {
 /// The comparisons of order in a condition. Tests for equality follow them.
 fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
     use BinaryOp::{And, Eq, Ge, Gt, Le, Lt, Ne, Or};
-    let (mut ordered, mut equal, mut open) = (Vec::new(), Vec::new(), vec![expr]);
+    let mut ordered = Vec::new();
+    let mut equal = Vec::new();
+    let mut open = vec![expr];
     while let Some(expr) = open.pop() {
         match &expr.kind {
             ExprKind::Lambda(inner) => open.push(inner),
@@ -208,7 +210,8 @@ impl Watched {
             Operand::Computed(lambda) => {
                 // Its binding follows those of the conditions.
                 let mut binding = states.take_binding(SLOTS);
-                let (mut values, mut errors) = (Column::default(), Errors::new());
+                let mut values = Column::default();
+                let mut errors = Errors::new();
                 lambda.eval_rows(input, &mut binding, &mut NoStates::default(), &mut values, &mut errors);
                 states.put_binding(SLOTS, binding);
                 Some(Arc::new(values))

@@ -34,9 +34,10 @@ pub enum Decision {
 pub fn decide(limits: &Limits, history: &History, current: i64, wanted: i64, time: Time) -> Decision {
     let max = if limits.max > 0 { limits.max } else { i64::MAX };
     let new = wanted.min(max).max(limits.min);
-    let (last, cooldown) = match new > current {
-        true => (history.increased, limits.increase_cooldown),
-        false => (history.decreased, limits.decrease_cooldown),
+    let (last, cooldown) = if new > current {
+        (history.increased, limits.increase_cooldown)
+    } else {
+        (history.decreased, limits.decrease_cooldown)
     };
     if new == current {
         Decision::Keep

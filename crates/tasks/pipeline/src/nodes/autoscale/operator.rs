@@ -181,9 +181,10 @@ impl Operator {
         group: u32,
     ) {
         let tag = &self.node.name_tag;
-        let name = match tag.is_empty() {
-            true => &self.node.resource.name,
-            false => rows.tags.get(row, cx.series).get(tag).unwrap_or_default(),
+        let name = if tag.is_empty() {
+            &self.node.resource.name
+        } else {
+            rows.tags.get(row, cx.series).get(tag).unwrap_or_default()
         };
         if name.is_empty() {
             return cx
@@ -281,10 +282,8 @@ impl Operator {
             rows.set_field(current.as_str().into(), Arc::new(Column::from(vec![count])));
         }
         let mut none = lambda::State::default();
-        let state = match self.replicas.is_stateful() {
-            true => lambdas.entry(group.id()).or_default(),
-            false => &mut none,
-        };
+        let state =
+            if self.replicas.is_stateful() { lambdas.entry(group.id()).or_default() } else { &mut none };
         let scope = RowScope { rows: &rows, table: cx.series, row: 0 };
         match self.replicas.eval(&scope, state, cx.env).map_err(|error| error.to_string())? {
             Value::Int(wanted) => Ok(wanted),
@@ -303,9 +302,10 @@ impl Operator {
         new: i64,
     ) -> Flow {
         let times = point.rows().times;
-        let (last, counter) = match new > old {
-            true => (&mut history.increased, INCREASE_EVENTS),
-            false => (&mut history.decreased, DECREASE_EVENTS),
+        let (last, counter) = if new > old {
+            (&mut history.increased, INCREASE_EVENTS)
+        } else {
+            (&mut history.decreased, DECREASE_EVENTS)
         };
         *last = Some(times[0]);
         cx.stats.count(counter, 1);

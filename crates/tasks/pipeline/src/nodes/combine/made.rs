@@ -82,9 +82,10 @@ impl<'a> Made<'a> {
         let empty = Name::from("");
         let origin =
             |name: &Name| Arc::new(Origin { db: empty.clone(), rp: empty.clone(), name: name.clone() });
-        let origins = match self.names.iter().all(|name| name == first) {
-            true => OriginColumn::One(origin(first)),
-            false => OriginColumn::Many(Arc::new(self.names.iter().map(origin).collect())),
+        let origins = if self.names.iter().all(|name| name == first) {
+            OriginColumn::One(origin(first))
+        } else {
+            OriginColumn::Many(Arc::new(self.names.iter().map(origin).collect()))
         };
         let mut fields: Vec<Field> = Vec::new();
         for (prefix, rows) in self.prefixes.iter().zip(&self.rows) {

@@ -56,7 +56,8 @@ impl Model<'_> {
 
     fn flush(&mut self, group: &TagSet, forced: bool) -> Option<Out> {
         let set = self.sets.get_mut(group)?;
-        let (time, points) = (set.time?, std::mem::take(&mut set.points));
+        let time = set.time?;
+        let points = std::mem::take(&mut set.points);
         if points.is_empty() {
             return None;
         }

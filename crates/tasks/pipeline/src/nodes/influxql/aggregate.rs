@@ -65,14 +65,13 @@ impl Node for Aggregate {
                     let steps = batches.iter().map(|batch| forecast.search_points(&batch.rows.times));
                     cx.expect_points(steps.sum());
                 }
-                batches.iter().for_each(|batch| self.batch(cx, states.get(batch.group), batch, &mut out));
+                for batch in batches.iter() {
+                    self.batch(cx, states.get(batch.group), batch, &mut out);
+                }
             }
         }
         out.unused.report(cx);
-        match out.batches.is_empty() {
-            true => out.points.into_message(),
-            false => Message::Batches(out.batches),
-        }
+        if out.batches.is_empty() { out.points.into_message() } else { Message::Batches(out.batches) }
     }
 }
 

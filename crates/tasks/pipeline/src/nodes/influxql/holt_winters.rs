@@ -92,10 +92,8 @@ impl HoltWinters {
         let mut best = fit.search();
         let forecast = fit.forecast(self.horizon as usize, &mut best);
         // The step from the time `from` to the first answer is `offset` intervals.
-        let (from, offset, answers) = match self.with_fit {
-            true => (first, 0, &forecast[..]),
-            false => (last, 1, &forecast[fit.values.len()..]),
-        };
+        let (from, offset, answers) =
+            if self.with_fit { (first, 0, &forecast[..]) } else { (last, 1, &forecast[fit.values.len()..]) };
         let steps = answers.iter().zip(offset..).filter(|(value, _)| !value.is_nan());
         let answer = |(value, step): (&f64, i64)| Answer {
             time: Some(from.wrapping_add(self.interval.wrapping_mul(step))),
@@ -144,7 +142,8 @@ impl Fit {
     fn guesses(&self) -> Vec<f64> {
         let y = &self.values;
         let m = self.season;
-        let (mut level, mut trend) = (0.0, 0.0);
+        let mut level = 0.0;
+        let mut trend = 0.0;
         if m > 0 {
             for v in y[..m].iter().filter(|v| !v.is_nan()) {
                 level += (1.0 / m as f64) * v;
@@ -204,9 +203,14 @@ impl Fit {
             *rate = rate.clamp(0.0, 1.0);
         }
         let (rates, seasons) = parameters.split_at_mut(Fit::SEASONS);
-        let (alpha, beta, gamma, phi) = (rates[0], rates[1], rates[2], rates[3]);
-        let (mut level, mut trend) = (rates[Fit::LEVEL], rates[Fit::TREND]);
-        let (mut damping, mut settled) = (phi, false);
+        let alpha = rates[0];
+        let beta = rates[1];
+        let gamma = rates[2];
+        let phi = rates[3];
+        let mut level = rates[Fit::LEVEL];
+        let mut trend = rates[Fit::TREND];
+        let mut damping = phi;
+        let mut settled = false;
         let mut y = self.values[0];
         let mut forecast = vec![y];
         for t in 1..self.values.len() + horizon {
@@ -242,7 +246,8 @@ fn power(x: f64, n: u64) -> f64 {
         return x;
     }
     let (mut fraction, mut exponent) = libm::frexp(x);
-    let (mut product, mut product_exponent) = (1.0, 0i32);
+    let mut product = 1.0;
+    let mut product_exponent = 0i32;
     let mut rest = n;
     while rest != 0 {
         if exponent.abs() > 1 << 12 {

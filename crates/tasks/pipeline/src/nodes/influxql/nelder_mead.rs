@@ -44,7 +44,8 @@ impl Simplex {
 
     /// The corners with the smallest and the greatest value.
     fn ends(&self) -> (usize, usize) {
-        let (mut smallest, mut greatest) = (0, 0);
+        let mut smallest = 0;
+        let mut greatest = 0;
         for (i, &value) in self.values.iter().enumerate() {
             if value > self.values[greatest] {
                 greatest = i;
@@ -72,9 +73,13 @@ impl Simplex {
         let n = self.corners.len() - 1;
         let mut centre = vec![0.0; n];
         for (_, corner) in self.corners.iter().enumerate().filter(|&(i, _)| i != but) {
-            centre.iter_mut().zip(corner).for_each(|(sum, place)| *sum += place);
+            for (sum, place) in centre.iter_mut().zip(corner) {
+                *sum += place;
+            }
         }
-        centre.iter_mut().for_each(|sum| *sum /= n as f64);
+        for sum in centre.iter_mut() {
+            *sum /= n as f64;
+        }
         centre
     }
 
@@ -92,7 +97,8 @@ impl Simplex {
         };
         let mut reflected = pairs(&self.corners[greatest], &|c, worst| c + REFLECTION * (c - worst));
         let value = of(&mut reflected);
-        let (least, next) = (self.values[smallest], self.values[second]);
+        let least = self.values[smallest];
+        let next = self.values[second];
         if value < next && value >= least {
             self.replace(greatest, &reflected, value);
         }

@@ -81,7 +81,8 @@ pub fn why_not(name: &str, field: &str, among: Among, latch: Option<Kind>, got: 
         }
         (Some(_), None) => format!("{aggregate}: field {field} missing from point cannot aggregate"),
         (Some(latched), Some(kind)) => {
-            let (got, expected) = (go_kind(kind), go_kind(latched));
+            let got = go_kind(kind);
+            let expected = go_kind(latched);
             format!("{aggregate}: field {field} has wrong type: got {got} exp {expected}")
         }
     }
@@ -120,9 +121,9 @@ impl<'a> Points<'a> {
     /// Returns the points of `rows` that the function uses, or `None` if it uses none.
     pub fn of(rows: &'a Rows, function: &Function, unused: &mut Unused) -> Option<Points<'a>> {
         let Some(column) = rows.column(&function.field) else {
-            (0..rows.len()).for_each(|_| {
+            for _ in 0..rows.len() {
                 function.uses(&mut None, None, unused);
-            });
+            }
             return None;
         };
         let whole = match (column.floats(), column.ints()) {

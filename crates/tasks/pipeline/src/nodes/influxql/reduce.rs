@@ -12,12 +12,16 @@ impl Acc {
         match &points.values {
             Values::Float(values) => {
                 let mut acc = Acc::new(fold, Kind::Float);
-                values.iter().for_each(|&v| acc.float(v));
+                for &v in values.iter() {
+                    acc.float(v);
+                }
                 acc
             }
             Values::Int(values) => {
                 let mut acc = Acc::new(fold, Kind::Int);
-                values.iter().for_each(|&v| acc.int(v));
+                for &v in values.iter() {
+                    acc.int(v);
+                }
                 acc
             }
             // Only count takes booleans and strings.

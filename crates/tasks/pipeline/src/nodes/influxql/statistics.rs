@@ -24,7 +24,8 @@ pub fn median_of_floats(times: &[Time], values: &[f64]) -> Answer {
         return Answer { time: Some(times[0]), ..at_end(Value::Float(sorted[0])) };
     }
     at_end(Value::Float(if sorted.len().is_multiple_of(2) {
-        let (low, high) = (sorted[half - 1], sorted[half]);
+        let low = sorted[half - 1];
+        let high = sorted[half];
         low + (high - low) / 2.0
     } else {
         sorted[half]
@@ -36,7 +37,8 @@ pub fn median_of_ints(values: &[i64]) -> Answer {
     let sorted = sorted(values);
     let half = sorted.len() / 2;
     at_end(Value::Float(if sorted.len().is_multiple_of(2) {
-        let (low, high) = (sorted[half - 1], sorted[half]);
+        let low = sorted[half - 1];
+        let high = sorted[half];
         low as f64 + high.wrapping_sub(low) as f64 / 2.0
     } else {
         sorted[half] as f64
@@ -53,8 +55,12 @@ pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Answer {
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_by(|&a, &b| values[a].order(values[b]));
     let first = order[0];
-    let (mut leader, mut leader_count, mut leader_time) = (values[first], 0, times[first]);
-    let (mut value, mut count, mut start) = (values[first], 0, times[first]);
+    let mut leader = values[first];
+    let mut leader_count = 0;
+    let mut leader_time = times[first];
+    let mut value = values[first];
+    let mut count = 0;
+    let mut start = times[first];
     for &at in &order {
         if values[at] != value {
             (value, count, start) = (values[at], 1, times[at]);
@@ -74,7 +80,8 @@ pub fn stddev<T: Number>(values: &[T]) -> Answer {
         return at_end(Value::Float(f64::NAN));
     }
     let numbers = || values.iter().map(|v| v.float()).filter(|v| !v.is_nan());
-    let (mut mean, mut count) = (0.0, 0.0);
+    let mut mean = 0.0;
+    let mut count = 0.0;
     for v in numbers() {
         count += 1.0;
         mean += (v - mean) / count;

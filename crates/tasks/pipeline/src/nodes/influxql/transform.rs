@@ -93,7 +93,8 @@ impl Transform {
             let result = series.follow(&self.function, batch.rows.times[row], column, row, unused);
             if let Some((time, value)) = result {
                 let Batch { group, ordinal, tags, origin, .. } = &batch;
-                let (name, tags) = (&origin.name, tags.clone());
+                let name = &origin.name;
+                let tags = tags.clone();
                 sent.push(Place { group: *group, ordinal: *ordinal, name, tags, time }, &self.as_, value);
             }
         }

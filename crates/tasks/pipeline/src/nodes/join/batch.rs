@@ -228,10 +228,14 @@ impl Zipped {
             match (picked[source], batch, &rules.fill) {
                 (Some(at), Some(batch), _) => {
                     let there = batch.fields.iter().filter(|(_, column)| column.mask.get(at as usize));
-                    there.for_each(|(name, column)| grown.at(name, row).push_from(column, at as usize));
+                    for (name, column) in there {
+                        grown.at(name, row).push_from(column, at as usize);
+                    }
                 }
                 (_, _, Some(fill)) if row >= self.named => {
-                    self.names.iter().for_each(|name| grown.push(name, fill.clone(), row));
+                    for name in self.names.iter() {
+                        grown.push(name, fill.clone(), row);
+                    }
                 }
                 _ => {}
             }

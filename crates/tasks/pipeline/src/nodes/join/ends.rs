@@ -59,7 +59,9 @@ impl Rules {
                         None => Some(group),
                         Some(space) => cx.spaces[cx.space_in].find(&cx.spaces[space].get(group)),
                     };
-                    known.into_iter().for_each(|group| self.delete(cx, states, input, group));
+                    for group in known {
+                        self.delete(cx, states, input, group);
+                    }
                 }
             }
         }
@@ -143,7 +145,8 @@ impl Rules {
     ) -> Vec<(Set<P>, u32)> {
         states.set_due(Time::MAX);
         let Some(timeout) = self.idle_timeout() else { return Vec::new() };
-        let (mut ended, mut next) = (Vec::new(), Time::MAX);
+        let mut ended = Vec::new();
+        let mut next = Time::MAX;
         for on in states.used() {
             let idle_at = |states: &States<State<P>>| {
                 let waiting = states.peek(on).and_then(|state| state.on.as_ref());
@@ -217,9 +220,10 @@ impl Rules {
             let (sets, mut dropped) = self.give_up(cx, states, time_of(states, excess));
             let mut sent = 0;
             for (set, group) in sets {
-                match self.fill.is_some() || set.is_complete() {
-                    true => sent += weight(&set),
-                    false => dropped += weight(&set),
+                if self.fill.is_some() || set.is_complete() {
+                    sent += weight(&set);
+                } else {
+                    dropped += weight(&set);
                 }
                 send(cx, set, group);
             }

@@ -124,7 +124,9 @@ impl<P: Piece> Waiting<P> {
             self.specific_arrives(new, low, &mut sent);
         } else {
             while self.specific.front().is_some_and(|waits| waits.time == new.time) {
-                self.specific.pop_front().iter().for_each(|specific| pair(specific, &new, &mut sent));
+                for specific in self.specific.pop_front().iter() {
+                    pair(specific, &new, &mut sent);
+                }
             }
             self.general.push_back(new);
         }
@@ -157,6 +159,7 @@ impl<P: Piece> Waiting<P> {
 fn pair<P: Piece>(specific: &Sent<P>, general: &Sent<P>, sent: &mut Vec<Sent<P>>) {
     sent.push(specific.clone());
     let piece = general.piece.adopted(&specific.piece);
-    let (group, now) = (specific.group.clone(), specific.now.max(general.now));
+    let group = specific.group.clone();
+    let now = specific.now.max(general.now);
     sent.push(Sent { group, source: general.source, time: general.time, now, piece });
 }

@@ -91,13 +91,17 @@ impl Node for OfStreams {
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<State<Point>>) -> Vec<Flow> {
         let mut joined = self.nothing();
-        self.rules.idle(cx, states).into_iter().for_each(|(set, group)| joined.take(set, group, 0));
+        for (set, group) in self.rules.idle(cx, states) {
+            joined.take(set, group, 0);
+        }
         self.flow(cx, joined).into_iter().collect()
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<State<Point>>) -> Vec<Flow> {
         let mut joined = self.nothing();
-        self.rules.end(cx, states).into_iter().for_each(|(set, group)| joined.take(set, group, 0));
+        for (set, group) in self.rules.end(cx, states) {
+            joined.take(set, group, 0);
+        }
         self.flow(cx, joined).into_iter().collect()
     }
 }
@@ -146,7 +150,8 @@ impl OfStreams {
             if time != rounded.0 {
                 rounded = (time, self.rules.round(time));
             }
-            let (time, ordinal) = (rounded.1, run.rows.ordinals[row]);
+            let time = rounded.1;
+            let ordinal = run.rows.ordinals[row];
             let sets = &mut states.get(group).sets;
             let send = |set| joined.take(set, group, ordinal);
             sets.collect(sources, (source, cx.now), time, Point::Row(row as u32), send);
@@ -254,10 +259,8 @@ impl OfStreams {
                     let whole =
                         rows.len() == run.rows.len() && rows.iter().zip(0..).all(|(&row, at)| row == at);
                     for field in &run.rows.fields {
-                        let column = match whole {
-                            true => field.column.clone(),
-                            false => Arc::new(field.column.gather(rows)),
-                        };
+                        let column =
+                            if whole { field.column.clone() } else { Arc::new(field.column.gather(rows)) };
                         fields.put(prefix, &field.name, column);
                     }
                 }
@@ -277,17 +280,23 @@ impl OfStreams {
             match joined.pick(source, row) {
                 Pick::Row(from) => grown.copy(fields_of(source), from, row),
                 Pick::Held(held) => {
-                    held.fields.iter().for_each(|(name, value)| grown.push(name, value.clone(), row));
+                    for (name, value) in held.fields.iter() {
+                        grown.push(name, value.clone(), row);
+                    }
                 }
                 Pick::Missing => {
                     let Some(fill) = &self.rules.fill else { continue };
                     match joined.first(row) {
                         (first, Pick::Row(from)) => {
                             let there = fields_of(first).iter().filter(|field| field.column.mask.get(from));
-                            there.for_each(|field| grown.push(&field.name, fill.clone(), row));
+                            for field in there {
+                                grown.push(&field.name, fill.clone(), row);
+                            }
                         }
                         (_, Pick::Held(held)) => {
-                            held.fields.iter().for_each(|(name, _)| grown.push(name, fill.clone(), row));
+                            for (name, _) in held.fields.iter() {
+                                grown.push(name, fill.clone(), row);
+                            }
                         }
                         (_, Pick::Missing) => {}
                     }

@@ -78,7 +78,9 @@ impl Series {
                 }
             }
         }
-        self.fields.iter_mut().for_each(|(_, column)| column.pad(self.times.len()));
+        for (_, column) in self.fields.iter_mut() {
+            column.pad(self.times.len());
+        }
     }
 
     /// Drops the rows in which no field has a value.
@@ -90,7 +92,9 @@ impl Series {
         let kept: Vec<u32> = (0..self.times.len() as u32).filter(has_value).collect();
         if kept.len() < self.times.len() {
             self.times = kept.iter().map(|&row| self.times[row as usize]).collect();
-            self.fields.iter_mut().for_each(|(_, column)| *column = column.gather(&kept));
+            for (_, column) in self.fields.iter_mut() {
+                *column = column.gather(&kept);
+            }
         }
     }
 

@@ -136,8 +136,12 @@ fn to_chrono(time: civil::DateTime) -> Option<NaiveDateTime> {
 }
 
 fn to_jiff(time: NaiveDateTime) -> Option<civil::DateTime> {
-    let (year, month, day) = (time.year(), time.month(), time.day());
-    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let year = time.year();
+    let month = time.month();
+    let day = time.day();
+    let hour = time.hour();
+    let minute = time.minute();
+    let second = time.second();
     civil::DateTime::new(
         year.try_into().ok()?,
         month.try_into().ok()?,

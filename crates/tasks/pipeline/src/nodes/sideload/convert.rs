@@ -22,7 +22,8 @@ pub(super) fn convert(datum: &Datum, default: &Value) -> Result<Value, String> {
         (Value::Str(_), Datum::Text(text)) => Some(Value::str(text)),
         _ => None,
     };
-    let (from, to) = (datum.go_type(), go_type(default));
+    let from = datum.go_type();
+    let to = go_type(default);
     converted.ok_or_else(|| format!("cannot convert value of type {from} to type {to}"))
 }
 

@@ -26,8 +26,12 @@ fn keys_are_paths_without_detours() {
 
 #[test]
 fn values_become_what_the_default_is() {
-    let (number, text) = (Datum::Number, |text: &str| Datum::Text(text.into()));
-    let (int, float, truth, string) = (Value::Int(0), Value::Float(0.0), Value::Bool(false), Value::str(""));
+    let number = Datum::Number;
+    let text = |text: &str| Datum::Text(text.into());
+    let int = Value::Int(0);
+    let float = Value::Float(0.0);
+    let truth = Value::Bool(false);
+    let string = Value::str("");
     let ok = |value: Value| Ok(value);
     let err = |why: &str| Err(why.to_owned());
     for (datum, default, expected) in [

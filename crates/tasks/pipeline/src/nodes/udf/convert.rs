@@ -74,8 +74,11 @@ pub fn encode(cx: &Cx<'_>, input: &Message) -> Vec<Input> {
         Message::Batches(batches) => {
             for batch in batches {
                 let Grouped { id, by_name, .. } = Grouped::new(&cx.group(batch.group));
-                let (name, tags) = (batch.origin.name.clone(), batch.tags.clone());
-                let (begun, group, size) = (name.clone(), id.clone(), batch.rows.len() as i64);
+                let name = batch.origin.name.clone();
+                let tags = batch.tags.clone();
+                let begun = name.clone();
+                let group = id.clone();
+                let size = batch.rows.len() as i64;
                 pieces.push(&Data::Begin(Begin { name: begun, group, tags: tags.clone(), size, by_name }));
                 for row in 0..batch.rows.len() {
                     pieces.push(&Data::Point(point(cx, &batch.rows, row, &id)));
@@ -124,7 +127,9 @@ fn point(cx: &Cx<'_>, rows: &Rows, row: usize, group: &Name) -> Point {
 
 /// The output of an agent: the points of a stream, or whole batches. They are in the groups that the agent names.
 pub fn decode(cx: &mut Cx<'_>, output: &[u8]) -> Result<Message, String> {
-    let (mut points, mut batches, mut is_in_batch) = (Vec::new(), Vec::new(), false);
+    let mut points = Vec::new();
+    let mut batches = Vec::new();
+    let mut is_in_batch = false;
     for data in Data::decode_all(output)? {
         match data {
             Data::Begin(_) => is_in_batch = true,
@@ -151,7 +156,9 @@ fn run(cx: &mut Cx<'_>, points: Vec<Point>) -> Run {
     };
     let groups: Vec<u32> = points.iter().map(group).collect();
     let origin = |point: &Point| {
-        let (db, rp, name) = (point.database.clone(), point.retention_policy.clone(), point.name.clone());
+        let db = point.database.clone();
+        let rp = point.retention_policy.clone();
+        let name = point.name.clone();
         Arc::new(Origin { db, rp, name })
     };
     let origins = OriginColumn::Many(Arc::new(points.iter().map(origin).collect()));

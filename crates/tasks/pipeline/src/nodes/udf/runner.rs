@@ -178,7 +178,9 @@ impl Runner {
         session.output.clear();
         session.next_snapshot.clear();
         let restores = !session.snapshot.is_empty();
-        let (wants, provides, options) = (self.wants, self.provides, self.options.clone());
+        let wants = self.wants;
+        let provides = self.provides;
+        let options = self.options.clone();
         session.agent = Some(self.call(cx, ToAgent::Start { wants, provides, options, restores }));
         if restores {
             self.call(cx, ToAgent::Restore(session.snapshot.clone()));

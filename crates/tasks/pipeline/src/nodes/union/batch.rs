@@ -99,7 +99,9 @@ impl Edge for Batches {
     }
 
     fn release_series(kept: &mut Waiting, series: &SeriesTable) {
-        kept.batches.iter_mut().for_each(|held| held.rows.release_series(series));
+        for held in kept.batches.iter_mut() {
+            held.rows.release_series(series);
+        }
     }
 
     fn inside(kept: &Waiting) -> usize {

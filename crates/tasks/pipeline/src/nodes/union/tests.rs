@@ -61,12 +61,11 @@ impl Model<'_> {
         let by = &self.setup.parents[parent];
         let of_group = if by.all { written.tags() } else { written.tags().project(&by.tags) };
         let batch = self.setup.edge == EdgeKind::Batch;
-        let rows = match batch {
-            true => {
-                let rows = (0..).zip(&written.rows);
-                rows.map(|(at, (time, fields))| (*time, written.values(*fields, at))).collect()
-            }
-            false => vec![(written.time, written.values(written.fields, 0))],
+        let rows = if batch {
+            let rows = (0..).zip(&written.rows);
+            rows.map(|(at, (time, fields))| (*time, written.values(*fields, at))).collect()
+        } else {
+            vec![(written.time, written.values(written.fields, 0))]
         };
         Out {
             db: "db".into(),

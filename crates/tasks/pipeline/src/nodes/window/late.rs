@@ -48,7 +48,9 @@ impl Node for ByLateTime {
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Waiting>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
-        let (mut batches, mut late, mut newest) = (Vec::new(), 0, Time::MIN);
+        let mut batches = Vec::new();
+        let mut late = 0;
+        let mut newest = Time::MIN;
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
         for (row, &group) in run.groups.iter().enumerate() {
             let waiting = states.get(group);
@@ -76,13 +78,10 @@ impl Node for ByLateTime {
         }
         if late > 0 {
             let ahead = newest > cx.now;
-            cx.error(late, || match ahead {
-                true => format!(
+            cx.error(late, || if ahead { format!(
                     "late point dropped: an earlier one of its group is ahead of the server's clock, at {}",
                     rfc3339(newest)
-                ),
-                false => "late point dropped: older than the window's lateness allows".into(),
-            });
+                ) } else { "late point dropped: older than the window's lateness allows".into() });
         }
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
     }

@@ -21,7 +21,8 @@ pub fn each<N: Node>(
     marks: Vec<Mark>,
     mut barrier: impl FnMut(&mut Cx<'_>, &mut States<N::State>, u32, Time) -> Vec<Batch>,
 ) -> Vec<Flow> {
-    let (mut batches, mut over) = (Vec::new(), Vec::new());
+    let mut batches = Vec::new();
+    let mut over = Vec::new();
     for mark in marks {
         match mark {
             Mark::Barrier { group, time } => {

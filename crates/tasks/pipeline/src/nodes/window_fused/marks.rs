@@ -26,7 +26,8 @@ pub fn hand_through(
 impl Fused {
     /// Handles marks for the function. The points of a group are sent before the mark that ends it.
     pub fn take_marks(&self, cx: &mut Cx<'_>, states: &mut States<Held>, marks: Vec<Mark>) -> Vec<Flow> {
-        let (mut done, mut over) = (Completed::default(), Vec::new());
+        let mut done = Completed::default();
+        let mut over = Vec::new();
         for mark in marks {
             match mark {
                 Mark::Barrier { group, time } => {

@@ -16,7 +16,9 @@ fn halves(task: &Task) -> Vec<Option<Half>> {
 /// reports only the first of its errors.
 fn of_the_pair(seen: Seen) -> Seen {
     let mut errors: BTreeMap<String, u64> = BTreeMap::new();
-    seen.errors.into_iter().for_each(|(node, _, points)| *errors.entry(node).or_default() += points);
+    for (node, _, points) in seen.errors {
+        *errors.entry(node).or_default() += points;
+    }
     Seen {
         lines: seen.lines.into_iter().filter(|(node, _)| node == "log4").collect(),
         errors: errors.into_iter().map(|(node, points)| (node, String::new(), points)).collect(),

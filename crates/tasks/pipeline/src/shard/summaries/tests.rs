@@ -28,7 +28,8 @@ fn written(bytes: u64, minutes: i64, value: impl Fn(i64) -> f64) -> Shard {
     shard.start(task(SCRIPT), Arc::from(SCRIPT.as_bytes()), Restored::default());
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
     for minute in 0..minutes {
-        let (clock, first_series) = (START + minute * MINUTE, if minute == 0 { 0 } else { HOSTS });
+        let clock = START + minute * MINUTE;
+        let first_series = if minute == 0 { 0 } else { HOSTS };
         let series =
             |host: u32| Series { origin: origin.clone(), tags: TagSet::new([("h", host.to_string())]) };
         let run = SourceRun {

@@ -31,7 +31,9 @@ impl Operator {
             return false;
         }
         let subject = Subject { name: about.name, task: cx.task, group: &group, tags: about.tags };
-        let (level, time, duration) = (turn.level, turn.time, turn.duration);
+        let level = turn.level;
+        let time = turn.time;
+        let duration = turn.duration;
         let happening = Happening { fields: &about.fields, level, time, duration, zone: &cx.env.zone };
         let rendered = self.templates.id(subject, &mut context.scratch).and_then(|id| {
             let (message, details) = self.templates.texts(&id, subject, happening, &mut context.scratch)?;
@@ -124,7 +126,8 @@ impl Operator {
     }
 
     fn notice(&self, cx: &mut Cx<'_>, purpose: Purpose, group: &Name, id: String) -> Event {
-        let (message, details) = (String::new(), String::new());
+        let message = String::new();
+        let details = String::new();
         Event {
             identity: cx.next_identity(),
             topics: if purpose == Purpose::Restore { self.topics.clone() } else { Vec::new() },

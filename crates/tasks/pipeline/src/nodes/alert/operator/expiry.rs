@@ -48,7 +48,8 @@ impl Operator {
         let held =
             states.iter().filter(|(_, memory)| memory.legacy.as_ref().is_some_and(|legacy| legacy.open));
         let ids = held.filter_map(|(group, memory)| {
-            let ((name, tags), group) = (memory.subject()?, request.groups.get(group).id());
+            let (name, tags) = memory.subject()?;
+            let group = request.groups.get(group).id();
             self.templates
                 .id(Subject { name, task: request.task, group: &group, tags }, &mut String::new())
                 .ok()
@@ -61,7 +62,8 @@ impl Operator {
         let by = &request.groups.by;
         let measurements: BTreeSet<&Name> = request.alerts.values().map(|alert| &alert.measurement).collect();
         let mut missing_groups: BTreeSet<&str> = request.alerts.values().map(|alert| &*alert.group).collect();
-        let (mut ids, mut scratch) = (Vec::new(), String::new());
+        let mut ids = Vec::new();
+        let mut scratch = String::new();
         for source in request.task_groups.iter().flat_map(|table| table.iter()) {
             for &name in &measurements {
                 let group =
@@ -89,7 +91,8 @@ impl Operator {
         if run.rows.is_empty() || !stats::is_count(run.rows.origins.get(0)) || self.isolation.is_some() {
             return;
         }
-        let (name, tags) = (run.rows.name(0).clone(), TagSet::empty());
+        let name = run.rows.name(0).clone();
+        let tags = TagSet::empty();
         let placeholder = Group { tags: tags.clone(), name: None };
         let id = |group: &str, tags: &TagSet| {
             self.templates.id(Subject { name: &name, task: cx.task, group, tags }, &mut String::new()).ok()
@@ -147,7 +150,8 @@ impl Operator {
         let previous_level = std::mem::replace(&mut memory.level, Level::Ok);
         let time = memory.last().map_or(cx.now, |last| last.max(cx.now));
         let message = format!("{id} is OK, resolved: {reason}");
-        let (details, duration) = (String::new(), memory.duration(time));
+        let details = String::new();
+        let duration = memory.duration(time);
         let state = EventState { id, message, details, time, duration, level: Level::Ok };
         let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
         Operator::summarize_state(cx, states, group, Level::Ok, time);

@@ -45,7 +45,9 @@ impl Operator {
         let id = request.ids.get(id.as_ref()?)?.clone();
         let group = group();
         let subject = Subject { group: &group, ..subject };
-        let (level, time, duration) = (memory.level, point.time, memory.duration(point.time));
+        let level = memory.level;
+        let time = point.time;
+        let duration = memory.duration(point.time);
         let happening = Happening { fields: &point.fields, level, time, duration, zone: request.zone };
         let (message, details) = self.templates.texts(&id, subject, happening, scratch).ok()?;
         let mut fields = point.fields.clone();

@@ -57,7 +57,8 @@ impl Operator {
         reached: Level,
         time: Time,
     ) -> Level {
-        let (current, mut level) = (level_of(states, group), reached);
+        let current = level_of(states, group);
+        let mut level = reached;
         let has_delays = self.delays != Delays::default();
         if has_delays && reached.max(current) != Level::Ok {
             let new = || {

@@ -11,7 +11,8 @@ use template::number::{format_int, format_time_rfc3339nano};
 
 /// Appends the output of `{{ json . }}` for an event, without the newline.
 pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> Encoded {
-    let (subject, happening) = (&info.id_info.subject, &info.happening);
+    let subject = &info.id_info.subject;
+    let happening = &info.happening;
     out.push_str("{&#34;Name&#34;:");
     put_string(out, subject.name);
     out.push_str(",&#34;TaskName&#34;:");

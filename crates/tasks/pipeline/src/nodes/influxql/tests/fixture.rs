@@ -67,7 +67,8 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::from(&[][..]), Restored::default());
     let mut effects = Effects::default();
-    let (mut from, mut time) = (0, 0);
+    let mut from = 0;
+    let mut time = 0;
     while from < points.len() {
         let next = points[from + 1..].iter().position(|point| point.3);
         let to = next.map_or(points.len(), |next| from + 1 + next);

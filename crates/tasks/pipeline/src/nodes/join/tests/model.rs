@@ -122,7 +122,9 @@ impl Model<'_> {
         let sources = self.setup.parents.len();
         let of = self.groups.entry(new.group.id()).or_default();
         of.heads.resize(sources, None);
-        let (source, time, group) = (new.source, new.time, new.group.clone());
+        let source = new.source;
+        let time = new.time;
+        let group = new.group.clone();
         let sets = of.sets.entry(time).or_default();
         match sets.iter_mut().find(|set| set[source].is_none()) {
             Some(set) => set[source] = Some(new),
