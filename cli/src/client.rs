@@ -99,6 +99,7 @@ impl Client {
             .user_agent("KapacitorClient")
             .connect_timeout(CONNECT_TIMEOUT.min(limit))
             .timeout(limit);
+
         let builder = if candidates.iter().all(|url| url.scheme() == "http") {
             // Plain HTTP must also work on a machine that has no certificates.
             builder.tls_danger_accept_invalid_certs(tls.insecure_skip_verify).tls_certs_only([])
@@ -227,6 +228,7 @@ impl Client {
         if status.is_success() {
             return Ok(response);
         }
+
         let body = response.bytes().map_err(|error| self.transport(&error))?;
         let text = serde_json::from_slice::<Value>(&body).ok().and_then(|answer| {
             // Of Flux tasks, errors have only a message.
@@ -237,12 +239,14 @@ impl Client {
                 .filter(|text| !text.is_empty())
                 .map(str::to_owned)
         });
+
         let mut message = text.unwrap_or_else(|| {
             format!("invalid response: code {}: body: {}", status.as_u16(), String::from_utf8_lossy(&body))
         });
         if status == StatusCode::UNAUTHORIZED && self.base().username().is_empty() {
             message.push_str(NO_USER);
         }
+
         Err(ClientError::Refused { status, message: printable::escape(&message, Lines::Many) })
     }
 

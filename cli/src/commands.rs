@@ -158,6 +158,7 @@ fn run(
             return Ok(2);
         }
     };
+
     let unsafe_ssl = surroundings.unsafe_ssl.as_deref();
     let Some(skip_verify) = unsafe_ssl.map_or(Some(false), flags::parse_bool) else {
         writeln!(
@@ -167,9 +168,11 @@ fn run(
         )?;
         return Ok(1);
     };
+
     if let Some(line) = Line::asked(&main.rest) {
         return complete::complete(line, surroundings, skip_verify, out).map(|()| 0);
     }
+
     let given = main.text("url");
     let url = if given.is_empty() { surroundings.url.as_deref().unwrap_or(DEFAULT_URL) } else { given };
     let client = match Client::new(url, &client::tls(&main, surroundings, skip_verify)) {
@@ -179,11 +182,13 @@ fn run(
             return Ok(4);
         }
     };
+
     let Some((name, args)) = main.rest.split_first() else {
         writeln!(err, "Error: Must pass a command.")?;
         write_commands(err)?;
         return Ok(1);
     };
+
     let Some(command) = find(name) else {
         writeln!(err, "{}", unknown(name))?;
         if !MISSING.contains(&name.as_str()) {
@@ -191,9 +196,11 @@ fn run(
         }
         return Ok(1);
     };
+
     if matches!(args.first().map(String::as_str), Some("-h" | "-help" | "--help")) {
         return command.write_usage(err).map(|()| 0);
     }
+
     let (json, args) = command.take_json(args);
     let mut session = Session { client, out, err, surroundings, json };
     let result = (command.run)(&mut session, &args).and_then(|()| session.out.flush().map_err(Failure::from));

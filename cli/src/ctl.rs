@@ -157,10 +157,12 @@ fn run(
     if let Some(line) = Line::asked(args) {
         return Ok(complete::complete(line, out)?);
     }
+
     let mut main = flags::parse(MAIN_FLAGS, args).map_err(|refusal| refused(refusal, None))?;
     let Some((command, words)) = named(&main.rest) else {
         return Err(Failure::Usage(no_command(&main.rest)));
     };
+
     let given = given(command, &main.rest[words..])?;
     main.merge(given.flags.clone());
     let timeout = duration(&main, "timeout", TIMEOUT)?;
@@ -237,6 +239,7 @@ fn no_command(args: &[String]) -> String {
         .iter()
         .filter_map(|command| command.name.strip_prefix(first.as_str())?.strip_prefix(' '))
         .collect();
+
     match (family.as_slice(), args.get(1)) {
         ([], _) => format!("unknown command {first}"),
         (family, None) => format!("{first} needs one of: {}", family.join(", ")),

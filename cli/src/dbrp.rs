@@ -7,6 +7,7 @@ pub fn parse(text: &str) -> Result<Dbrp, String> {
     if text.is_empty() {
         return Err("dbrp cannot be empty".to_owned());
     }
+
     let (database, rest) = if text.starts_with('"') {
         quoted(text).ok_or("the database lacks its closing quote")?
     } else {
@@ -15,6 +16,7 @@ pub fn parse(text: &str) -> Result<Dbrp, String> {
             )?;
         (text[..at].to_owned(), &text[at..])
     };
+
     let rest = rest
         .strip_prefix('.')
         .ok_or("dbrp must specify retention policy, do you have a missing or extra '.'?")?;
@@ -74,6 +76,7 @@ mod tests {
         ] {
             assert_eq!(parse(text).map(|pair| show(&pair)), Ok(expected.to_owned()), "{text}");
         }
+
         for text in ["", "a", "\"a", "\"a\"b", "\"a\"", "a.\"b", "a.\"b\"c", "\"é\\\""] {
             assert!(parse(text).is_err(), "{text}");
         }

@@ -148,6 +148,7 @@ fn read_handler(
     let mut file = handler::definition::read(vars::read_document(text, Format::Yaml)?);
     handler::definition::resolve_secrets(&mut file, secrets)?;
     warnings.extend(file.warnings.iter().cloned());
+
     let (topic, spec) = handler::definition::spec(&file)?;
     // As in Go, the case of the names does not matter.
     let member = |name: &&str| file.values.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));

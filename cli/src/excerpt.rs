@@ -28,6 +28,7 @@ impl Mistake {
         let (line, char, after) = place(text)?;
         let start: usize = script.split_inclusive('\n').take(line.checked_sub(1)?).map(str::len).sum();
         let this = script.get(start..)?.lines().next().unwrap_or("");
+
         // Kapacitor counts bytes.
         let column = floor(this, char.saturating_sub(1));
         let word =
@@ -59,13 +60,16 @@ impl Mistake {
         let label = Label::new((name, start..end))
             .with_color(title_color)
             .with_message(self.help.as_deref().unwrap_or("here"));
+
         let report = Report::build(kind, (name, start..end))
             .with_config(config)
             .with_message(&self.message)
             .with_label(label)
             .finish();
+
         let mut text = Vec::new();
         report.write((name, Source::from(script)), &mut text)?;
+
         // A custom kind is coloured even when colours are off.
         let text = String::from_utf8_lossy(&text);
         let text = if color { text.into_owned() } else { without_colors(&text) };
@@ -118,6 +122,7 @@ mod tests {
         let mistake = Mistake::from_text(text, script).unwrap();
         assert_eq!(&script[mistake.span.clone()], "mesurement");
         assert_eq!(mistake.message, "no method or property \"mesurement\" on *pipeline.FromNode");
+
         for text in [
             "task exists",
             "line x char 1",
@@ -131,6 +136,7 @@ mod tests {
                 assert!(script.get(mistake.span.clone()).is_some(), "{text}");
             }
         }
+
         for char in 0..40 {
             let mistake = Mistake::from_text(&format!("line 3 char {char}: x"), script).unwrap();
             assert!(script.get(mistake.span).is_some(), "{char}");
@@ -145,12 +151,14 @@ mod tests {
             message: "no such method".to_owned(),
             help: Some("did you mean from?".to_owned()),
         };
+
         let mut out = Vec::new();
         mistake.write("a.tick", script, false, &mut out).unwrap();
         let text = String::from_utf8(out).unwrap();
         for part in ["no such method", "a.tick:2:6", "|form()", "did you mean from?"] {
             assert!(text.contains(part), "{text}");
         }
+
         assert!(!text.contains('\u{1b}'), "{text}");
     }
 }

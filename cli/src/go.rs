@@ -11,10 +11,12 @@ pub fn float(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
+
     let scientific = format!("{value:e}");
     let Some((digits, exponent)) = scientific.split_once('e') else {
         return scientific;
     };
+
     match exponent.parse::<i32>() {
         Ok(exponent) if value != 0.0 && !(-4..21).contains(&exponent) => {
             let sign = if exponent < 0 { '-' } else { '+' };
@@ -58,6 +60,7 @@ fn given_offset(text: &str) -> (Offset, String) {
     let Some(at) = text.len().checked_sub(6) else {
         return utc;
     };
+
     let Some(tail) = text.get(at..) else {
         return utc;
     };
@@ -66,6 +69,7 @@ fn given_offset(text: &str) -> (Offset, String) {
         b'-' => -1,
         _ => return utc,
     };
+
     let parts =
         tail[1..].split_once(':').and_then(|(h, m)| Some((h.parse::<i32>().ok()?, m.parse::<i32>().ok()?)));
     match parts {
@@ -110,6 +114,7 @@ mod tests {
         ] {
             assert_eq!(rfc822(given), shown);
         }
+
         let zone = TimeZone::posix("EST5EDT,M3.2.0,M11.1.0").unwrap();
         assert_eq!(rfc822_in("2026-07-01T12:00:00Z", &zone), "01 Jul 26 08:00 EDT");
     }

@@ -36,6 +36,7 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
                 connection.notify(PublishDiagnostics::METHOD, json!(documents.diagnostics(uri)))?;
             }
         }
+
         let Some(Message { id, method, params }) = connection.next()? else { return Ok(true) };
         let Some(id) = id else {
             match method.as_str() {
@@ -45,6 +46,7 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
             }
             continue;
         };
+
         let answer = match (method.as_str(), phase) {
             // The answer to a request. This server makes none.
             ("", _) => continue,
@@ -124,6 +126,7 @@ impl Documents {
                 else {
                     return;
                 };
+
                 let Some(text) = self.texts.get_mut(&edit.text_document.uri) else { return };
                 for change in edit.content_changes {
                     match change.range {
@@ -134,6 +137,7 @@ impl Documents {
                         }
                     }
                 }
+
                 self.changed.insert(edit.text_document.uri);
             }
             DidCloseTextDocument::METHOD => {
@@ -246,6 +250,7 @@ fn signatures(signature: ide::Signature) -> SignatureHelp {
         parameters: Some(parameters(call)),
         active_parameter: None,
     };
+
     SignatureHelp {
         signatures: signature.call.lines().map(information).collect(),
         active_signature: None,

@@ -46,9 +46,11 @@ fn run(
         }
     };
     let write = parsed.on("w");
+
     if write && parsed.rest.is_empty() {
         return usage("Cannot write source files, none given.", err).map(|()| 2);
     }
+
     let mut code = 0;
     let stdin = ["-".to_owned()];
     let paths = if parsed.rest.is_empty() { &stdin } else { parsed.rest.as_slice() };
@@ -66,6 +68,7 @@ fn run(
                 Ok(program) => put(path, &text, &tick::format(&program), write, parsed.on("b"), out),
             },
         };
+
         if let Err(problem) = done {
             writeln!(err, "{problem}")?;
             code = 1;
@@ -113,10 +116,12 @@ pub fn replace(path: &Path, text: &str, backup: bool) -> io::Result<()> {
     if backup {
         fs::copy(&path, with_suffix(&path, BACKUP))?;
     }
+
     let temporary = with_suffix(&path, &format!(".tickfmt-{}", std::process::id()));
     let written = fs::write(&temporary, bytes)
         .and_then(|()| fs::set_permissions(&temporary, permissions))
         .and_then(|()| fs::rename(&temporary, &path));
+
     if written.is_err() {
         // The first error is the one to report.
         let _ = fs::remove_file(&temporary);

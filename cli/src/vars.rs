@@ -106,9 +106,11 @@ fn check_vars(vars: &Map<String, Value>) -> Result<(), String> {
         let Some(kind) = kind else {
             return Err(format!("variable {name:?} lacks its type and value: write {EXAMPLE}"));
         };
+
         if !TYPES.contains(&kind) {
             return Err(format!("unknown VarType {kind} of variable {name:?}; one of {}", TYPES.join(", ")));
         }
+
         if let Some(value) = var.get("value") {
             check_value(kind, value)
                 .map_err(|wanted| format!("invalid var {name:?}: expected {wanted} value"))?;
@@ -207,6 +209,7 @@ mod tests {
         assert_eq!(read_vars(vars).unwrap(), *json!({"a": {"type": "int", "value": 1}}).as_object().unwrap());
         assert_eq!(read_vars("{}"), Ok(Map::new()));
         assert_eq!(read_vars(&format!(r#"{{"template-id": "t", "vars": {vars}}}"#)), read_vars(vars));
+
         for (text, problem) in [
             ("null", "it is empty"),
             ("[]", "it must be a mapping of keys to values"),
@@ -234,6 +237,7 @@ mod tests {
             Value::Object(file.settings),
             json!({"template-id": "t", "dbrps": [{"db": "d", "rp": "r"}]})
         );
+
         for format in [Format::Json, Format::Yaml] {
             let wrong = read_task_file(r#"{"dbrps": 1}"#, format);
             assert_eq!(

@@ -15,6 +15,7 @@ fn openssl(directory: &Path, name: &str, options: &[&str]) -> Option<PathBuf> {
     let cert = directory.join(format!("{name}.pem"));
     let mut command = Command::new("openssl");
     command.args(["req", "-x509", "-newkey", "rsa:2048", "-nodes"]).args(options);
+
     let Ok(output) = command.arg("-out").arg(&cert).arg("-keyout").arg(cert.with_extension("key")).output()
     else {
         test_support::skip("there is no openssl: apt-get install openssl");
@@ -33,6 +34,7 @@ fn serve(cert: &Path) -> String {
     let config = Arc::new(config.expect("a valid pair"));
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
+
     std::thread::spawn(move || {
         for socket in listener.incoming().flatten() {
             let connection = ServerConnection::new(config.clone()).expect("a connection");
@@ -53,6 +55,7 @@ fn check(url: &str, ca: &Path, error: Option<&str>) {
         (env!("CARGO_BIN_EXE_kapacitor"), &["vars"][..]),
         (env!("CARGO_BIN_EXE_kapacitorctl"), &["user", "list"][..]),
     ];
+
     for (program, arguments) in programs {
         for place in ["-caFile", "KAPACITOR_CA_FILE", "SSL_CERT_FILE"] {
             let mut command = Command::new(program);
@@ -61,6 +64,7 @@ fn check(url: &str, ca: &Path, error: Option<&str>) {
                 "-caFile" => command.arg(place).arg(ca).env("KAPACITOR_CA_FILE", "/overridden"),
                 _ => command.env(place, ca),
             };
+
             let output = command.args(arguments).output().expect("it runs");
             let stderr = String::from_utf8_lossy(&output.stderr);
             assert_eq!(output.status.success(), error.is_none(), "{program} {place} {ca:?}: {stderr}");

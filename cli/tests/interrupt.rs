@@ -15,17 +15,21 @@ fn an_interrupted_run_says_what_it_has_done() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kapacitor"));
         command.arg("run").arg(&script).arg("-");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
         let mut run = command.spawn().expect("it starts");
         let mut input = run.stdin.take().expect("a pipe");
         let output = run.stdout.take().expect("a pipe");
         input.write_all(b"m v=1 1700000000000000000\n").expect("it reads");
+
         let mut alert = String::new();
         BufReader::new(output).read_line(&mut alert).expect("text");
         assert_eq!(alert, "2023-11-14T22:13:20Z alert2 CRITICAL CRITICAL\n");
+
         // SAFETY: the process is a child that nobody has waited for.
         unsafe { libc::kill(run.id().cast_signed(), signal) };
         let ended = run.wait_with_output().expect("it ends");
         drop(input);
+
         let said = String::from_utf8(ended.stderr).expect("text");
         assert!(ended.status.success(), "{:?}: {said}", ended.status);
         assert!(said.starts_with("interrupted after 1 point"), "{said}");

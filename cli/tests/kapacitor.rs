@@ -120,6 +120,7 @@ fn tests_run_again() {
         "cpu_test.yaml",
         "script: cpu.tick\ntests:\n  - {name: busy, input: cpu usage=80 1s, expect: {events: [{level: CRITICAL}]}}\n",
     );
+
     let mut program = Command::new(env!("CARGO_BIN_EXE_kapacitor"))
         .args(["test", "-watch"])
         .current_dir(folder.path())
@@ -128,6 +129,7 @@ fn tests_run_again() {
         .spawn()
         .unwrap();
     let printed = BufReader::new(program.stdout.take().unwrap());
+
     let (sender, lines) = channel();
     let reader = thread::spawn(move || {
         printed.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)).unwrap_or_default();
@@ -160,6 +162,7 @@ fn no_server() {
     let (code, out, err) = run(&["-url", &url, "list", "tasks"], &surroundings());
     assert_eq!((code, out.as_str()), (3, ""));
     assert!(err.starts_with(&format!("Error: cannot connect to http://{address}: ")), "{err}");
+
     assert!(
         err.ends_with(
             "check that kapacitord is running there, or specify another server with -url or KAPACITOR_URL\n"
@@ -195,6 +198,7 @@ fn the_environment() {
         (code, err.as_str()),
         (1, "KAPACITOR_UNSAFE_SSL=perhaps is not a boolean; write true or false\n")
     );
+
     let fake = Fake::start(vec![(200, "{\"num_tasks\": 3}".to_owned())]);
     let url = fake.url().replace("http://", "http://user:pass@");
     let (code, out, _) =
@@ -221,9 +225,11 @@ fn pages() {
     };
     let mut answers = vec![page(0..100), page(100..101)];
     answers.extend((0..101).map(|_| (204, String::new())));
+
     let fake = Fake::start(answers);
     let (code, _, err) = run(&["-url", &fake.url(), "delete", "tasks", "t*"], &surroundings());
     assert_eq!((code, err.as_str()), (0, ""));
+
     let requests = fake.requests();
     assert_eq!(requests.len(), 103);
     assert_eq!(requests[1], "GET /kapacitor/v1/tasks?pattern=t*&offset=100&limit=100&fields=link");

@@ -70,6 +70,7 @@ fn credentials_and_environment() {
     assert_eq!((code, err.as_str()), (0, ""));
     assert!(out.starts_with("State: \n"), "{out}");
     assert_eq!(fake.requests(), ["GET /kapacitor/v1/cluster\nauthorization: Basic dXNlcjpwYXNz"]);
+
     let wrong = Surroundings { unsafe_ssl: Some("perhaps".to_owned()), ..surroundings() };
     let (code, _, err) = run(&["status"], &wrong);
     assert_eq!(
@@ -84,6 +85,7 @@ fn waiting_ends() {
     let status = format!(r#"{{"members": [{member}]}}"#);
     let mut answers = vec![(201, member.to_owned())];
     answers.extend((0..20).map(|_| (200, status.clone())));
+
     let fake = Fake::start(answers);
     let url = fake.url();
     let (code, out, err) =

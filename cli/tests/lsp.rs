@@ -29,6 +29,7 @@ fn a_session_of_an_editor() {
         concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lsp_session.py"),
         env!("CARGO_BIN_EXE_kapacitor"),
     ]);
+
     let ended = python.output().expect("python3");
     let out = String::from_utf8_lossy(&ended.stdout);
     let errors = String::from_utf8_lossy(&ended.stderr);
@@ -36,6 +37,7 @@ fn a_session_of_an_editor() {
         let text = "pygls is missing; sh tools/ci/prerequisites.sh test installs it";
         return test_support::skip(text);
     }
+
     assert_eq!(out, EXPECTED, "{errors}");
 }
 
@@ -61,6 +63,7 @@ fn what_no_editor_should_send_has_an_answer_or_a_clear_error() {
     let shutdown = message(r#"{"id":"last","method":"shutdown"}"#);
     let exit = message(r#"{"method":"exit"}"#);
     let hover = message(r#"{"id":2,"method":"textDocument/hover","params":7}"#);
+
     let session = |between: &str| format!("{initialize}{between}{shutdown}{exit}");
     for (input, code, parts) in [
         (session(""), 0, &["\"name\":\"kapacitor\"", "\"id\":\"last\""][..]),

@@ -24,24 +24,29 @@ impl Terminal {
     fn start(mut command: Command) -> Terminal {
         let mut keyboard = 0;
         let mut screen = 0;
+
         // SAFETY: both numbers outlive the call, and the pointers may be null.
         let opened = unsafe { libc::openpty(&mut keyboard, &mut screen, null_mut(), null_mut(), null_mut()) };
         assert_eq!(opened, 0, "{}", io::Error::last_os_error());
+
         // SAFETY: nobody else has these new descriptors.
         let (keyboard, screen) = unsafe { (File::from_raw_fd(keyboard), OwnedFd::from_raw_fd(screen)) };
         let copy = || screen.try_clone().expect("the terminal again");
         command.stdin(copy()).stdout(copy()).stderr(copy()).env("TERM", "xterm").env_remove("NO_COLOR");
+
         let owns_terminal = || {
             // SAFETY: these are system calls, which are allowed before the program begins.
             let done = unsafe { libc::setsid() >= 0 && libc::ioctl(0, libc::TIOCSCTTY, 0) >= 0 };
             if done { Ok(()) } else { Err(io::Error::last_os_error()) }
         };
+
         // SAFETY: see above.
         unsafe { command.pre_exec(owns_terminal) };
         let program = command.spawn().expect("the program starts");
         let shown = Arc::new(Mutex::new(String::new()));
         let mut reader = keyboard.try_clone().expect("the terminal again");
         let text = shown.clone();
+
         let reader = thread::spawn(move || {
             let mut buffer = [0; 4096];
             // A terminal without programs ends with an error.
@@ -92,6 +97,7 @@ fn changes_are_shown_in_colours_and_confirmed() {
         let fake = Fake::start(vec![missing.clone(), unchecked, missing, (200, "{}".to_owned())]);
         let mut command = Command::new(env!("CARGO_BIN_EXE_kapacitor"));
         command.args(["apply", "-f"]).arg(dir.path()).env("KAPACITOR_URL", fake.url());
+
         let mut terminal = Terminal::start(command);
         terminal.answer("Make these changes? [y/N] ", false, answer);
         let (found, text) = terminal.end();
@@ -106,9 +112,11 @@ fn passwords_are_typed_twice_and_not_shown() {
         let fake = Fake::start(vec![(200, "{}".to_owned())]);
         let mut command = Command::new(env!("CARGO_BIN_EXE_kapacitorctl"));
         command.args(["user", "add", "ann"]).env("KAPACITOR_URL", fake.url());
+
         let mut terminal = Terminal::start(command);
         terminal.answer("Password for ann: ", true, "geheim");
         terminal.answer("Repeat password for ann: ", true, again);
+
         let (found, text) = terminal.end();
         let requests = fake.requests();
         assert_eq!((found, requests.len()), (Some(code), sent), "{text}");

@@ -88,6 +88,7 @@ fn rewritten_files_keep_their_encoding_and_line_endings() {
         assert_eq!(code, 0, "{name}");
         fs::read(path).unwrap()
     };
+
     for (name, text) in [("cpu_test.yaml", test), ("cpu.tick", SCRIPT)] {
         let clean = String::from_utf8(rewritten(name, text.as_bytes())).unwrap();
         assert_ne!(clean, text);
@@ -165,6 +166,7 @@ fn strings_keep_their_spelling_in_rule_tests() {
     let script = "var release = ''\nstream|from()|sideload().source('file:///none').order('a.yml')\n\
         .tag('team', '').tag('rack', '').field('version', '').field('muted', TRUE)|default().tag('release', release)";
     directory.write("cpu.tick", script);
+
     let values = "{team: NO, rack: 007, version: 1.10, muted: no}";
     directory.write("a.yml", values);
     for sideload in [".".to_owned(), format!("{{a.yml: {values}}}")] {
@@ -194,6 +196,7 @@ fn vet_reports_what_would_be_misread_in_definitions() {
         let (code, out, ..) = directory.run("vet @d.yaml");
         assert!(code == expected_code && out.contains(expected), "{text}: {code}\n{out}");
     }
+
     let directory = Directory::new();
     directory.write("deployment.yaml", "kind: Deployment\nreplicas: 1\n");
     assert_eq!(directory.run("vet -strict @"), (0, String::new(), String::new(), Vec::new()));
@@ -249,6 +252,7 @@ fn a_rule_test_warns_about_points_that_lack_a_field() {
             "script: cpu.tick\ntests:\n- name: t\n  input: [{input}]\n  expect:\n    events: []\n    {errors}\n"
         );
         directory.write("cpu_test.yaml", &test);
+
         let (code, out, err, _) = directory.run(command);
         assert_eq!(
             (code, out.contains("warning: alert2")),

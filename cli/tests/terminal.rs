@@ -81,18 +81,22 @@ fn record(columns: u16, name: &str, last: (u16, &str)) -> (Vec<Vec<String>>, Vec
     let fake =
         Fake::start(vec![(201, running(r#""progress": 0"#)), (202, half), (last.0, last.1.to_owned())]);
     let (mut reader, program) = terminal(columns);
+
     let mut command = Command::new(env!("CARGO_BIN_EXE_kapacitor"));
     command.args(["record", "stream", "-task", "t", "-duration", "1s"]);
     command.env("KAPACITOR_URL", fake.url()).env("TERM", name);
     command.stdout(program.try_clone().expect("the terminal again")).stderr(program);
+
     let mut client = command.spawn().expect("the client starts");
     // Its ends of the terminal.
     drop(command);
+
     let mut text = Vec::new();
     // A terminal without programs ends with an error.
     let _ = reader.read_to_end(&mut text);
     client.wait().expect("it ends");
     fake.requests();
+
     let lines = vec![String::new()];
     let mut screen = Screen { columns: columns.into(), wraps: true, lines, at: 0, seen: Vec::new() };
     screen.show(&String::from_utf8(text).expect("text"));

@@ -54,6 +54,7 @@ fn files_in_place() {
 #[test]
 fn links_and_permissions_stay() {
     use std::os::unix::fs::{PermissionsExt, symlink};
+
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a.tick");
     let link = dir.path().join("b.tick");
@@ -73,6 +74,7 @@ fn a_broken_file_does_not_stop_the_others() {
     let good = dir.path().join("b.tick");
     fs::write(&broken, BROKEN).unwrap();
     fs::write(&good, UGLY).unwrap();
+
     let missing = dir.path().join("c.tick");
     let paths = [&broken, &missing, &good].map(|path| path.to_str().unwrap());
     let (code, out, err) = run(&["-w", paths[0], paths[1], paths[2]], "");

@@ -22,6 +22,7 @@ pub fn kapacitord() -> Outcome<PathBuf> {
         let missing = || Failure::broken(format!("{OVERRIDE} names {}, which is no file", path.display()));
         return if path.is_file() { Ok(path) } else { Err(missing()) };
     }
+
     let path = profile_folder()?.join("kapacitord");
     if !path.is_file() {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());

@@ -22,6 +22,7 @@ pub fn write(to: SocketAddr, number: u64) -> Written {
         // Writing to a string cannot fail.
         let _ = writeln!(lines, "bulk,s=s{} w=\"{a:016x}{b:016x}{c:016x}{d:016x}\" {time}", line % 7);
     }
+
     let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen");
     http::write(to, &path, &format!("bulk-{number}"), &lines, LIMITS)
 }

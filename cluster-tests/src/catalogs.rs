@@ -52,6 +52,7 @@ fn until_equal(
 fn catalog(member: &Member, alone: bool) -> Result<Vec<(String, String)>, String> {
     let topics = member.json(TOPICS)?;
     let mut parts = vec![("tasks".to_owned(), member.json(TASKS)?.to_string())];
+
     // Events that are OK again last as long as the process, as in Kapacitor: a member that was started
     // later does not have them.
     for topic in topics["topics"].as_array().into_iter().flatten() {
@@ -59,6 +60,7 @@ fn catalog(member: &Member, alone: bool) -> Result<Vec<(String, String)>, String
         let path = format!("/kapacitor/v1/alerts/topics/{id}/events?min-level=INFO&consistency=linearizable");
         parts.push((format!("events of topic {id}"), member.json(&path)?.to_string()));
     }
+
     parts.push(("topics".to_owned(), levels(&topics)));
     if !alone {
         let path = "/kapacitor/v1/cluster?consistency=linearizable";
@@ -90,6 +92,7 @@ fn differ(
     if told.len() != theirs.len() {
         return Err(format!("{name} has {} topics, {other} {}", told.len(), theirs.len()));
     }
+
     match told.iter().zip(theirs).find(|(one, other)| one != other) {
         None => Ok(()),
         Some(((part, mine), (_, theirs))) => {

@@ -20,14 +20,17 @@ impl Clock {
         let library = folder.join("offset.so");
         let file = folder.join("offset.bytes");
         std::fs::write(&source, SOURCE).trying("write the clock's source")?;
+
         let compiled =
             Command::new("cc").args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).arg(&source).output();
         let output = compiled.map_err(|error| {
             Failure::Skipped(format!("a jump of the clock needs a C compiler: cc: {error}"))
         })?;
+
         if !output.status.success() {
             return Err(Failure::broken(format!("cc: {}", String::from_utf8_lossy(&output.stderr).trim())));
         }
+
         let clock = Clock { library, file };
         clock.shift(0)?;
         Ok(clock)
@@ -68,6 +71,7 @@ mod tests {
         };
         let now =
             || SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs().cast_signed();
+
         for shift in [0, 3600, -86_400, 0] {
             clock.shift(shift).expect("shifted");
             let off = seconds_of_a_process_with(&clock) - now();

@@ -123,9 +123,11 @@ impl Cluster {
         for index in self.running() {
             self.member(index)?.answers()?;
         }
+
         if self.alone() {
             return Ok(());
         }
+
         wait::until("the members to be a whole cluster", WHOLE, || {
             let names: Vec<String> = self.running_members().map(Member::name).collect();
             for member in &mut self.members {

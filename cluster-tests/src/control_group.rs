@@ -25,6 +25,7 @@ impl ControlGroup {
                 Err(error) => why = error.to_string(),
             }
         }
+
         Err(Failure::Skipped(format!(
             "little memory needs a control group, which cannot be made here: {why}"
         )))

@@ -36,6 +36,7 @@ impl Disk {
             let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
             return Err(Failure::Skipped(format!("a full disk needs the right to mount: {why}")));
         }
+
         Ok(Disk { filler: folder.join("filler") })
     }
 

@@ -109,6 +109,7 @@ impl Feeder {
             let ended = self.thread.as_ref().is_none_or(JoinHandle::is_finished);
             if ended { Ok(()) } else { Err(format!("the last trouble was {:?}", self.journal().trouble)) }
         })?;
+
         if let Some(thread) = self.thread.take() {
             // A panic there would show as a body too few.
             let _ = thread.join();
@@ -138,12 +139,14 @@ impl Shared {
         let body = points::body(number);
         let key = format!("load-{number}");
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen&precision=s");
+
         let begun = Instant::now();
         for attempt in 0_u64.. {
             let targets = lock(&self.targets).clone();
             let Some(target) = shunned.choose(&targets, number + attempt) else { return false };
             let written = http::write(target, &path, &key, &body, LIMITS);
             let mut journal = lock(&self.journal);
+
             let (why, shun) = match written {
                 Written::Acknowledged => {
                     journal.acknowledged.push(Instant::now());
@@ -162,6 +165,7 @@ impl Shared {
             journal.trouble = format!("{target}: {why}");
             drop(journal);
             shunned.shun(target, shun);
+
             if begun.elapsed() > STALL * 2 {
                 return false;
             }
@@ -226,12 +230,16 @@ mod tests {
             chosen.map(|target| target.port()).collect::<Vec<_>>()
         };
         assert_eq!(choose(&shunned), [1, 2, 3]);
+
         shunned.shun(targets[1], SHUN_DOUBTFUL);
         assert_eq!(choose(&shunned), [1, 3, 3]);
+
         shunned.shun(targets[2], SHUN_DOUBTFUL);
         assert_eq!(choose(&shunned), [1, 1, 1]);
+
         shunned.shun(targets[0], SHUN_DOUBTFUL);
         assert_eq!(choose(&shunned), [1, 2, 3], "all are shunned: everybody is asked in turn");
+
         shunned.shun(targets[1], Duration::ZERO);
         assert_eq!(choose(&shunned), [2, 2, 2]);
         assert_eq!(shunned.choose(&[], 0), None);

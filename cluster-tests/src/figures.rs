@@ -47,6 +47,7 @@ impl Figures {
             let goal = mark.goal.map(milliseconds);
             json!({"what": mark.what, "gap": gap, "goal": goal})
         };
+
         json!({
             "points": self.points, "doubtful": self.doubtful, "duplicates": self.duplicates,
             "excused": self.excused, "events": self.events, "repeats": self.repeats,
@@ -62,6 +63,7 @@ impl Figures {
             gap: Duration::from_millis(mark["gap"].as_u64().unwrap_or(0)),
             goal: mark["goal"].as_u64().map(Duration::from_millis),
         };
+
         Figures {
             points: number("points"),
             doubtful: number("doubtful"),
@@ -97,6 +99,7 @@ pub fn tables(rows: &[Row]) -> String {
             "| {name} | {result} | {seconds:.0} | {points} | {doubtful} | {duplicates} | {events} | {repeats} | {longest:.2} s |"
         );
     }
+
     text.push_str("\n| scenario | what was done | longest without progress | goal |\n|---|---|---|---|\n");
     for Row { name, figures, .. } in rows {
         for mark in &figures.marks {

@@ -41,6 +41,7 @@ pub fn request(
         body.len()
     );
     stream.write_all(head.as_bytes()).map_err(fail)?;
+
     let bytes = read_all(&mut stream, limit).map_err(fail)?;
     parse(&String::from_utf8_lossy(&bytes))
         .ok_or_else(|| format!("{method} http://{to}{path}: the answer is cut off or not HTTP"))
@@ -57,6 +58,7 @@ pub fn write(to: SocketAddr, path: &str, key: &str, body: &str, limits: WriteLim
     if let Err(error) = sent {
         return Written::Doubtful(error.to_string());
     }
+
     match read_all(&mut stream, limits.answer) {
         Ok(bytes) => match parse(&String::from_utf8_lossy(&bytes)) {
             Some(answer) if answer.status == 204 => Written::Acknowledged,
@@ -84,6 +86,7 @@ impl Agent {
         };
         let request =
             format!("POST {path} HTTP/1.1\r\nHost: {to}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+
         match stream.write_all(request.as_bytes()).and_then(|()| read_headers(&mut stream)) {
             Ok(headers) if headers.starts_with("HTTP/1.1 204") => {
                 self.connections.insert(to, stream);
@@ -115,6 +118,7 @@ fn announce(
         "POST {path} HTTP/1.1\r\nHost: {to}\r\nConnection: close\r\nIdempotency-Key: {key}\r\nExpect: 100-continue\r\nContent-Length: {length}\r\n\r\n"
     );
     stream.write_all(head.as_bytes()).map_err(|error| error.to_string())?;
+
     let line = read_headers(&mut stream).map_err(|error| error.to_string())?;
     if line.starts_with("HTTP/1.1 100") {
         Ok(stream)
@@ -167,6 +171,7 @@ fn parse(text: &str) -> Option<Answer> {
     if head.contains("transfer-encoding: chunked") {
         return Some(Answer { status, body: unchunk(body)? });
     }
+
     let length = head.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
     if length.is_some_and(|length: usize| body.len() < length) {
         return None;

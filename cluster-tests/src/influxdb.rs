@@ -23,10 +23,12 @@ impl InfluxDb {
              wal-dir = \"{dir}/wal\"\n[monitor]\nstore-enabled = false\n[http]\nlog-enabled = false\n"
         );
         std::fs::write(&config, text).trying("write the configuration of InfluxDB")?;
+
         let log = std::fs::File::create(folder.join("influxdb.log")).trying("open the log of InfluxDB")?;
         let mut command = Command::new("influxd");
         command.arg("-config").arg(&config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         parting::end_with_us(&mut command);
+
         let started = command.spawn().map_err(|error| {
             Failure::Skipped(format!("cannot start influxd: {error}; install the package influxdb"))
         });

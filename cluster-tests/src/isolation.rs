@@ -36,6 +36,7 @@ impl Isolation {
                 Err(error) => why = format!("unshare: {error}"),
             }
         }
+
         Isolation::Unavailable(why)
     }
 
@@ -75,11 +76,13 @@ pub fn require_inside(what: &str) -> Outcome {
 fn raise_loopback() -> Outcome {
     let machine =
         |source: Error| Failure::Machine { what: "bring the loopback device up".to_owned(), source };
+
     // SAFETY: an all-zero ifreq is a valid value of this plain C struct.
     let mut request: libc::ifreq = unsafe { std::mem::zeroed() };
     for (to, from) in request.ifr_name.iter_mut().zip(b"lo") {
         *to = from.cast_signed();
     }
+
     request.ifr_ifru.ifru_flags = (libc::IFF_UP | libc::IFF_RUNNING) as libc::c_short;
     // SAFETY: plain system calls; the request outlives the ioctl, and the socket is closed once.
     let done = unsafe {

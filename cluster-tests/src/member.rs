@@ -110,15 +110,18 @@ impl Member {
         if self.child.is_some() {
             return Err(Failure::broken(format!("{} runs already", self.name())));
         }
+
         let config = self.plan.folder.join("kapacitor.conf");
         std::fs::write(&config, format!("{CONFIG}{}", self.plan.config)).trying("write a configuration")?;
         let mut log = std::fs::OpenOptions::new();
         let log = log.create(true).append(true).open(self.log()).trying("open a member's log")?;
         let mut command = Command::new(&self.plan.kapacitord);
         command.arg("-config").arg(&config).env_clear().envs(self.environment());
+
         if let Some(clock) = &self.clock {
             command.envs(clock.environment());
         }
+
         command.current_dir(&self.plan.folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         parting::end_with_us(&mut command);
         self.child = Some(command.spawn().trying("start kapacitord")?);
@@ -137,6 +140,7 @@ impl Member {
             ("KAPACITOR_FARAD_CHECKPOINT_INTERVAL", "2s".to_owned()),
             ("RUST_BACKTRACE", "1".to_owned()),
         ];
+
         if self.plan.expect > 1 {
             let peers: Vec<String> =
                 (0..self.plan.expect).map(|index| format!("{}:{GOSSIP}", self.plan.ip(index))).collect();
@@ -153,6 +157,7 @@ impl Member {
                 ),
             ]);
         }
+
         variables.extend(self.role.map(|role| ("KAPACITOR_CLUSTER_ROLES", role.to_owned())));
         variables
     }

@@ -27,10 +27,12 @@ impl Network {
             Failure::Skipped(text.to_owned())
         };
         let network = Network { program: found.ok_or_else(missing)? };
+
         // Packets are dropped where they arrive. The sender would see an error if they were dropped where
         // they leave.
         let chain =
             "add table ip farad\nadd chain ip farad arriving { type filter hook input priority 0; }\n";
+
         match network.run(chain) {
             Err(Failure::Broken(why)) => {
                 Err(Failure::Skipped(format!("nft has no rights or rules here: {why}")))
@@ -65,6 +67,7 @@ impl Network {
         if let Some(mut input) = child.stdin.take() {
             input.write_all(rules.as_bytes()).trying("tell nft its rules")?;
         }
+
         let output = child.wait_with_output().trying("wait for nft")?;
         if output.status.success() {
             Ok(())

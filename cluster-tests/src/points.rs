@@ -46,6 +46,7 @@ mod tests {
         let text = body(3);
         assert_eq!(text.lines().count() as u64, HOSTS);
         assert!(text.contains(",seq=79i 1700000043\n"), "{text}");
+
         for host in 0..HOSTS {
             let levels: Vec<u8> = (0..600)
                 .map(|number| match value(number, host) {

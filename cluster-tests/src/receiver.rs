@@ -54,6 +54,7 @@ impl Receiver {
         let shared =
             Arc::new(Shared { deliveries: Mutex::default(), processes, stop: AtomicBool::new(false) });
         let own = shared.clone();
+
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 if own.stop.load(Relaxed) {
@@ -108,6 +109,7 @@ fn serve(stream: &TcpStream, shared: &Shared) -> std::io::Result<()> {
         // Looked up once per connection, because the kernel's table grows long.
         let from = *from.get_or_insert_with(|| sender(peer, &shared.processes));
         let mut event = serde_json::from_slice(&request.body).unwrap_or(Value::Null);
+
         // A member alone tells the same as the cluster, and only marks it.
         let is_provisional = event.as_object_mut().and_then(|event| event.remove("provisional")).is_some();
         let task = request.path.rsplit('/').next().unwrap_or_default().to_owned();
@@ -145,6 +147,7 @@ fn read(reader: &mut impl BufRead) -> std::io::Result<Option<Request>> {
     if head.read_line(&mut line)? == 0 {
         return Ok(None);
     }
+
     let path = line.split(' ').nth(1).unwrap_or_default().to_owned();
     let mut request = Request { path, ..Request::default() };
     let mut length = 0;
@@ -154,6 +157,7 @@ fn read(reader: &mut impl BufRead) -> std::io::Result<Option<Request>> {
         if !line.ends_with('\n') {
             return Err(std::io::ErrorKind::UnexpectedEof.into());
         }
+
         let Some((name, value)) = line.trim_end().split_once(':') else { break };
         match name.to_ascii_lowercase().as_str() {
             "content-length" => length = value.trim().parse().map_err(std::io::Error::other)?,
@@ -162,9 +166,11 @@ fn read(reader: &mut impl BufRead) -> std::io::Result<Option<Request>> {
             _ => {}
         }
     }
+
     if length > BODY_BYTES_MAX {
         return Err(std::io::ErrorKind::InvalidData.into());
     }
+
     request.body = vec![0; length as usize];
     reader.read_exact(&mut request.body)?;
     Ok(Some(request))
@@ -187,6 +193,7 @@ mod tests {
             assert_eq!((request.path.as_str(), request.key.as_str()), (path, key));
             assert_eq!(request.body, body.as_bytes());
         }
+
         assert!(read(&mut reader).expect("the end").is_none());
         assert!(read(&mut "POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\n{".as_bytes()).is_err());
         assert!(read(&mut "POST / HTTP/1.1\r\nContent-Le".as_bytes()).is_err());

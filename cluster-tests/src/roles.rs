@@ -34,6 +34,7 @@ impl Roles {
         let members = answer["members"].as_array().ok_or_else(|| missing("members"))?;
         let mut members: Vec<Seen> = members.iter().map(seen).collect();
         members.sort();
+
         let name = |id: &Value| {
             let id = id.as_str().filter(|id| !id.is_empty())?;
             let known = members.iter().find(|member| member.id == id);
@@ -51,15 +52,18 @@ impl Roles {
         if self.state != "initialized" {
             return Err(format!("it is {}", self.state));
         }
+
         for name in running {
             if !self.members.iter().any(|member| member.name == *name && member.status == "alive") {
                 return Err(format!("{name} is not alive: {}", self.list()));
             }
         }
+
         let stranger = |member: &&Seen| member.status == "alive" && !running.contains(&member.name);
         if let Some(member) = self.members.iter().find(stranger) {
             return Err(format!("{} is still thought alive", member.name));
         }
+
         let leads = |leader: &Option<String>| leader.as_ref().is_some_and(|name| running.contains(name));
         if !leads(&self.control) {
             return Err(format!("the control group has no leader that runs ({:?})", self.control));
@@ -67,6 +71,7 @@ impl Roles {
         if self.shards.len() != shards {
             return Err(format!("{} of {shards} shards are known", self.shards.len()));
         }
+
         match self.shards.iter().position(|leader| !leads(leader)) {
             Some(shard) => {
                 Err(format!("shard {shard} has no leader that runs ({:?})", self.shards.get(shard)))
@@ -127,12 +132,14 @@ mod tests {
             "control": {"leader": "2"},
             "shards": [{"shard": 0, "group": {"leader": "1"}}, {"shard": 1, "group": {"leader": "2"}}],
         });
+
         let both = ["a".to_owned(), "b".to_owned()];
         let check = |change: &dyn Fn(&mut Value), running: &[String], shards| {
             let mut answer = whole.clone();
             change(&mut answer);
             Roles::read(&answer).and_then(|roles| roles.check(running, shards)).err().unwrap_or_default()
         };
+
         for (found, expected) in [
             (check(&|_| (), &both, 2), ""),
             (check(&|_| (), &both, 3), "2 of 3 shards"),

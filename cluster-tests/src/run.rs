@@ -88,9 +88,11 @@ impl Run {
         stage.timeline.step(&format!("{} members run", cluster.running().len()));
         let receiver = Receiver::start(cluster.processes())?;
         oracle::define(&cluster, &receiver.url())?;
+
         // Every member must know the tasks before it may be written to: Kapacitor takes points that no
         // task wants.
         catalogs::equal(&cluster)?;
+
         let unkeyed = unkeyed::Writers::start(&cluster)?;
         let feeder = Feeder::start(cluster.targets());
         let mut run = Run {
@@ -220,26 +222,31 @@ impl Run {
         self.cluster.check()?;
         self.cluster.whole()?;
         self.step("the members are a whole cluster");
+
         let ended = Instant::now();
         let Run { cluster, receiver, feeder, unkeyed, stage, marks, crashes } = self;
         let journal = feeder.finish()?;
         let ledger = unkeyed.finish()?;
         let bodies = journal.acknowledged.len() as u64;
+
         stage.timeline.step(&format!(
             "writing ends: {} points acknowledged, {} writes in doubt, {} attempts that nobody took",
             bodies * HOSTS,
             journal.doubtful.values().sum::<u64>(),
             journal.untaken
         ));
+
         for (why, times) in &journal.doubts {
             stage.timeline.step(&format!("in doubt {times} times: {why}"));
         }
+
         let reference = oracle::reference(stage.kapacitord.clone(), &stage.folder, bodies)?;
         stage.timeline.step(&format!("one member alone makes {} events of them", reference.events.len()));
         let counted = settle(&cluster, &receiver, &reference);
         let asked = cluster.running_members().find_map(|member| Totals::ask(member).ok());
         let totals = counted.as_ref().ok().cloned().or(asked).unwrap_or_default();
         let strict = cluster.running_members().count() > 1;
+
         log_deliveries(&stage, &receiver)?;
         let deliveries = oracle::without_corrections(receiver.deliveries(), &crashes);
         let verdict = oracle::compare(&reference, &deliveries, &totals, &journal, strict);
@@ -278,6 +285,7 @@ fn settle(cluster: &Cluster, receiver: &Receiver, reference: &Reference) -> Outc
         })?;
         counted.get_or_insert(totals);
     }
+
     // The comparison reports missing events in more detail.
     let _ = wait::until("all events", LATE, || {
         let deliveries = receiver.deliveries();
@@ -285,6 +293,7 @@ fn settle(cluster: &Cluster, receiver: &Receiver, reference: &Reference) -> Outc
     });
     let mut count = receiver.count();
     let mut since = Instant::now();
+
     wait::until("deliveries to end", LATE, || {
         let now = receiver.count();
         if now != count {
@@ -327,6 +336,7 @@ fn tell(timeline: &Timeline, figures: &Figures, verdict: &Verdict) {
         figures.excused,
         verdict.problems.len()
     ));
+
     for mark in &figures.marks {
         let goal = match mark.goal {
             Some(goal) => format!(" (goal {goal:?}{})", if mark.missed() { ", MISSED" } else { "" }),

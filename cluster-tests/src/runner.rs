@@ -48,6 +48,7 @@ pub fn main(scenarios: &[Scenario]) -> ExitCode {
     {
         return child::play(scenarios, name, Path::new(folder));
     }
+
     let options = Options::read(&arguments);
     let matching: Vec<&Scenario> = scenarios.iter().filter(|scenario| options.matches(scenario)).collect();
     if options.list {
@@ -57,11 +58,13 @@ pub fn main(scenarios: &[Scenario]) -> ExitCode {
         say(&format!("\n{} tests, 0 benchmarks", matching.len()));
         return ExitCode::SUCCESS;
     }
+
     let (selected, ignored): (Vec<&Scenario>, _) =
         matching.into_iter().partition(|scenario| options.wants(scenario));
     for scenario in ignored {
         say(&format!("test {0} ... ignored, runs on request: `make {0}`", scenario.name));
     }
+
     match run_all(&selected) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
@@ -83,16 +86,19 @@ fn run_all(selected: &[&Scenario]) -> Outcome<bool> {
         say("no scenario is selected");
         return Ok(true);
     }
+
     interrupt::watch();
     let kapacitord = binary::kapacitord()?;
     let profile = binary::profile_folder()?;
     let target = profile.parent().unwrap_or(&profile);
     let reports = Reports { folder: target.join("cluster-tests"), table: target.join("cluster-tests.md") };
     say(&format!("\nrunning {} scenarios with {}", selected.len(), kapacitord.display()));
+
     let isolation = Isolation::find();
     if let Isolation::Unavailable(why) = &isolation {
         say(&format!("no namespaces here, so scenarios with faults of network and disk are skipped: {why}"));
     }
+
     let mut rows = Vec::new();
     let mut good = true;
     for scenario in selected {
@@ -103,6 +109,7 @@ fn run_all(selected: &[&Scenario]) -> Outcome<bool> {
             break;
         }
     }
+
     let text = tables(&rows);
     say(&format!("\n{text}"));
     std::fs::write(&reports.table, text).trying("write the tables")?;
@@ -120,14 +127,17 @@ fn run_one(scenario: &Scenario, isolation: &Isolation, reports: &Reports) -> Out
     let mut command = isolation.command(own.as_os_str());
     command.args([child::FLAG, name]).arg(folder.path());
     parting::end_with_us(&mut command);
+
     let mut process = command.spawn().trying("start a scenario")?;
     let ended = wait(&mut process, (scenario.deadline)())?;
     let seconds = begun.elapsed().as_secs_f64();
     let result = word(ended);
     say(&format!("test {name} ... {} ({seconds:.1} s)", verdict(ended)));
+
     if matches!(ended, Ended::Failed | Ended::Late) {
         show(folder.path(), &reports.folder.join(name))?;
     }
+
     let figures = std::fs::read(folder.path().join(FIGURES)).unwrap_or_default();
     let figures = Figures::from_json(&serde_json::from_slice(&figures).unwrap_or_default());
     if ended != Ended::Ok && std::env::var_os(KEEP).is_some_and(|value| value == "1") {
@@ -167,8 +177,10 @@ fn wait(process: &mut Child, deadline: Duration) -> Outcome<Ended> {
         if begun.elapsed() > deadline {
             break Ended::Late;
         }
+
         std::thread::sleep(Duration::from_millis(50));
     };
+
     // All processes in its namespaces end with it.
     process.kill().trying("end a scenario")?;
     process.wait().trying("wait for a scenario's end")?;
@@ -190,6 +202,7 @@ fn show(folder: &Path, kept: &Path) -> Outcome {
     // Removes the logs of an earlier run.
     let _ = std::fs::remove_dir_all(kept);
     std::fs::create_dir_all(kept).trying("make a folder for logs")?;
+
     let mut logs: Vec<PathBuf> = Vec::new();
     for place in [folder.to_owned(), folder.join("reference")] {
         let entries = std::fs::read_dir(place).into_iter().flatten().flatten();
@@ -197,12 +210,14 @@ fn show(folder: &Path, kept: &Path) -> Outcome {
             entries.map(|entry| entry.path()).filter(|path| path.extension().is_some_and(|e| e == "log")),
         );
     }
+
     logs.sort();
     for log in logs {
         let name = log.strip_prefix(folder).unwrap_or(&log).display().to_string().replace('/', "-");
         std::fs::copy(&log, kept.join(&name)).trying("keep a log")?;
         say(&format!("--- the end of {name}\n{}", tail(&log, TAIL)));
     }
+
     say(&format!("--- whole logs are in {}", kept.display()));
     Ok(())
 }

@@ -57,6 +57,7 @@ impl Sums {
         for task in [SUMS, STORM] {
             oracle::define_one(&run.cluster, &task.request(""))?;
         }
+
         catalogs::equal(&run.cluster)?;
         let shared = Arc::new(Shared {
             targets: run.cluster.targets(),
@@ -66,6 +67,7 @@ impl Sums {
         });
         let own = shared.clone();
         std::thread::spawn(move || own.run());
+
         let sums = Sums { shared };
         sums.goes_on(GROUPS / SLICE)?;
         Ok(sums)
@@ -94,6 +96,7 @@ impl Sums {
             let shown = member.json(&format!("/kapacitor/v1/tasks/{}/sums", SUMS.id))?;
             Ok(differences(&shown, writes))
         };
+
         let counted = wait::until("every acknowledged point to be in its sum once", LATE, || {
             let wrong = compare()?;
             let told = wrong.iter().take(5).cloned().collect::<Vec<_>>().join(", ");
@@ -161,6 +164,7 @@ fn differences(shown: &Value, writes: u64) -> Vec<String> {
             *sum = row["values"][0][1].as_f64().map(|sum| sum as u64);
         }
     }
+
     let groups = (0..GROUPS).zip(sums);
     let wrong = groups.filter(|(group, sum)| sum.unwrap_or(0) != expected(*group, writes));
     wrong
@@ -190,6 +194,7 @@ pub fn checkpointed(cluster: &Cluster) -> Outcome {
         }
         Ok(last)
     };
+
     let shards = 0..crate::run::SHARDS;
     let committed: Result<Vec<f64>, String> = shards.clone().map(commits).collect();
     let committed = committed.map_err(Failure::Broken)?;
@@ -225,6 +230,7 @@ mod tests {
         ] {
             assert_eq!(expected(group, writes), sum, "group {group} after {writes} writes");
         }
+
         let rows: Vec<Value> = (0..SLICE)
             .map(|group| json!({"tags": {"g": format!("g{group}")}, "columns": ["time", "s"], "values": [["t", 1]]}))
             .collect();

@@ -80,6 +80,7 @@ impl Writers {
             ledger: Mutex::default(),
             stop: AtomicBool::new(false),
         });
+
         let intervals =
             FLEETS.iter().flat_map(|fleet| std::iter::repeat_n(fleet.interval_millis, fleet.writers));
         let spawn = |(writer, interval_millis)| {
@@ -136,9 +137,11 @@ impl Shared {
                 std::array::from_fn(|at| format!("host=w{writer}-{generation}-{at}"));
             let body: String = series.iter().map(|tags| format!("unkeyed,{tags} v=1 {time}\n")).collect();
             let written = agent.write(target, &path, &body, RESPONSE_TIMEOUT);
+
             for tags in series.iter() {
                 lock(&self.ledger).record(tags, &written);
             }
+
             match written {
                 Written::Acknowledged => {}
                 Written::Untaken(_) => shunned.shun(target, AVOID_FOR),
@@ -181,6 +184,7 @@ impl Ledger {
             let check = || self.check(&Totals::of_endpoints(member, &[(UNKEYED.id, "counts")])?);
             counted = Some(wait::until(&what, STALL, check)?);
         }
+
         let counted = counted.ok_or_else(|| Failure::broken("no member runs"))?;
         let Bounds { acknowledged, attempted } = self.total();
         timeline.step(&format!(
@@ -200,6 +204,7 @@ impl Ledger {
                 ));
             }
         }
+
         Ok(totals.0.values().sum())
     }
 }
@@ -216,6 +221,7 @@ mod tests {
         {
             ledger.record("a", &written);
         }
+
         ledger.record("b", &Written::Acknowledged);
         for (case, counts, expected) in [
             ("the write in doubt was dropped", &[("a", 1), ("b", 1)][..], Some(2)),

@@ -26,16 +26,19 @@ pub fn read(stats: &Value) -> Usage {
     if let Some(value) = stats["cpu_stats"]["system_cpu_usage"].as_u64() {
         usage.set("system_cpu_usage", None, value);
     }
+
     // The original had both names, one after the other.
     for (name, value) in numbers(&stats["cpu_stats"]["cpu_usage"]) {
         usage.set(&format!("cpu_usage_{name}"), None, value);
         usage.set(&format!("cpu_{name}"), None, value);
     }
+
     for (cpu, value) in elements(&stats["cpu_stats"]["cpu_usage"]["percpu_usage"]).iter().enumerate() {
         if let Some(value) = value.as_u64() {
             usage.set("cpu_percpu_usage", Some(("cpu", cpu.to_string())), value);
         }
     }
+
     for (prefix, object) in [
         ("cpu_throttling_data", &stats["cpu_stats"]["throttling_data"]),
         ("pids_stats", &stats["pids_stats"]),
@@ -46,6 +49,7 @@ pub fn read(stats: &Value) -> Usage {
             usage.set(&format!("{prefix}_{name}"), None, value);
         }
     }
+
     networks(&mut usage, &stats["networks"]);
     devices(&mut usage, &stats["blkio_stats"]);
     usage.complete(None);
@@ -72,6 +76,7 @@ fn devices(usage: &mut Usage, stats: &Value) {
             let (Some(operation), Some(value)) = (entry["op"].as_str(), entry["value"].as_u64()) else {
                 continue;
             };
+
             // With cgroup v2, Docker writes them in lower case.
             let operation = operation.to_ascii_lowercase();
             let device = format!("{}:{}", entry["major"], entry["minor"]);
@@ -80,6 +85,7 @@ fn devices(usage: &mut Usage, stats: &Value) {
                 "write" => usage.sample(writes, &device, value),
                 _ => {}
             }
+
             usage.add(&format!("blkio_stats_{name}_{operation}"), value);
         }
     }

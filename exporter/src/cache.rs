@@ -38,6 +38,7 @@ impl Cache {
         if latest.collected.is_ok() && latest.at.elapsed() < age_max {
             return latest.collected;
         }
+
         if let Ok(mut collector) = self.collector.clone().try_lock_owned() {
             let sender = self.latest.clone();
             // A task of its own: it goes on when the client that asked is gone.
@@ -50,6 +51,7 @@ impl Cache {
                 log(&previous.collected, &collected);
             });
         }
+
         // If the time is over, the last snapshot is the best there is.
         let _ = timeout(WAIT, changes.changed()).await;
         changes.borrow().collected.clone()

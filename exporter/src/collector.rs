@@ -68,6 +68,7 @@ impl Collector {
             labels: settings.container_labels.clone(),
             large: Mutex::default(),
         };
+
         Ok(Collector {
             source: Arc::new(source),
             list_interval: settings.container_refresh_interval,
@@ -85,6 +86,7 @@ impl Collector {
         let mut reads = futures::stream::iter(reads).buffer_unordered(PARALLEL_MAX);
         let mut containers = Vec::new();
         let mut gone = HashSet::new();
+
         let mut complete = 0;
         let mut first = None;
         while let Ok(Some((id, result))) = timeout_at(begun + LIMIT, reads.next()).await {
@@ -105,17 +107,21 @@ impl Collector {
                 Err(Error::Failed(why)) => first = first.or(Some(why)),
             }
         }
+
         drop(reads);
         if let Some((_, ids)) = &mut self.listed {
             ids.retain(|id| !gone.contains(id));
         }
+
         let failed = asked - complete - gone.len();
         let first = first.unwrap_or_else(|| format!("there was no time for it within {} s", LIMIT.as_secs()));
         if containers.is_empty() && failed > 0 {
             return Err(first);
         }
+
         let problem = (failed > 0).then_some(first);
         containers.sort_by(|a, b| a.name.cmp(&b.name));
+
         // Two containers can have one name if they are renamed meanwhile. Prometheus would refuse both.
         containers.dedup_by(|a, b| a.name == b.name);
         Ok(Snapshot { time, duration: begun.elapsed(), containers, failed, problem, text: OnceLock::new() })
@@ -127,11 +133,13 @@ impl Collector {
         {
             return Ok(ids.clone());
         }
+
         let mut ids = self.source.docker.containers().await?;
         if ids.len() > CONTAINERS_MAX {
             tracing::warn!("there are {} containers; only the newest {CONTAINERS_MAX} are read", ids.len());
             ids.truncate(CONTAINERS_MAX);
         }
+
         self.listed = Some((Instant::now(), ids.clone()));
         Ok(ids)
     }

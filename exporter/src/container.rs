@@ -28,6 +28,7 @@ impl Container {
         let label =
             |name: &String| Some((name.clone(), facts["Config"]["Labels"][name].as_str()?.to_owned()));
         let health = state["Health"]["Status"].as_str().filter(|health| !matches!(*health, "" | "none"));
+
         let mut container = Container {
             id,
             name: text(&facts["Name"]).trim_start_matches('/').to_owned(),
@@ -49,10 +50,12 @@ impl Container {
         if self.running {
             usage.set("last_seen", None, 1);
         }
+
         usage.set("is_up", None, self.running.into());
         usage.set("healthy", None, healthy.unwrap_or(self.running).into());
         usage.sample(&m::RUNNING, "", self.running.into());
         usage.sample(&m::OOM_KILLED, "", (state["OOMKilled"] == true).into());
+
         let started = state["StartedAt"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
         let started = started.and_then(|time| u64::try_from(time.as_nanosecond()).ok());
         for (family, value) in [

@@ -115,6 +115,7 @@ impl Docker {
             *self.version_prefix() = None;
             Error::Failed(format!("Docker at {}: GET {path}: {why}", self.address))
         };
+
         match answered {
             Ok((StatusCode::NOT_FOUND, _)) => Err(Error::Gone),
             Ok((_, body)) if body.len() > bytes_max => Err(Error::TooLarge),

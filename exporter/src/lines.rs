@@ -32,15 +32,18 @@ fn points(container: &Container, cpu_percent: Option<f64>) -> BTreeMap<Point<'_>
             points.entry((family.measurement, part)).or_default().push(format!("{}={value}", family.field));
         }
     }
+
     let mut more = |measurement, field: String| points.entry((measurement, "")).or_default().push(field);
     if let Some(percent) = cpu_percent {
         more(m::CPU, format!("usage_percent={percent}"));
     }
+
     if let (Some(used), Some(limit @ 1..)) =
         (value(container, &m::WORKING_SET), value(container, &m::MEMORY_LIMIT))
     {
         more(m::MEMORY, format!("usage_percent={}", used as f64 / limit as f64 * 100.0));
     }
+
     if let Some(health) = &container.health {
         more(m::HEALTH, format!("health_status=\"{}\"", health.replace(['"', '\\', '\n'], "_")));
     }
@@ -68,6 +71,7 @@ fn tags(container: &Container, host: &str, (measurement, part): Point<'_>) -> St
         m::NETWORK => ("network", part),
         _ => ("device", part),
     };
+
     let who = [
         ("container_image", image),
         ("container_name", &container.name),
@@ -76,9 +80,11 @@ fn tags(container: &Container, host: &str, (measurement, part): Point<'_>) -> St
         ("engine_host", host),
         part,
     ];
+
     let labels = container.labels.iter().map(|(name, text)| (name.as_str(), text.as_str()));
     let mut tags = String::new();
     let mut names = HashSet::new();
+
     // No tag can be empty, or come twice.
     for (name, text) in who.into_iter().chain(labels).filter(|(_, text)| !text.is_empty()) {
         let name = escaped(name);

@@ -39,6 +39,7 @@ fn main() -> ExitCode {
             _ => Err("docker-stats-exporter takes no arguments; --help lists the variables that it reads"
                 .to_owned()),
         };
+
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -58,6 +59,7 @@ async fn run() -> Result<(), String> {
         Settings::read(&|name| std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()))?;
     let log = tracing_subscriber::fmt().with_max_level(settings.log_level).with_writer(std::io::stderr);
     log.with_ansi(std::io::stderr().is_terminal()).init();
+
     let no_signals = |error| format!("cannot install signal handlers: {error}");
     let mut terminated = signal(SignalKind::terminate()).map_err(no_signals)?;
     let mut interrupted = signal(SignalKind::interrupt()).map_err(no_signals)?;
@@ -65,10 +67,12 @@ async fn run() -> Result<(), String> {
     let listener = server::bind(&settings.listen_address).await?;
     let address = listener.local_addr().map_err(|error| error.to_string())?;
     tracing::info!(%address, "listening");
+
     let pushed = Arc::default();
     let pushing = settings.push.map(|push| tokio::spawn(push::run(push, cache.clone(), Arc::clone(&pushed))));
     let server =
         server::Server { cache, refresh_interval: settings.refresh_interval, names: settings.names, pushed };
+
     tokio::select! {
         () = server::serve(listener, server) => Ok(()),
         Some(ended) = async { Some(pushing?.await) } => ended.map_err(|error| error.to_string())?,

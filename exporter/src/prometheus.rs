@@ -45,10 +45,12 @@ pub fn text(snapshot: &Snapshot, names: Names, pushed: &Counters) -> String {
                 }
             }
         }
+
         if names.typed {
             typed(&mut text, container, snapshot);
         }
     }
+
     let mut out: String = text.0.into_values().collect();
     own(&mut out, snapshot, pushed);
     out
@@ -64,6 +66,7 @@ fn typed(text: &mut Text<'_>, container: &Container, snapshot: &Snapshot) {
             let _ = write!(who, ",{}", labels([(&format!("container_label_{name}"), value)]));
         }
     }
+
     for ((_, part), (family, value)) in &container.usage.typed {
         let name = if family.measurement == NETWORK { "interface" } else { "device" };
         match part.as_str() {
@@ -71,6 +74,7 @@ fn typed(text: &mut Text<'_>, container: &Container, snapshot: &Snapshot) {
             part => text.typed(family, &format!("{who},{}", labels([(name, part)])), *value),
         }
     }
+
     let time = snapshot.time.duration_since(UNIX_EPOCH).unwrap_or_default();
     text.typed(&LAST_SEEN, &who, time.as_nanos() as u64);
 }
@@ -81,12 +85,14 @@ fn own(out: &mut String, snapshot: &Snapshot, pushed: &Counters) {
         let _ = writeln!(out, "{}{name} {value}", header(&name, kind, help));
     };
     single("containers", Kind::Gauge, "Containers that were read.", &snapshot.containers.len());
+
     single(
         "containers_failed",
         Kind::Gauge,
         "Containers about which something is missing.",
         &snapshot.failed,
     );
+
     single("collect_seconds", Kind::Gauge, "Time that reading took.", &snapshot.duration.as_secs_f64());
     single("pushed_lines_total", Kind::Counter, "Lines that Farad accepted.", &pushed.taken.load(Relaxed));
     single("dropped_lines_total", Kind::Counter, "Lines that were dropped.", &pushed.dropped.load(Relaxed));

@@ -45,6 +45,7 @@ impl PseudoFiles {
                 }
             }
         }
+
         let paths = read(&process.join("cgroup")).unwrap_or_default();
         let mut found = false;
         for (group, root) in self.hierarchies() {
@@ -56,12 +57,14 @@ impl PseudoFiles {
             devices_v1(&mut usage, &files);
             devices_v2(&mut usage, files.get("io.stat").map_or("", String::as_str));
         }
+
         if !found {
             problem = Some(format!(
                 "it has no control group in {}: CGROUP_DIRECTORY must be the host's /sys/fs/cgroup; in a container, --cgroupns=host helps to find groups in unusual places",
                 self.cgroup.display()
             ));
         }
+
         usage.complete(self.machine_memory());
         (usage, problem)
     }
@@ -92,6 +95,7 @@ fn folder(root: &Path, paths: &str, group: &str, id: &str) -> Option<PathBuf> {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
         controllers.split(',').any(|controller| controller == group).then_some(path)
     });
+
     // In a cgroup namespace of its own, the exporter sees paths that begin with `..`.
     let told = told.filter(|path| path.len() > 1 && !path.split('/').any(|part| part == ".."));
     let usual = [
@@ -126,6 +130,7 @@ fn values(usage: &mut Usage, group: &str, file: &str, text: &str) {
     if bookkeeping && matches!(group, "" | "pids") {
         return;
     }
+
     let name = if file.contains(group) { file.to_owned() } else { format!("{group}_{file}") };
     let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
     match file {
@@ -141,6 +146,7 @@ fn values(usage: &mut Usage, group: &str, file: &str, text: &str) {
         }
         _ => {}
     }
+
     // A number is no key: its names would be others each time.
     let is_key = |key: &str| key.parse::<u64>().is_err();
     for (number, words) in lines.iter().enumerate() {
@@ -205,6 +211,7 @@ fn networks(usage: &mut Usage, text: &str) {
         let interface = interface.trim();
         let counters: Vec<Option<u64>> =
             counters.split_whitespace().map(|value| value.parse().ok()).collect();
+
         for (direction, columns, first) in [("receive", RECEIVED, 0), ("transmit", SENT, 8)] {
             for (at, column) in columns.iter().enumerate() {
                 let Some(Some(value)) = counters.get(first + at).copied() else { continue };
@@ -214,6 +221,7 @@ fn networks(usage: &mut Usage, text: &str) {
                     Some(("interface", interface.to_owned())),
                     value,
                 );
+
                 // Docker counts neither the loopback interface nor what follows the first four columns.
                 if interface != "lo" && at < 4 {
                     usage.sample(NETWORK[first / 2 + at].1, interface, value);

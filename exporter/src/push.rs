@@ -65,14 +65,17 @@ async fn fill(queue: &Queue, push: &Push, cache: &Cache) {
     let mut number = 0_u64;
     let mut ticks = interval(push.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     loop {
         ticks.tick().await;
         // The cache logs why there is none.
         let Ok(snapshot) = cache.get(Duration::ZERO).await else { continue };
+
         // A collection that takes long leaves the old one in place.
         if previous.as_ref().is_some_and(|previous| Arc::ptr_eq(previous, &snapshot)) {
             continue;
         }
+
         for (body, lines) in bodies(lines(&snapshot, previous.as_deref(), host.trim())) {
             number += 1;
             queue.add(Batch { key: format!("docker-stats-{process}-{number}"), body, lines });
@@ -137,6 +140,7 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
     let mut members = urls.iter().cycle();
     let mut backoff = limits::Backoff::new(RETRY_MIN, RETRY_MAX);
     let Some(mut url) = members.next() else { return };
+
     let mut failing = false;
     loop {
         let batch = queue.next().await;
@@ -172,9 +176,11 @@ async fn write(client: &Client, url: &Url, batch: &Batch) -> Result<(), Failure>
         .map_err(|error| Failure::Retry(format!("{host}: {}", http_client::root_cause(&error)), None))?;
     let status = answer.status();
     let retry_after = http_client::retry_after(&answer);
+
     if status.is_success() {
         return Ok(());
     }
+
     let text = http_client::beginning(answer, 500).await;
     let why = format!("{host}: {status}: {}", String::from_utf8_lossy(&text).trim());
     match status {

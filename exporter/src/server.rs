@@ -59,6 +59,7 @@ pub async fn bind(address: &str) -> Result<TcpListener, String> {
         },
         _ => TcpListener::bind(address).await,
     };
+
     bound.map_err(|error| {
         format!("cannot listen on {address}: {error}; set LISTEN_ADDRESS to :PORT or HOST:PORT")
     })
@@ -71,6 +72,7 @@ pub async fn serve(listener: TcpListener, server: Server) {
         .route("/health", get("ok\n"))
         .route("/metrics", get(metrics))
         .with_state(Arc::new(server));
+
     let mut connections: Vec<Connection> = Vec::new();
     loop {
         match listener.accept().await {
@@ -82,6 +84,7 @@ pub async fn serve(listener: TcpListener, server: Server) {
                         connections.iter().position(|connection| !connection.has_request.load(Relaxed));
                     connections.remove(idle.unwrap_or(0)).task.abort();
                 }
+
                 let has_request: Arc<AtomicBool> = Arc::default();
                 let task = tokio::spawn(answer(stream, router.clone(), has_request.clone())).abort_handle();
                 connections.push(Connection { task, has_request });
@@ -100,11 +103,13 @@ async fn answer(stream: TcpStream, router: Router, has_request: Arc<AtomicBool>)
         has_request.store(true, Relaxed);
         router.call(request)
     });
+
     let connection = http1::Builder::new()
         .keep_alive(false)
         .timer(TokioTimer::new())
         .header_read_timeout(REQUEST_LIMIT)
         .serve_connection(TokioIo::new(stream), service);
+
     if let Ok(Err(error)) = timeout(CONNECTION_LIMIT, connection).await {
         tracing::debug!(%error, "a connection ended");
     }
@@ -122,6 +127,7 @@ async fn metrics(State(server): State<Arc<Server>>) -> Response {
         }
         Err(why) => Err(why),
     };
+
     match text {
         Ok(text) => {
             ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response()

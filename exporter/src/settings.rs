@@ -158,6 +158,7 @@ fn docker(environment: Environment<'_>) -> Result<DockerAddress, String> {
         let port = if rest.rsplit(']').next().is_some_and(|end| end.contains(':')) { "" } else { port };
         DockerAddress::Http { url: format!("{scheme}://{rest}{port}"), certificates: certificates.clone() }
     };
+
     match scheme {
         _ if rest.is_empty() => {}
         // The original's default has two slashes where three are meant.
@@ -167,6 +168,7 @@ fn docker(environment: Environment<'_>) -> Result<DockerAddress, String> {
         "http" | "https" => return Ok(http(scheme, "")),
         _ => {}
     }
+
     Err(wrong(name, &url, "unix:///var/run/docker.sock, tcp://HOST:2375 or https://HOST:2376"))
 }
 
@@ -189,6 +191,7 @@ fn push(environment: Environment<'_>) -> Result<Option<Push>, String> {
         Ok(url)
     };
     let urls = bases.iter().map(endpoint).collect::<Result<Vec<_>, String>>()?;
+
     let interval = seconds(environment, "PUSH_INTERVAL")?;
     if interval.is_zero() {
         return Err(wrong("PUSH_INTERVAL", "0", "a second or more"));
@@ -247,6 +250,7 @@ mod tests {
         ] {
             assert_eq!(read(&[(name, value)]).expect(value).docker, expected, "{value}");
         }
+
         let verified =
             [("DOCKER_HOST", "tcp://box"), ("DOCKER_TLS_VERIFY", "1"), ("DOCKER_CERT_PATH", "/certs")];
         let expected =

@@ -113,15 +113,18 @@ impl Usage {
                 }
             }
         }
+
         for (family, of_files, of_api) in TYPED {
             if let Some(value) = self.get(of_files).or_else(|| self.get(of_api)) {
                 self.sample(family, "", value);
             }
         }
+
         let either = |of_files, of_api| self.get(of_files).or_else(|| self.get(of_api));
         let limit = either("memory_limit_in_bytes", "memory_stats_limit").filter(|limit| *limit < UNLIMITED);
         let limit = limit.into_iter().chain(memory_max).min();
         let inactive = either("memory_stat_total_inactive_file", "memory_stats_total_inactive_file");
+
         let used = either("memory_usage_in_bytes", "memory_stats_usage");
         if let Some(used) = used {
             self.sample(&m::WORKING_SET, "", used.saturating_sub(inactive.unwrap_or(0)));

@@ -35,9 +35,11 @@ pub fn parse_write(body: &[u8], chunk_bytes: usize) -> (Vec<String>, Option<line
     let mut router = OneLane { origin, series: Vec::new() };
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     parser.keep_valid_lines();
+
     for chunk in body.chunks(chunk_bytes) {
         parser.feed(chunk, &mut index, &mut router, &mut builder);
     }
+
     let error = parser.finish(&mut index, &mut router, &mut builder).err();
     let mut points = Vec::new();
     for run in builder.take().flat_map(|(_, runs)| runs) {

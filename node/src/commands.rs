@@ -117,9 +117,11 @@ pub fn main(args: &[String]) -> Result<(), String> {
         Some((flag, _)) if matches!(flag.as_str(), "-h" | "-help" | "--help") => ("help", &args[1..]),
         _ => ("run", args),
     };
+
     if name == "help" {
         return help(rest);
     }
+
     let command = find(name)?;
     match flags::parse(command.flags, rest) {
         Ok(parsed) => match (command.argument, parsed.rest.as_slice()) {
@@ -147,6 +149,7 @@ fn usage(command: &Command) -> String {
     if command.flags.is_empty() {
         return format!("usage: {name}\n\n\t{name}: {}\n", command.summary);
     }
+
     let argument = command.argument.map(|argument| format!(" {argument}")).unwrap_or_default();
     format!(
         "usage: {name} [flags]{argument}\n\n{name}: {}\n\n{}",
@@ -160,12 +163,14 @@ fn help(rest: &[String]) -> Result<(), String> {
         println(&usage(find(name)?));
         return Ok(());
     }
+
     let mut text = String::from(
         "Configure and start a Kapacitor server.\n\nUsage:\n\n\tkapacitord [[command] [arguments]]\n\nThe commands are:\n\n",
     );
     for command in COMMANDS {
         text.push_str(&format!("    {:<20} {}\n", command.name, command.summary));
     }
+
     text.push_str("\n\"run\" is the default command.\n\nUse \"kapacitord help [command]\" for more information about a command.\n");
     println(&text);
     Ok(())
@@ -185,9 +190,11 @@ fn config(flags: &Parsed) -> Result<(), String> {
     if let Some(source) = &loaded.source {
         eprintln(&format!("Merging with configuration at: {}", source.display()));
     }
+
     for warning in &loaded.warnings {
         eprintln(&format!("warning: {warning}"));
     }
+
     // The printed configuration is complete, but the file itself may not be.
     if loaded.source.as_ref().is_some_and(|path| path.is_file())
         && let Err(error) = load(flags, false)
@@ -196,11 +203,13 @@ fn config(flags: &Parsed) -> Result<(), String> {
             "warning: the server starts only with the printed configuration, not with this file: {error}"
         ));
     }
+
     println(&to_toml(&loaded.config));
     let Err(error) = run::check(&loaded.config) else { return Ok(()) };
     if flags.on("strict") || !is_about_unavailable_file(&error) {
         return Err(format!("config: the server would not start: {error}"));
     }
+
     eprintln(&format!("warning: the server would not start: {error}"));
     Ok(())
 }
@@ -234,6 +243,7 @@ fn serve(flags: &Parsed) -> Result<(), String> {
     if flags.on("check") {
         return run::check(&loaded.config).map_err(|error| format!("run: {error}"));
     }
+
     loaded.config.farad.trial |= flags.on("trial");
     let path = |flag| Some(flags.text(flag)).filter(|path| !path.is_empty()).map(PathBuf::from);
     if path("memprofile").is_some() {
@@ -244,10 +254,12 @@ fn serve(flags: &Parsed) -> Result<(), String> {
             help: Some("/metrics and kapacitor show TASK report memory usage".to_owned()),
         });
     }
+
     let networks = flags.text("blacklist-cidrs");
     if !networks.is_empty() {
         http_client::block(networks).map_err(|error| format!("run: flag error: {error}"))?;
     }
+
     run::run(loaded, path("pidfile"), path("cpuprofile"), flags.text("disable-handlers"))
         .map_err(|error| format!("run: {error}"))
 }

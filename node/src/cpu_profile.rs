@@ -28,6 +28,7 @@ impl ProfileFile {
         let cpu_seconds = || Process::read().cpu_seconds.unwrap_or(f64::INFINITY);
         let end = cpu_seconds() + CPU_SECONDS_MAX;
         let (running, stopped) = channel();
+
         let writer = std::thread::spawn(move || {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) && cpu_seconds() < end
             {

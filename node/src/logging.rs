@@ -53,12 +53,14 @@ pub fn start(config: &Logging) -> Result<Handle, String> {
         }
     };
     let lines = tracing_subscriber::fmt::layer().with_writer(writer).event_format(Logfmt::default());
+
     let of_target = filter_fn(is_of_use).with_max_level_hint(LevelFilter::DEBUG);
     let streams = Arc::new(LogStreams::default());
     let followed = streams.clone();
     let of_followed = dynamic_filter_fn(move |line, _| followed.is_followed() && is_of_use(line))
         .with_callsite_filter(|line| if is_of_use(line) { Interest::sometimes() } else { Interest::never() })
         .with_max_level_hint(LevelFilter::DEBUG);
+
     tracing_subscriber::registry()
         .with(lines.with_filter(of_level.and(of_target)))
         .with(Publisher(streams.clone()).with_filter(of_followed))
@@ -140,9 +142,11 @@ fn repetition_key(line: &LogLine) -> Option<&str> {
     if line.value("service").is_none() {
         return Some(&line.text);
     }
+
     // Lines with a service are Kapacitor's own, and people count them. Only a node's errors are throttled: they recur with
     // every write, and the node's statistics count them.
     line.value("node").and(line.value("err"))?;
+
     let without_count = line.text.rsplit_once(" points=").filter(|(_, count)| count.parse::<u64>().is_ok());
     Some(without_count.map_or(&line.text, |(text, _)| text))
 }

@@ -40,26 +40,32 @@ pub fn engine(
     options.group_ttl = farad.group_ttl;
     options.group_memory_max = farad.group_memory_max.0;
     options.task_memory_max = farad.task_memory_max.0;
+
     if farad.series_memory_max.0 > 0 {
         options.memory.set(Share::Series, farad.series_memory_max.0);
     }
+
     #[cfg(feature = "jemalloc")]
     {
         options.memory_meter = Some(crate::memory::taken);
         options.memory_budget = engine::options::memory_budget(crate::memory::release);
     }
+
     options.incoming_memory = MemoryBudget::of(&options.memory, Share::Input, scraped_bytes_max(config));
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);
     options.cluster = cluster(config)?;
     options.alone = alone(config, &server, disabled);
+
     let disabled = Services::parse_disabled(disabled)?;
     if !config.http.auth_enabled {
         options.exposed_handlers = exposed_handlers(&config.http.bind_address, &disabled);
     }
+
     options.functions.clone_from(&config.udf.functions);
     options.recordings_dir = config.replay.dir.clone().into();
     options.recordings_bytes_max = config.replay.size_max.0;
+
     let own_paths = [data_dir.own_paths(), vec![options.recordings_dir.clone()]].concat();
     options.configure = Configure::new(move |config, server| {
         configured(config, server, &disabled, &own_paths).map_err(Failure::Permanent)
@@ -105,6 +111,7 @@ fn configured(
         own_paths: own_paths.to_vec(),
         ..Services::default()
     };
+
     let server = pipeline::Server {
         endpoints: node_endpoints(config)?,
         global_handlers: handler::global(config),
@@ -127,15 +134,18 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
     if !cluster.enabled || is_witness {
         return None;
     }
+
     let mut own = config.clone();
     own.cluster.enabled = false;
     let server = server.clone();
     let disabled = disabled.to_owned();
+
     let options = move |data_dir: &DataDir| {
         let mut own = own.clone();
         own.replay.dir = data_dir.path().join("replay").display().to_string();
         let mut options = engine(&own, data_dir, server.clone(), &disabled).map_err(Failure::Permanent)?;
         let configure = options.configure.clone();
+
         options.configure = Configure::new(move |config, server| {
             let mut config = config.clone();
             // What this member receives comes through the member itself.
@@ -145,9 +155,11 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
             let scalers = Scalers::refusing("this member has no quorum: others may scale at the same time");
             Ok(Configured { scalers, ..configure.call(&config, server)? })
         });
+
         options.set(options.configure.call(&own, &server)?);
         Ok(options)
     };
+
     Some(Alone {
         after: (cluster.without_majority == WithoutMajority::Alone).then_some(cluster.alone_after),
         log_bytes_max: cluster.alone_bytes_max.0,
@@ -213,6 +225,7 @@ pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
         allowed_domains: auth.oidc_allowed_domains.clone(),
         ca: auth.oidc_ca.clone(),
     };
+
     let settings = auth::AuthSettings {
         required: http.auth_enabled,
         users: http.auth_enabled || auth.enabled,
@@ -231,12 +244,14 @@ pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
         groups: auth::Groups::new(&auth.groups)?,
         sessions: auth::SessionLimits { idle: auth.session_idle_timeout, lifetime: auth.session_lifetime },
     };
+
     if auth.session_idle_timeout.is_zero() || auth.session_lifetime.is_zero() {
         return Err("[auth] session-idle-timeout and session-lifetime must be above zero".to_owned());
     }
     if auth.session_lifetime > auth::SessionLimits::LIFETIME_MAX {
         return Err("[auth] session-lifetime must be at most 720h (30 days)".to_owned());
     }
+
     if settings.proxy.is_some() || settings.oidc.is_some() {
         if !http.auth_enabled {
             return Err("single sign-on needs [http] auth-enabled = true; without it, nobody has to log in"
@@ -256,6 +271,7 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
     if !auth.enabled || auth.meta_addr.is_empty() {
         return Ok(None);
     }
+
     let credentials = match (auth.meta_internal_shared_secret.as_str(), auth.meta_username.as_str()) {
         ("", "") => Credentials::None,
         ("", username) => {
@@ -264,6 +280,7 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
         // Meta nodes look at the signature only.
         (secret, _) => Credentials::SharedSecret { username: String::new(), secret: secret.to_owned() },
     };
+
     let tls = influx::Tls {
         ca: auth.meta_ca.clone(),
         cert: auth.meta_cert.clone(),
@@ -294,6 +311,7 @@ fn cluster(config: &Config) -> Result<Option<ClusterOptions>, String> {
     if !table.enabled {
         return Ok(None);
     }
+
     let advertised = |given: &str, bind: &str| advertise(given, bind, &config.hostname);
     let within = |name: &str, value: i64, allowed: RangeInclusive<u32>| {
         let fits = u32::try_from(value).ok().filter(|value| allowed.contains(value));
@@ -301,11 +319,13 @@ fn cluster(config: &Config) -> Result<Option<ClusterOptions>, String> {
             format!("cluster.{name} must be {} to {}, it is {value}", allowed.start(), allowed.end())
         })
     };
+
     let tls = rpc.tls_enabled.then(|| TlsFiles {
         ca: rpc.ssl_ca.clone().into(),
         cert: rpc.ssl_cert.clone().into(),
         key: rpc.ssl_key.clone().into(),
     });
+
     let roles = if table.roles.is_empty() { vec!["worker".to_owned()] } else { table.roles.clone() };
     Ok(Some(ClusterOptions {
         name: config.hostname.clone(),
@@ -347,6 +367,7 @@ fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
     let default = enabled().find(|table| table.default).or(enabled().next());
     let mut clusters =
         engine::InfluxClusters::new(default.map(|table| table.name.clone()).unwrap_or_default());
+
     for table in enabled() {
         let credentials = match (table.token.as_str(), table.username.as_str()) {
             ("", _) if table.http_shared_secret => Credentials::SharedSecret {
@@ -359,6 +380,7 @@ fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
             }
             (token, _) => Credentials::Token(token.to_owned()),
         };
+
         let settings = influx::Settings {
             urls: table.urls.clone(),
             credentials,
@@ -372,6 +394,7 @@ fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
             timeout: table.timeout,
             gzip: table.compression == "gzip",
         };
+
         let cluster = influx::Cluster::new(settings).map_err(|error| {
             format!("cannot use the InfluxDB {:?} of the configuration: {error}", table.name)
         })?;
@@ -384,6 +407,7 @@ fn subscriptions(config: &Config, table: &Influxdb) -> Option<engine::Subscripti
     if table.disable_subscriptions {
         return None;
     }
+
     let advertised = advertise(&table.kapacitor_hostname, &config.http.bind_address, &config.hostname);
     let (host, port) = advertised.rsplit_once(':').unwrap_or((&advertised, ""));
     let port = if table.http_port == 0 { port.to_owned() } else { table.http_port.to_string() };

@@ -32,6 +32,7 @@ pub fn check(config: &Config) -> Result<(), String> {
     for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
         graphite::templates(index, table)?;
     }
+
     if config.collectd.enabled {
         collectd::reader(&config.collectd)?;
     }

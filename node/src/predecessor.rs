@@ -31,6 +31,7 @@ async fn once_released<T, E: Display>(
     if result.as_ref().is_err_and(&is_in_use) {
         tracing::info!(limit = ?WAIT_MAX, "waiting for the previous server to exit");
     }
+
     while result.as_ref().is_err_and(&is_in_use) && Instant::now() < deadline {
         tokio::time::sleep(POLL_INTERVAL).await;
         result = acquire().await;

@@ -25,6 +25,7 @@ impl RepeatFilter {
         if lines.len() >= LINES_MAX {
             return Some(0);
         }
+
         lines.entry(line.to_owned()).or_default().due(now)
     }
 }

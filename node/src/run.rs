@@ -48,9 +48,11 @@ pub fn run(
         Some(path) => tracing::info!(path = %path.display(), "using configuration file"),
         None => tracing::info!("using the built-in configuration"),
     }
+
     for warning in warnings {
         tracing::warn!("{warning}");
     }
+
     crate::open_files::raise_limit();
     let cpu_profile = cpu_profile.map(ProfileFile::start).transpose()?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -58,11 +60,13 @@ pub fn run(
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;
     let result = runtime.block_on(serve(&config, disabled, log, pidfile));
+
     runtime.shutdown_timeout(Duration::from_secs(1));
     // Its timer would outlast the program, and end the next one.
     if let Some(profile) = cpu_profile {
         profile.finish();
     }
+
     match result {
         Ok(End::Stop) => Ok(()),
         Ok(End::Again) => Err(start_again()),
@@ -118,6 +122,7 @@ async fn serve(
     let tls = options::tls(config)?;
     let auth = options::auth(config)?;
     let of_api = tls.clone();
+
     let reload = move || match reloaded.get().and_then(Weak::upgrade) {
         Some(jobs) => {
             if let Some(tls) = &of_api {
@@ -127,6 +132,7 @@ async fn serve(
         }
         None => tracing::info!("received SIGHUP: there is nothing to reload yet"),
     };
+
     let data_dir = PathBuf::from(&config.data_dir);
     // From now on the process ends on purpose, even if somebody kills it because it stops slowly. The next one
     // must not blame an entry. The error when there are no marks does not matter.
@@ -135,6 +141,7 @@ async fn serve(
     };
     let stops = Stops::new(reload, stopping);
     let mut stops = stops.map_err(|error| format!("cannot install signal handlers: {error}"))?;
+
     let mut listener = predecessor::bind(&config.http.bind_address, "http").await?.with_tls(tls);
     // Whoever gets here is the only server: the file of another one that runs stays.
     let _pidfile = pidfile.as_deref().map(Pidfile::write).transpose()?;
@@ -143,6 +150,7 @@ async fn serve(
         listener = listener.with_opentelemetry(predecessor::bind(address, "opentelemetry").await?);
         tracing::info!(address, "listening for OpenTelemetry over gRPC");
     }
+
     let data_dir = predecessor::open_data_dir(Path::new(&config.data_dir)).await?;
     let (engine, server) = open(config, data_dir, disabled)?;
     let database = &config.storage.boltdb;
@@ -151,16 +159,19 @@ async fn serve(
             "there are no tasks here; to import those of Kapacitor, run: kapacitorctl import {database}"
         );
     }
+
     let backend = api::Backend::start(&engine).await;
     // Cannot fail: nothing else sets it.
     let _ = running.set(Arc::downgrade(&backend.jobs));
     engine.reconcile().await;
+
     if let Some(load_dir) = load_dir.clone() {
         let loading = backend.jobs.clone();
         let loaded = tokio::spawn(async move { load_dir.load(&loading, false).await });
         // A member of a cluster may have to wait for others, which may want to see it answer.
         let _ = tokio::time::timeout(LOAD_WAIT, loaded).await;
     }
+
     let opentsdb = &config.opentsdb;
     let opentelemetry = &config.opentelemetry;
     let settings = api::Settings {
@@ -191,6 +202,7 @@ async fn serve(
         }),
         server,
     };
+
     let listener = listener.with_opentsdb(ports::open(config, &backend.listeners)?);
     scraper::start(&engine, options::scraped_bytes_max(config));
     watchdog::start(&engine, config.farad.self_alert_delay);
@@ -202,6 +214,7 @@ async fn serve(
             .host
             .spawn(heartbeat.run(move || backend.accepts_writes(), move || gated.withholds_heartbeat()));
     }
+
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let serving = tokio::spawn(api::serve(
         listener,
@@ -211,21 +224,25 @@ async fn serve(
         Arc::new(log),
         stopped,
     ));
+
     tracing::info!(address = config.http.bind_address, version = VERSION, "listening");
     let exposed_handlers = &engine.options().exposed_handlers;
     if !exposed_handlers.is_empty() {
         let problem = engine::status::problems::access::open_api("this server", exposed_handlers);
         tracing::warn!(advice = problem.advice, "{}", problem.what);
     }
+
     let signal = tokio::select! {
         signal = stops.next() => Ok((signal, End::Stop)),
         () = engine.restart() => Ok(("none", End::Again)),
         why = engine.ended() => Err(why),
     };
+
     // A member that was removed stops without a signal.
     let _ = store::Marks::end(Path::new(&config.data_dir));
     let (signal, end) = signal.map_or_else(|why| ("none", Err(why)), |(signal, end)| (signal, Ok(end)));
     tracing::info!(signal, "stopping; a second signal stops immediately");
+
     let in_order = async {
         // Other members take over from this one before anything else ends.
         engine.leave(LEAVE_LIMIT).await;
@@ -236,6 +253,7 @@ async fn serve(
         }
         engine.stop(STOP_LIMIT).await;
     };
+
     tokio::select! {
         () = in_order => tracing::info!("stopped"),
         signal = stops.next() => {
@@ -260,6 +278,7 @@ fn reload(jobs: Arc<Jobs>, load_dir: Option<Arc<LoadDir>>, has_certificates: boo
     if has_certificates {
         reloaded_certificates("the peer port", jobs.engine.reload());
     }
+
     tokio::spawn(async move {
         if let Some(load_dir) = load_dir {
             load_dir.load(&jobs, true).await;

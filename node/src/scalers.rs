@@ -23,6 +23,7 @@ pub fn all(config: &Config) -> Result<Scalers, String> {
         };
         scalers.add(Platform::Kubernetes, table.id.clone(), Scaler::Kubernetes(kubernetes));
     }
+
     for table in config.swarm.iter().filter(|table| table.enabled) {
         let tls = Tls {
             ca: table.ssl_ca.clone(),
@@ -31,10 +32,12 @@ pub fn all(config: &Config) -> Result<Scalers, String> {
             insecure_skip_verify: table.insecure_skip_verify,
             ..Tls::default()
         };
+
         let swarm = Swarm::new(&table.servers, &tls)
             .map_err(|why| format!("cannot use the [[swarm]] section {:?}: {why}", table.id))?;
         scalers.add(Platform::Swarm, table.id.clone(), Scaler::Swarm(swarm));
     }
+
     for table in config.ec2.iter().filter(|table| table.enabled) {
         let settings = aws::Settings {
             region: table.region.clone(),

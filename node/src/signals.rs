@@ -23,6 +23,7 @@ impl Stops {
                 reload();
             }
         });
+
         tokio::spawn(async move {
             first.next().await;
             stopping();

@@ -30,12 +30,15 @@ fn no_request_harms_the_server() {
     let seconds = std::env::var("FARAD_FUZZ_SECONDS").unwrap_or_else(|_| default.to_owned());
     let site = Site::new();
     let load = site.path("load");
+
     // A directory that cannot be loaded makes `/-/reload` respond with 500, as in Alertmanager.
     std::fs::create_dir_all(load.join("tasks")).expect("a directory");
+
     // There are users, but nobody asks for passwords.
     site.configure(&format!(
         "[auth]\nenabled = true\nbcrypt-cost = 4\n[load]\nenabled = true\ndir = {load:?}\n[[influxdb]]\nenabled = false\n"
     ));
+
     let server = site.start_with(&["-disable-handlers", DISABLED]);
     let begin = memory(&server);
     let url = format!("http://127.0.0.1:{}", site.port());
@@ -46,6 +49,7 @@ fn no_request_harms_the_server() {
     python.args(["--continue-on-failure", "--request-timeout", &LIMIT.as_secs().to_string()]);
     python.args(["--suppress-health-check", "all", "--warnings", "off", "--checks"]);
     python.arg("not_a_server_error,content_type_conformance,response_schema_conformance");
+
     let ended = python.output().expect("python3");
     let out = String::from_utf8_lossy(&ended.stdout);
     let errors = String::from_utf8_lossy(&ended.stderr);
@@ -53,6 +57,7 @@ fn no_request_harms_the_server() {
         let text = "schemathesis is missing; sh tools/ci/prerequisites.sh test installs it";
         return test_support::skip(text);
     }
+
     assert!(ended.status.success(), "{out}\n{errors}");
     let end = memory(&server);
     assert!(end < MEMORY_BYTES_MAX, "the server has grown from {begin} to {end} bytes");

@@ -27,15 +27,19 @@ fn tables_and_recurring_silences_make_the_round_trip() {
         site.kapacitor(&["table", "show", "thresholds"]),
         "cpu:\n  crit: 95\n  warn: 80\ncpu/db1:\n  warn: 92.5\n"
     );
+
     site.kapacitor(&["export", &exported]);
     assert_eq!(std::fs::read_dir(site.path("out/silences")).unwrap().count(), 1);
+
     let prune = |directory: &str| {
         site.kapacitor(&["apply", "-f", directory, "-prune", "tables/*", "-prune", "silences/*"])
     };
     site.save("without/tasks/.keep", "");
+
     for directory in [&source, &exported, &without] {
         assert_eq!(prune(directory), "nothing to change\n", "{directory}");
     }
+
     for (name, text, error) in [
         ("silences/s.yaml", SILENCE.replace("Berlin", "Berln"), "is not a time zone"),
         ("silences/s.yaml", SILENCE.replace("dc=eu", "dc!=eu"), "would match every alert"),
@@ -44,6 +48,7 @@ fn tables_and_recurring_silences_make_the_round_trip() {
         let vetted = site.try_kapacitor(&["vet", &site.save(name, &text)]);
         assert!(!vetted.success && vetted.stdout.contains(error), "{vetted:?}");
     }
+
     site.save("without/tables/.keep", "");
     site.save("without/silences/.keep", "");
     assert!(prune(&without).ends_with("deleted table thresholds\ndeleted silence sunday\n"));
@@ -147,6 +152,7 @@ fn test_and_run_take_the_file_of_a_task_with_its_table() {
         printed.ends_with("WARNING busy host=web is 90 (warning at 80)\n") && printed.lines().count() == 1,
         "{printed}"
     );
+
     let test = "script: busy.yaml\ntests: [{name: n, input: 'cpu,host=db1 v=93 1s', expect: {events: [{level: WARNING}]}}]\n";
     site.kapacitor(&["test", &site.save("tasks/busy_test.yaml", test)]);
 }

@@ -14,6 +14,7 @@ fn the_log_names_the_alert_and_the_authenticated_user_whatever_the_author() {
         });
     };
     post("/api/v2/alerts", r#"[{"labels": {"alertname": "Disk", "host": "db1"}}]"#);
+
     let request = r#"{"id": "night", "matchers": ["host=db1"], "duration": "1h", "author": "bob"}"#;
     for (path, message, subject) in [
         ("acknowledge", "acknowledged alerts", "Disk"),

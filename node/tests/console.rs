@@ -67,6 +67,7 @@ fn start_driver() -> Option<Driver> {
         let mut command = Command::new("chromedriver");
         command.arg(format!("--port={port}")).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
     });
+
     match started {
         Ok(process) => Some(Driver { process, url: format!("http://127.0.0.1:{port}"), _turn: turn }),
         Err(error) => {
@@ -94,6 +95,7 @@ impl Browser {
         {
             wanted.add_arg(argument).expect("an argument");
         }
+
         let driver =
             until_async("the browser to start", async || WebDriver::new(&driver.url, wanted.clone()).await)
                 .await;

@@ -56,15 +56,18 @@ fn only_rules_that_cannot_work_have_a_warning() {
         "alerts/topics/paged/handlers",
         &json!({"id": "l", "kind": "log", "options": {"path": site.path("log")}}),
     );
+
     post(
         &server,
         "alerts/topics/relayed/handlers",
         &json!({"id": "p", "kind": "publish", "options": {"topics": ["void"]}}),
     );
+
     for (number, (script, _)) in RULES.iter().enumerate() {
         let script = format!("dbrp \"db\".\"rp\"\nstream|from(){}", script.replace("ALERT", ALERT));
         post(&server, "tasks", &json!({"id": format!("t{number}"), "script": script, "status": "enabled"}));
     }
+
     server.write("other", "rp", "mem,host=a used=1\ndeploy_failed,host=a used=1\n");
     for time in 1..=12 {
         let scraped =
@@ -74,6 +77,7 @@ fn only_rules_that_cannot_work_have_a_warning() {
         );
         server.write("db", "rp", &[lines, scraped.concat()].concat());
     }
+
     for (number, (script, expected)) in RULES.iter().enumerate() {
         let shown = site.kapacitor(&["show", &format!("t{number}")]);
         let warnings: Vec<&str> = shown.lines().filter(|line| line.starts_with("Warning: ")).collect();
@@ -84,6 +88,7 @@ fn only_rules_that_cannot_work_have_a_warning() {
         };
         assert!(is_right, "{script}: {warnings:?}");
     }
+
     assert!(server.request("GET", "/console/tasks/t13", "").body.contains("keeps resetting"));
 }
 

@@ -46,6 +46,7 @@ fn compare(site: &Site, server: &Server) {
             events(&lines(&file)).values().flatten().count() >= recorded.len()
         });
         assert_eq!(events(&lines(&file)), expected, "{name}");
+
         if let Some(endpoint) = endpoint {
             let shown = server.endpoint(&format!("e2e_{name}"), endpoint);
             assert_eq!(shown.trim_end(), case(&format!("{name}.{endpoint}")).trim_end(), "{name}");
@@ -61,6 +62,7 @@ fn the_guides_examples_say_what_kapacitor_says() {
     for body in bodies() {
         server.write("telegraf", "autogen", &body);
     }
+
     compare(&site, &server);
     for (name, _) in CASES {
         let recorded = case(&format!("{name}.alerts")).lines().count();
@@ -75,6 +77,7 @@ fn killing_the_server_changes_nothing() {
     site.configure("[farad]\ncheckpoint-interval = \"1s\"\n");
     let mut server = site.start();
     define(&site);
+
     for (at, body) in bodies().iter().enumerate() {
         if at % 6 == 5 {
             server.kill();
@@ -82,6 +85,7 @@ fn killing_the_server_changes_nothing() {
         }
         server.write("telegraf", "autogen", body);
     }
+
     compare(&site, &server);
     server.terminate();
 }
@@ -144,6 +148,7 @@ fn stopping_delivers_what_was_written_just_before() {
         server.terminate();
         assert_eq!(lines(&site.path("cpu_alert.alerts")).len(), 2 * round);
     }
+
     assert!(site.log().contains("msg=stopped"), "{}", site.log());
 }
 
@@ -151,21 +156,25 @@ fn stopping_delivers_what_was_written_just_before() {
 fn a_second_server_is_told_what_is_in_its_way() {
     let site = Site::new();
     let server = site.start();
+
     // The same port.
     let refused = site.fails(&["run"], &[]);
     assert!(!refused.success, "{refused:?}");
     assert!(refused.stderr.contains(&format!("127.0.0.1:{}", site.port())), "{}", refused.stderr);
     assert!(refused.stderr.contains("in use"), "{}", refused.stderr);
+
     // Another port, the same data.
     let free = format!("127.0.0.1:{}", test_support::free_port());
     let refused = site.fails(&["run"], &[("KAPACITOR_HTTP_BIND_ADDRESS", &free)]);
     assert!(!refused.success, "{refused:?}");
+
     let holder = format!("is in use by process {}", server.pid());
     assert!(
         refused.stderr.contains(&holder) && refused.stderr.contains("stop that process"),
         "{}",
         refused.stderr
     );
+
     assert_eq!(server.request("GET", "/kapacitor/v1/ping", "").status, 204, "the first one does not mind");
     server.terminate();
     site.start().terminate();
@@ -178,11 +187,13 @@ fn a_server_waits_for_the_port_and_the_data_of_one_that_is_being_killed() {
         let previous = site.start();
         let mut command = site.command(&["run"]);
         command.env("KAPACITOR_HTTP_BIND_ADDRESS", format!("127.0.0.1:{port}"));
+
         let mut next = command.stderr(std::process::Stdio::piped()).spawn().expect("kapacitord starts");
         let log = std::io::BufReader::new(next.stderr.take().expect("a pipe"));
         let mut log = std::io::BufRead::lines(log).map_while(Result::ok);
         let has_waited = log.any(|line| line.contains("waiting for the previous server"));
         previous.kill();
+
         let has_started = log.any(|line| line.contains("msg=listening"));
         next.kill().expect("it is ours");
         next.wait().expect("it ends");
@@ -194,6 +205,7 @@ fn a_server_waits_for_the_port_and_the_data_of_one_that_is_being_killed() {
 fn what_is_wrong_with_the_configuration_is_said() {
     let site = Site::new();
     type Case<'a> = (&'a str, &'a [&'a str], &'a [(&'a str, &'a str)], &'a [&'a str]);
+
     let cases: [Case<'_>; 11] = [
         ("[htp]\n", &["run"], &[], &["htp"]),
         ("[farad]\nsync = \"sometimes\"\n", &["run"], &[], &["sync", "sometimes"]),
@@ -212,6 +224,7 @@ fn what_is_wrong_with_the_configuration_is_said() {
             &["meta node of [auth]", "/nowhere.pem"],
         ),
     ];
+
     for (more, arguments, environment, said) in cases {
         site.configure(more);
         let refused = site.fails(arguments, environment);
@@ -220,9 +233,11 @@ fn what_is_wrong_with_the_configuration_is_said() {
             assert!(refused.stderr.contains(text), "{text:?} is missing in {:?}", refused.stderr);
         }
     }
+
     site.configure("");
     let refused = site.fails(&["nonsense"], &[]);
     assert!(!refused.success && refused.stderr.contains("unknown command \"nonsense\""), "{refused:?}");
+
     let printed = site.fails(&["config"], &[]);
     assert!(
         printed.success && printed.stdout.contains(&format!("bind-address = \"127.0.0.1:{}\"", site.port())),
@@ -253,9 +268,11 @@ fn a_task_is_watched_until_the_server_stops() {
         "stream|from().measurement('m')|log().level('DEBUG')|log()|alert().crit(lambda: TRUE).topic('t')",
     )
     .expect("written");
+
     let tick = tick.display().to_string();
     site.kapacitor(&["define", "logged", "-type", "stream", "-dbrp", "telegraf.autogen", "-tick", &tick]);
     site.kapacitor(&["enable", "logged"]);
+
     let seen = std::thread::scope(|scope| {
         let watch = scope.spawn(|| site.kapacitor(&["watch", "logged", "lvl=debug"]));
         until("the log to be followed", || site.log().contains("/logs?"));
@@ -267,11 +284,13 @@ fn a_task_is_watched_until_the_server_stops() {
         watch.join().expect("it ends with the server")
     });
     assert_eq!(seen.lines().count(), 2, "{seen}");
+
     for (message, node) in [("point", "log2"), ("\"alert triggered\"", "alert4")] {
         let line =
             format!(" lvl=debug msg={message} service=kapacitor task_master=main task=logged node={node} ");
         assert!(seen.contains(&line), "{seen}");
     }
+
     // The address of the request has the level, too.
     assert!(!site.log().contains(" lvl=debug"));
 }
@@ -286,6 +305,7 @@ fn programs_do_not_see_the_settings_of_the_server() {
         ("TOKEN_OF_THE_SCRIPT", "kept"),
     ];
     let server = site.start_in(&given, &[]);
+
     let tick = site.path("exec.tick");
     let told = site.path("environment");
     let script = format!(
@@ -293,6 +313,7 @@ fn programs_do_not_see_the_settings_of_the_server() {
         told.display()
     );
     std::fs::write(&tick, script).expect("written");
+
     let tick = tick.display().to_string();
     site.kapacitor(&["define", "exec", "-type", "stream", "-dbrp", "telegraf.autogen", "-tick", &tick]);
     site.kapacitor(&["enable", "exec"]);
@@ -300,6 +321,7 @@ fn programs_do_not_see_the_settings_of_the_server() {
     until("the program to run", || {
         lines(&told).iter().any(|line| line.starts_with("FARAD_IDEMPOTENCY_KEY="))
     });
+
     let mut seen = lines(&told);
     seen.retain(|line| line.starts_with("KAPACITOR_") || line.starts_with("TOKEN_"));
     seen.sort_unstable();
@@ -314,6 +336,7 @@ fn sideload_can_be_switched_off() {
     let tick = site.path("sideload.tick");
     std::fs::write(&tick, "stream|from()|sideload().source('file:///etc').field('x', 1)|httpOut('x')")
         .expect("written");
+
     let tick = tick.display().to_string();
     site.kapacitor(&["define", "side", "-type", "stream", "-dbrp", "telegraf.autogen", "-tick", &tick]);
     let refused = site.try_kapacitor(&["enable", "side"]);

@@ -12,9 +12,11 @@ fn its_keys_and_a_log_file_in_the_data_directory_are_accepted() {
     let log = site.data().join("log/kapacitor.log");
     std::fs::remove_dir_all(site.data()).expect("removed");
     site.configure(&format!("{KEYS}[logging]\nfile = {log:?}\n"));
+
     for _ in 0..2 {
         site.start().terminate();
     }
+
     let log = std::fs::read_to_string(log).expect("a log");
     for key in ["enterprise", "alert.redundancy", "cluster.gossip-interval"] {
         assert!(log.contains(&format!("{key} has no effect")), "{log}");
@@ -30,6 +32,7 @@ fn lone_member(site: &Site, name: &str) -> (Server, String) {
          shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n",
         free_port()
     ));
+
     let server = site.start_with(&["-hostname", name]);
     until("its own cluster", || server.request("GET", "/health", "").status == 200);
     (server, rpc)

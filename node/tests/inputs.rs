@@ -33,11 +33,13 @@ fn point(series: &Value) -> String {
     for (key, value) in series["tags"].as_object().into_iter().flatten() {
         text += &format!(" {key}={}", value.as_str().expect("a text"));
     }
+
     let columns = series["columns"]
         .as_array()
         .expect("columns")
         .iter()
         .zip(series["values"][0].as_array().expect("a row"));
+
     for (column, value) in columns.skip(1) {
         text += &format!(" {}={value}", column.as_str().expect("a name"));
     }
@@ -77,25 +79,30 @@ retention-policy = "autogen"
 "#
         ),
     );
+
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     let send = |port: u16, text: &str| {
         socket.send_to(text.as_bytes(), ("127.0.0.1", port)).expect("sent");
     };
     send(lines, "by_line,host=a v=1i\n");
     send(datagrams, "rubbish\nby.datagram 2 1356998400\n");
+
     let mut connection = TcpStream::connect(("127.0.0.1", graphite)).expect("a connection");
     connection
         .write_all(
             b"servers.web01.cpu.idle 3 1356998400\nrubbish\na NaN\nb 1e999\nservers.web01.cpu.user 4\ncut 5",
         )
         .expect("sent");
+
     drop(connection);
     let mut connection = TcpStream::connect(("127.0.0.1", opentsdb)).expect("a connection");
     connection.write_all(b"version\nput a 1 NaN\nput by.telnet 1356998400 6 host=a").expect("sent");
     connection.shutdown(Shutdown::Write).expect("the end is sent");
+
     let mut answer = [0; 19];
     connection.read_exact(&mut answer).expect("an answer");
     assert_eq!(&answer, b"InfluxDB TSDB proxy");
+
     let post = |path: &str, body: &str| {
         let mut connection = TcpStream::connect(("127.0.0.1", opentsdb)).expect("a connection");
         let length = body.len();
@@ -104,32 +111,39 @@ retention-policy = "autogen"
             "POST {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
         )
         .expect("sent");
+
         let mut answer = String::new();
         connection.read_to_string(&mut answer).expect("an answer");
         let status = answer.split(' ').nth(1).expect("a status").to_owned();
         (status, answer.split_once("\r\n\r\n").expect("a body").1.to_owned())
     };
+
     assert_eq!(
         post("/api/put", r#"[{"metric":"by.http","timestamp":1356998400,"value":7,"tags":{"host":"a"}}]"#).0,
         "204"
     );
+
     // The good points of a request are taken.
     let mixed = r#"[{"metric":"mixed","timestamp":1356998400,"value":8},{"metric":"b"}]"#;
     let (status, answer) = post("/api/put", mixed);
     assert!(status == "400" && answer.contains("1 of 2 points were rejected: missing field"), "{answer}");
+
     let (status, answer) = post("/api/put?details", mixed);
     let answer: Value = serde_json::from_str(&answer).expect("JSON");
     let error = "missing field `timestamp` at line 1 column 14";
     let expected =
         json!({"success": 1, "failed": 1, "errors": [{"datapoint": {"metric": "b"}, "error": error}]});
     assert_eq!((&*status, answer), ("400", expected));
+
     let (status, answer) = post("/api/put?summary", "[]");
     assert_eq!(
         (&*status, serde_json::from_str(&answer).ok()),
         ("200", Some(json!({"success": 0, "failed": 0})))
     );
+
     // The API itself is not there.
     assert_eq!(post("/write?db=d", "m v=1").0, "404");
+
     let expected = [
         "by.datagram value=2",
         "by.http host=a value=7",
@@ -140,6 +154,7 @@ retention-policy = "autogen"
         "mixed value=8",
     ];
     until("all points", || points(&server) == expected);
+
     let metrics = server.request("GET", "/metrics", "").body;
     for (input, protocol, port, points, unreadable) in [
         ("udp", "udp", lines, 1, 0),
@@ -155,12 +170,14 @@ retention-policy = "autogen"
             assert!(metrics.contains(&line), "{line} is missing in\n{metrics}");
         }
     }
+
     for line in [
         "farad_input_points_total{input=\"opentsdb-http\",protocol=\"http\",address=\"\"} 3\n",
         "farad_input_lost_total{input=\"opentsdb-http\",protocol=\"http\",address=\"\",reason=\"unreadable\"} 2\n",
     ] {
         assert!(metrics.contains(line), "{line} is missing in\n{metrics}");
     }
+
     assert!(site.log().contains("is not `metric value timestamp`"), "{}", site.log());
 }
 
@@ -196,6 +213,7 @@ fn folders_of_types_may_hold_other_things() {
         "[collectd]\nenabled = true\nbind-address = \"127.0.0.1:{port}\"\ntypesdb = {folder:?}\n"
     ));
     drop(site.start());
+
     let log = site.log();
     for part in [
         "java/api.jar error=\"it is a ZIP archive, such as an Excel workbook, not text\"",
@@ -204,6 +222,7 @@ fn folders_of_types_may_hold_other_things() {
     ] {
         assert!(log.contains(part), "{part} is missing in\n{log}");
     }
+
     std::fs::write(folder.join("types.db"), "load shortterm:GAUGE:0:5000\n").expect("written");
     drop(site.start());
     assert_eq!(site.log().matches("typesdb has no types").count(), 1, "{}", site.log());
@@ -214,6 +233,7 @@ fn collectd_itself() {
     let site = Site::new();
     let port = free_port();
     std::fs::write(site.path("users"), "alice: w0nderl4nd\n").expect("written");
+
     let conf = format!(
         r#"
 Hostname "web01"
@@ -235,6 +255,7 @@ LoadPlugin network
         pid = site.path("collectd.pid"),
     );
     std::fs::write(site.path("collectd.conf"), conf).expect("written");
+
     let arguments = ["-f".to_owned(), "-C".to_owned(), site.path("collectd.conf").display().to_string()];
     let Some(_collectd) = start("/usr/sbin/collectd", "collectd-core", &arguments) else { return };
     let server = begin(
@@ -244,6 +265,7 @@ LoadPlugin network
             site.path("users")
         ),
     );
+
     let names = ["load_longterm", "load_midterm", "load_shortterm"]
         .map(|name| format!("{name} host=web01 type=load value="));
     until("the load", || {
@@ -258,11 +280,13 @@ fn certificate(site: &Site) -> Option<std::path::PathBuf> {
     let both = site.path("both.pem");
     let mut openssl = Command::new("openssl");
     openssl.args("req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=localhost -keyout".split(' '));
+
     let made = openssl.arg(&key).arg("-out").arg(&both).output();
     if !made.is_ok_and(|made| made.status.success()) {
         skip("openssl is missing: apt-get install openssl");
         return None;
     }
+
     let text = std::fs::read_to_string(&both).expect("a certificate");
     std::fs::write(&both, text + std::fs::read_to_string(&key).expect("a key").as_str()).expect("written");
     Some(both)
@@ -279,22 +303,27 @@ fn opentsdb_over_tls() {
             "[opentsdb]\nenabled = true\nbind-address = \"127.0.0.1:{port}\"\ndatabase = \"d\"\nretention-policy = \"autogen\"\ntls-enabled = true\ncertificate = {certificate:?}\n"
         ),
     );
+
     let address = format!("127.0.0.1:{port}");
     let mut client = Command::new("openssl");
     client.args(["s_client", "-quiet", "-connect", &address]).stdin(Stdio::piped());
+
     let client = client.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut client = Running(client.expect("openssl"));
     let input = client.0.stdin.as_mut();
     let output = client.0.stdout.as_mut();
     input.expect("its input").write_all(b"version\nput by.telnet 1356998400 6 host=a\n").expect("sent");
+
     let mut answer = [0; 19];
     output.expect("its output").read_exact(&mut answer).expect("an answer");
     assert_eq!(&answer, b"InfluxDB TSDB proxy");
+
     let point = r#"[{"metric":"by.http","timestamp":1356998400,"value":7,"tags":{"host":"a"}}]"#;
     let url = format!("https://{address}/api/put");
     if !test_support::has_program("curl", "curl", &["--version"]) {
         return;
     }
+
     let posted = Command::new("curl").args(["-sk", "-w", "%{http_code}", "-d", point, &url]).output();
     assert_eq!(posted.expect("curl").stdout, b"204");
     until("both points", || points(&server) == ["by.http host=a value=7", "by.telnet host=a value=6"]);
@@ -310,18 +339,22 @@ fn opentelemetry_itself() {
             "[farad]\nmax-body-bytes = 200000\n[opentelemetry]\nenabled = true\nbind-address = \"127.0.0.1:{port}\"\ndatabase = \"d\"\nretention-policy = \"autogen\"\n"
         ),
     );
+
     let packages = std::env::home_dir().unwrap_or_default().join(".cache/farad/python");
     let mut python = Command::new("python3");
     python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/metrics_sender.py"));
+
     let ended = python.arg(format!("127.0.0.1:{port}")).env("PYTHONPATH", packages).output();
     let ended = ended.expect("python3");
     let answers = String::from_utf8_lossy(&ended.stdout);
+
     let errors = String::from_utf8_lossy(&ended.stderr);
     if errors.contains("ModuleNotFoundError") {
         return skip(
             "OpenTelemetry's SDK for Python is missing; sh tools/ci/prerequisites.sh test installs it",
         );
     }
+
     let expected = "\
 1 an attribute is longer than 65536 bytes
 INVALID_ARGUMENT invalid protobuf: it ends in the middle of a field
@@ -331,12 +364,14 @@ RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: s
 UNIMPLEMENTED
 ";
     assert_eq!(answers, expected, "{errors}");
+
     let expected = [
         "orders compression=Deflate otel.library.name=test service.name=shop counter=3",
         "orders compression=Gzip otel.library.name=test service.name=shop counter=3",
         "orders compression=NoCompression otel.library.name=test service.name=shop counter=3",
         "partial host=a gauge=1",
     ];
+
     let all = || {
         let points = points(&server);
         points.len() == expected.len()
@@ -362,6 +397,7 @@ remote_write:
 "#
     );
     std::fs::write(site.path("prometheus.yml"), conf).expect("written");
+
     let arguments = [
         format!("--config.file={}", site.path("prometheus.yml").display()),
         format!("--storage.tsdb.path={}", site.path("prometheus").display()),
@@ -417,6 +453,7 @@ fn scraped_targets() {
     let report = |name: &str, value: u8| {
         format!("{name} __name__={name} instance=127.0.0.1:{filtered} rack=r1 value={value}")
     };
+
     let server = begin(
         &site,
         &format!(
@@ -487,6 +524,7 @@ rack = "r1"
 "#
         ),
     );
+
     let expected = [
         format!("farad_tasks __name__=farad_tasks instance=127.0.0.1:{port} zone=a value=1"),
         format!("good __name__=good exported_job=batch instance=127.0.0.1:{odd} zone=a value=1"),
@@ -499,17 +537,21 @@ rack = "r1"
         report("scrape_samples_scraped", 3),
         report("scrape_samples_post_metric_relabeling", 2),
     ];
+
     until("all targets", || {
         let points = points(&server);
         expected.iter().all(|point| points.contains(point))
     });
+
     let left_out = ["127.0.0.1:1 ", "127.0.0.1:2 ", "go_threads", "nameless", "old_jobs"];
     assert!(!points(&server).iter().any(|point| left_out.iter().any(|target| point.contains(target))));
+
     let metrics = server.request("GET", "/metrics", "").body;
     let lost =
         "farad_input_lost_total{input=\"scraper\",protocol=\"http\",address=\"\",reason=\"unreadable\"} ";
     let lost = metrics.lines().find_map(|line| line.strip_prefix(lost)).expect("the figure");
     assert!(lost.parse::<u64>().is_ok_and(|lost| lost > 0), "{lost} samples were lost");
+
     let messages =
         ["labels of more than", "\\\"endless\\\" has no value that is a finite number", "is disabled"];
     for message in messages {

@@ -57,18 +57,22 @@ fn nothing_that_a_release_offered_is_removed() {
         if !broken.is_empty() {
             report.push_str(&format!("\n{file}:\n    {}\n", broken.join("\n    ")));
         }
+
         for fact in pinned.lines() {
             added[area].1.remove(fact);
         }
     }
+
     assert!(
         report.is_empty(),
         "This build breaks programs written against a release. These lines no longer hold:\n{report}\n\
          Restore them; a new name may be added beside the old one. Do not edit the snapshots."
     );
+
     if let Ok(release) = std::env::var("FARAD_PIN_INTERFACE") {
         return pin(&release, &added);
     }
+
     for (area, _) in &current {
         let is_pinned = snapshots.iter().any(|file| file.ends_with(&format!("/{area}.txt")));
         assert!(is_pinned, "{SNAPSHOTS} has no snapshot of {area}");
@@ -95,6 +99,7 @@ fn removals_and_changed_types_break_a_snapshot_and_additions_do_not() {
     let pinned = released.into_iter().collect::<Vec<_>>().join("\n");
     let extended = facts(serde_json::json!({"id": "b", "link": {}, "items": [{"size": 2.5, "new": true}]}));
     assert_eq!(broken(&pinned, &extended), [""; 0]);
+
     let changed = facts(serde_json::json!({"id": 1, "links": {}, "items": [{}]}));
     assert_eq!(
         broken(&pinned, &changed),

@@ -117,6 +117,7 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
     let collectors = ["disable-defaults", "cpu", "meminfo", "filesystem", "filesystem.fs-types-exclude=^$"];
     let mut arguments: Vec<String> = collectors.iter().map(|name| format!("--collector.{name}")).collect();
     arguments.push(format!("--web.listen-address={target}"));
+
     let Some(exporter) = start("prometheus-node-exporter", "prometheus-node-exporter", &arguments) else {
         return;
     };
@@ -125,25 +126,30 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
          scrape-timeout = '1s'\ndiscoverer-service = 'static-discovery'\ndiscoverer-id = 's'\n\
          [[static-discovery]]\nenabled = true\nid = 's'\ntargets = ['{target}']\n"
     ));
+
     let server = site.start();
     site.kapacitor(&["library", "install", "node-exporter"]);
     let log =
         json!({"topic": "alerts", "id": "log", "kind": "log", "options": {"path": site.path("alerts.log")}});
     site.kapacitor(&["define-topic-handler", &site.save("log.yaml", &log.to_string())]);
+
     for row in ["cpu", "memory", "disk"] {
         site.kapacitor(&["table", "set", "thresholds", row, "warn=-1000"]);
     }
+
     // The root of a container is an overlay.
     set_var(&site, &server, "node-disk", "ignored_types", json!({"type": "regex", "value": "^$"}));
     let tasks = ["node-cpu", "node-disk", "node-memory", "target-down"];
     tasks
         .iter()
         .for_each(|id| set_var(&site, &server, id, "pending", json!({"type": "duration", "value": "0s"})));
+
     let has_message =
         |part: &str| std::fs::read_to_string(site.path("alerts.log")).unwrap_or_default().contains(part);
     for part in ["CPU usage on", "Memory usage on", "\"/ on"] {
         until(part, || has_message(&format!("{part} {target} is ")));
     }
+
     for id in ["node-cpu", "node-disk", "node-disk-forecast", "node-inodes", "node-memory"] {
         let shown = task(&server, id);
         let problems = [&shown["error"], &shown["warnings"], &shown["node-errors"]];
@@ -152,6 +158,7 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
             "{id}: {problems:?}"
         );
     }
+
     drop(exporter);
     until("the dead target", || has_message(&format!("{target} cannot be scraped")));
 }
@@ -167,12 +174,14 @@ fn forgetting_a_host_spares_the_others_of_a_wider_group() {
     until("the alert", || {
         server.request("GET", "/kapacitor/v1/alerts?match=host%3Dold", "").body.contains("m:dc=eu")
     });
+
     let retired = server.request(
         "POST",
         "/kapacitor/v1/alerts/resolve",
         r#"{"matchers": ["host=old"], "forget": true}"#,
     );
     assert!(retired.body.contains("m:dc=eu"), "{}", retired.body);
+
     until("the host to be forgotten", || !server.endpoint("t", "hosts").contains("old"));
     assert!(server.endpoint("t", "hosts").contains("other"));
 }

@@ -24,10 +24,12 @@ fn tracked_files() -> Vec<(PathBuf, String)> {
         test_support::skip("not a Git checkout");
         return Vec::new();
     }
+
     // The checkout may belong to another user, as in a container.
     let arguments = ["-c", "safe.directory=*", "ls-files", "-z"];
     let output = Command::new("git").args(arguments).current_dir(root()).output().expect("git runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
     let names = String::from_utf8(output.stdout).expect("UTF-8 file names");
     let read = |name: &str| Some((PathBuf::from(name), fs::read_to_string(root().join(name)).ok()?));
     let files: Vec<_> = names.split_terminator('\0').filter_map(read).collect();
@@ -65,6 +67,7 @@ fn prose(page: &str) -> String {
 fn anchors(page: &str) -> BTreeSet<String> {
     static HEADING: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^#{1,6} +(.+)$"));
     static OMITTED: LazyLock<Regex> = LazyLock::new(|| regex(r"\]\([^)]*\)|[^\w -]"));
+
     let mut anchors = BTreeSet::new();
     for heading in HEADING.captures_iter(&prose(page)) {
         let slug = OMITTED.replace_all(heading[1].trim(), "").to_lowercase().replace(' ', "-");
@@ -83,9 +86,12 @@ fn links(page: &str) -> Vec<(usize, String)> {
     // Code spans are matched only to skip the text in them.
     static LINK: LazyLock<Regex> =
         LazyLock::new(|| regex(r"``.*?``|`[^`]*`|\]\(([^)\s]+)[^)]*\)|(?m)^\[[^\]^]+\]: +(\S+)"));
+
     static ABSOLUTE: LazyLock<Regex> = LazyLock::new(|| regex("^[a-z]+:"));
+
     let mut links = Vec::new();
     let mut first_line = 1;
+
     // An unmatched backtick must not hide links in later paragraphs.
     for paragraph in prose(page).split_inclusive("\n\n") {
         let targets = LINK.captures_iter(paragraph).filter_map(|found| found.get(1).or(found.get(2)));
@@ -151,6 +157,7 @@ fn broken_links_are_reported() {
         ```\n# Comment\n[e](fenced.md)\n```\n    [f](indented.md)\n\n\
         ![g](gone.png) [`h`](page.md#comment)\n\n[i]: gone.md\n";
     fs::write(&path, page).expect("the page is written");
+
     assert_eq!(
         broken(Path::new("page.md"), &path, links(page)),
         "page.md:11: gone.png: no such file\n\

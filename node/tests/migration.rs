@@ -58,10 +58,12 @@ fn the_config_command_reports_a_file_that_would_not_start() {
         ("[cluster]\nshards = 2000", "cluster.shards"),
         ("[logging]\nfile = '/dev/null/kapacitor.log'", "/dev/null is not a directory"),
     ];
+
     for (more, error) in sections.into_iter().chain(others.map(|(more, error)| (more.to_owned(), error))) {
         site.configure(&more);
         let refused = site.fails(&["config", "-strict"], &[]);
         assert!(!refused.success && refused.stderr.contains(error), "{more}: {refused:?}");
+
         // The InfluxDB section also lacks its key.
         let only_lacks_a_file = more.contains("/nowhere/") && !more.contains("[[influxdb]]");
         let printed = site.fails(&["config"], &[]);
@@ -118,13 +120,16 @@ fn a_batch_template_without_defaults_is_loaded_and_imported() {
     let database = site.path("kapacitor.db");
     fs::create_dir_all(dir.join("templates")).unwrap();
     fs::write(dir.join("templates/loaded.tick"), script).unwrap();
+
     let stored = ("/templates/data/imported".to_owned(), value(template("imported", script)));
     let buckets = vec![("task_store".to_owned(), Item::Bucket(vec![stored]))];
     fs::write(&database, kapacitor_db::database(buckets, 2)).unwrap();
     site.configure(&format!("[load]\nenabled = true\ndir = {dir:?}\n"));
+
     let server = site.start();
     let (code, out) = crate::moving::kapacitorctl(&site, &["import", database.to_str().unwrap()]);
     assert_eq!(code, 0, "{out}");
+
     until("the load", || site.log().contains("loaded the load directory"));
     for id in ["loaded", "imported"] {
         assert_eq!(get(&server, &format!("templates/{id}"))["type"], "batch", "{id}");
@@ -140,9 +145,11 @@ fn tasks_keep_their_database_when_the_template_no_longer_names_it() {
     let with_dbrp = json!({"id": "t", "script": format!("dbrp \"db\".\"rp\"\n{script}")});
     assert!(post(&server, "templates", with_dbrp).0 < 300);
     assert!(post(&server, "tasks", json!({"id": "a", "template-id": "t", "status": "enabled"})).0 < 300);
+
     let changed =
         server.request("PATCH", "/kapacitor/v1/templates/t", &json!({"script": script}).to_string());
     assert_eq!(changed.status, 200, "{}", changed.body);
+
     let task = get(&server, "tasks/a");
     assert_eq!((&task["dbrps"], &task["executing"]), (&json!([{"db": "db", "rp": "rp"}]), &json!(true)));
     server.terminate();
@@ -156,6 +163,7 @@ fn a_point_counts_once_in_a_task_that_names_its_database_twice() {
     let script = "stream|from()|stateCount(lambda: TRUE)|httpOut('out')";
     let task = json!({"id": "t", "status": "enabled", "dbrps": [dbrp, dbrp], "script": script});
     assert!(post(&server, "tasks", task).0 < 300);
+
     server.write("db", "rp", "m v=10 1\nm v=20 2");
     let last = || get(&server, "tasks/t/out")["series"][0]["values"][0].clone();
     until("the second point", || last()[2] == 20);
@@ -170,6 +178,7 @@ fn a_template_and_its_tasks_change_together_in_the_load_directory() {
     for kind in ["templates", "tasks"] {
         fs::create_dir_all(dir.join(kind)).unwrap();
     }
+
     site.configure(&format!("[load]\nenabled = true\ndir = {dir:?}\n"));
     // The variable changes its name, then its type. Finally a task goes that could not follow, and another comes.
     let versions = [
@@ -178,6 +187,7 @@ fn a_template_and_its_tasks_change_together_in_the_load_directory() {
         ("b", "float", "3.5", "t u"),
         ("c", "int", "4", "t v"),
     ];
+
     let put = |(name, kind, value, tasks): (&str, &str, &str, &str)| {
         let script = format!(
             "dbrp \"db\".\"rp\"\nvar {name} {kind}\nstream|from()|eval(lambda: {name}).as('x')|httpOut('out')"
@@ -190,14 +200,17 @@ fn a_template_and_its_tasks_change_together_in_the_load_directory() {
         }
     };
     put(versions[0]);
+
     let server = site.start();
     for (loads, version) in (1..).zip(versions) {
         if loads > 1 {
             put(version);
             server.signal(libc::SIGHUP);
         }
+
         until("the load", || site.log().matches("loaded the load directory").count() == loads);
         assert!(!site.log().contains("cannot load a file"), "{}", site.log());
+
         server.write("db", "rp", &format!("m v=1 {loads}"));
         for task in version.3.split(' ') {
             let value =
@@ -217,13 +230,16 @@ fn a_task_that_fails_on_every_point_says_so_without_filling_the_log() {
         ("eval", "eval2", "stream|from()|eval(lambda: \"load\" * 2.0).as('x')"),
         ("filter", "from1", "stream|from().where(lambda: \"load\" > 1.0)|httpOut('out')"),
     ];
+
     for (id, _, script) in scripts {
         assert!(define(&server, id, "enabled", script).0 < 300);
     }
+
     let writes = 50;
     for time in 0..writes {
         server.write("db", "rp", &format!("system uptime=1i {time}"));
     }
+
     for (id, node, _) in scripts {
         let task = || get(&server, &format!("tasks/{id}"));
         until("all errors", || task()["stats"]["node-stats"][node]["errors"] == writes);
@@ -234,11 +250,14 @@ fn a_task_that_fails_on_every_point_says_so_without_filling_the_log() {
             "{error}"
         );
         assert_eq!(task["executing"], true);
+
         let lines = || site.log().matches(&format!("task={id} node={node} err=")).count();
         until("the log line", || lines() > 0);
+
         // Intervals double from 10 seconds, so ten lines would take most of an hour.
         assert!(lines() < 10, "{}", site.log());
     }
+
     server.write("db", "rp", "system load=2 100");
     for (id, ..) in scripts {
         until("the task to work", || get(&server, &format!("tasks/{id}"))["error"] == "");
@@ -307,6 +326,7 @@ fn scripts_and_sideload_files_can_mention_people_but_points_cannot() {
     site.configure(&format!("[[slack]]\nenabled = true\ndefault = true\nurl = '{}'\n", slack.url()));
     fs::create_dir(site.path("owners")).unwrap();
     fs::write(site.path("owners/all.yml"), "owner: <@U1>\nmuted: yes\ncountry: NO\n").unwrap();
+
     let load = format!("|sideload().source('file://{}').order('all.yml')", site.path("owners").display());
     let server = site.start();
     for (number, (nodes, message, _)) in MENTIONS.iter().enumerate() {
@@ -318,6 +338,7 @@ fn scripts_and_sideload_files_can_mention_people_but_points_cannot() {
         let (status, body) = define(&server, &format!("t{number}"), "enabled", &script);
         assert_eq!(status, 200, "{script}: {body}");
     }
+
     let point = |second| format!("m,owner=<@U2>,same=<@U1> v={second},note=\"<@U3>\" {second}\n");
     server.write("db", "rp", &(1..=4).map(point).collect::<String>());
     for (number, (nodes, message, expected)) in MENTIONS.into_iter().enumerate() {

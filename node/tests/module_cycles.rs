@@ -34,6 +34,7 @@ fn skipped_len(code: &str) -> Option<usize> {
     {
         return Some(through(code.len() - text.len(), &format!("\"{hashes}")));
     }
+
     let mut chars = code.chars();
     match (chars.next()?, chars.next()?, chars.next()) {
         ('/', '/', _) => Some(through(2, "\n")),
@@ -62,6 +63,7 @@ fn tokens(text: &str) -> Vec<String> {
             code.extend([line, "\n"]);
         }
     }
+
     let mut tokens = Vec::new();
     let mut rest = code.trim_start();
     while let Some(first) = rest.chars().next() {
@@ -89,9 +91,11 @@ fn use_tree(tokens: &mut &[String], mut path: Segments) -> Vec<(String, Segments
             tokens.split_off_first();
             break;
         }
+
         if token != "self" || path.is_empty() {
             path.push(token.clone());
         }
+
         match *tokens {
             [next, rest @ ..] if next == "::" => *tokens = rest,
             [next, alias, rest @ ..] if next == "as" => {
@@ -118,6 +122,7 @@ fn load(name: &[String], source: &dyn Fn(&str) -> String, modules: &mut Modules)
         if is_use || second != "::" {
             rest = &rest[1..];
         }
+
         if is_use || second == "::" {
             for (alias, path) in use_tree(&mut rest, Vec::new()) {
                 module.imports.extend(is_use.then(|| (alias, path.clone())));
@@ -125,6 +130,7 @@ fn load(name: &[String], source: &dyn Fn(&str) -> String, modules: &mut Modules)
             }
         }
     }
+
     modules.insert(name.to_vec(), module);
 }
 
@@ -164,18 +170,21 @@ fn cycles(source: &dyn Fn(&str) -> String) -> Vec<String> {
             }
         }
     }
+
     let mut reaches: BTreeSet<(&String, &String)> = edges.keys().map(|(from, to)| (from, to)).collect();
     for via in edges.keys().map(|(from, _)| from).collect::<BTreeSet<_>>() {
         let before: Vec<_> = reaches.iter().filter(|pair| pair.1 == via).map(|pair| pair.0).collect();
         let after: Vec<_> = reaches.iter().filter(|pair| pair.0 == via).map(|pair| pair.1).collect();
         reaches.extend(before.iter().flat_map(|from| after.iter().map(move |to| (*from, *to))));
     }
+
     let mut found: BTreeMap<String, String> = BTreeMap::new();
     for ((from, to), import) in edges.iter().filter(|((from, to), _)| reaches.contains(&(to, from))) {
         let members = reaches.iter().filter(|&&(a, b)| a == from && reaches.contains(&(b, a)));
         let members: Vec<&str> = members.map(|pair| pair.1.as_str()).collect();
         found.entry(members.join(", ")).or_default().push_str(&format!("\n  {from} -> {to}: {import}"));
     }
+
     found.into_iter().map(|(members, edges)| format!("cycle of {members}{edges}")).collect()
 }
 
@@ -199,6 +208,7 @@ fn the_check_finds_cycles_and_ignores_what_is_not_a_dependency() {
         ("b.rs", "use crate::Renamed;\n"),
         ("c.rs", "// crate::a\nconst S: &str = \"\\\" crate::a\";\n#[cfg(test)]\nuse crate::a;\n"),
     ]);
+
     let expected = [
         "cycle of a, b\n  a -> b: a/x.rs uses crate::b\n  b -> a: b.rs uses crate::Renamed",
         "cycle of a::x, a::y\n  a::x -> a::y: a/x.rs uses super::Y\n  a::y -> a::x: a/y.rs uses super::x::g",

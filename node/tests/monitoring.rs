@@ -14,10 +14,12 @@ fn promtool(arguments: &[&str], input: &str) -> Option<(bool, String)> {
     if !test_support::has_program("prometheus", "promtool", &["--version"]) {
         return None;
     }
+
     let mut stdin = tempfile::tempfile().expect("a file");
     stdin.write_all(input.as_bytes()).and_then(|()| stdin.rewind()).expect("written");
     let mut command = Command::new("promtool");
     command.args(arguments).current_dir(source::path("deploy/monitoring")).stdin(stdin);
+
     let output = command.output().expect("promtool runs");
     Some((
         output.status.success(),
@@ -62,6 +64,7 @@ fn the_rules_and_the_dashboard_query_only_current_metrics() {
     for [name, _] in deprecated() {
         current.remove(&name);
     }
+
     for file in [RULES, DASHBOARD] {
         let names = source::captures::<1>(r"\b((?:farad|process)_\w+)", &source::read(file));
         assert!(!names.is_empty(), "{file} queries nothing");
@@ -76,6 +79,7 @@ fn the_queries_of_the_dashboard_parse() {
     let panels =
         dashboard["panels"].as_array().expect("panels").iter().filter(|panel| panel["type"] != "row");
     let targets = panels.flat_map(|panel| panel["targets"].as_array().expect("queries"));
+
     // promtool parses expressions only as part of rules. Grafana's other variables are inside string literals.
     let rule = |(number, target): (usize, &Value)| {
         let expression = target["expr"].as_str().expect("an expression").replace("$__rate_interval", "5m");
@@ -83,6 +87,7 @@ fn the_queries_of_the_dashboard_parse() {
     };
     let rules: Vec<Value> = targets.enumerate().map(rule).collect();
     assert!(!rules.is_empty(), "the dashboard has no queries");
+
     let file = json!({"groups": [{"name": "dashboard", "rules": rules}]}).to_string();
     let Some((success, report)) = promtool(&["check", "rules", "/dev/stdin"], &file) else { return };
     assert!(success && report.contains(&format!(" {} rules found", rules.len())), "{report}");

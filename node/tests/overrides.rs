@@ -67,14 +67,18 @@ fn a_server_can_start_without_overrides() {
         let test: Value = serde_json::from_str(&answer.body).expect("JSON");
         test["options"]["channel"].clone()
     };
+
     let server = site.start();
     change(&server, "slack/", &json!({"set": {"channel": "#a"}}));
     assert_eq!(channel(&server), "#a");
+
     server.terminate();
     let server = site.start_in(&[("KAPACITOR_SKIP_CONFIG_OVERRIDES", "true")], &[]);
     assert_eq!(channel(&server), "");
+
     change(&server, "slack/", &json!({"set": {"username": "u"}}));
     assert_eq!(channel(&server), "#a", "as in Kapacitor, a change applies them all");
+
     server.terminate();
     assert_eq!(channel(&site.start()), "#a");
 }

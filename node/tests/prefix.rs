@@ -27,6 +27,7 @@ fn redirects_cookies_links_and_the_client_stay_below_the_prefix() {
     site.configure(
         "auth-enabled = true\n[auth]\nadmin-password = 'secret'\nbcrypt-cost = 4\n[farad]\nexternal-url = 'http://localhost/kapacitor/'\n",
     );
+
     let _server = site.start();
     let script = site.save(
         "t.tick",
@@ -37,16 +38,20 @@ fn redirects_cookies_links_and_the_client_stay_below_the_prefix() {
         site.try_kapacitor(&[&["-url", &url], arguments].concat())
     };
     until("the definition", || client("/kapacitor", &["define", "t", "-tick", &script]).success);
+
     for path in ["", "/kapacitor/v1", "/no/prefix"] {
         assert!(client(path, &["list", "tasks"]).stdout.contains("\nt "), "{path}");
     }
+
     for sent in ["", "/kapacitor"] {
         assert_eq!(
             header(&exchange(&site, &format!("GET {sent}/"), "", ""), "location"),
             "/kapacitor/console"
         );
+
         let refused = exchange(&site, &format!("GET {sent}/console/tasks"), "", "");
         assert_eq!(header(&refused, "location"), "/kapacitor/console/login?back=%2Fconsole%2Ftasks");
+
         let login = exchange(
             &site,
             &format!("POST {sent}/console/login"),
@@ -54,8 +59,10 @@ fn redirects_cookies_links_and_the_client_stay_below_the_prefix() {
             "name=admin&password=secret&back=%2Fconsole%2Ftasks",
         );
         assert_eq!(header(&login, "location"), "/kapacitor/console/tasks", "{login}");
+
         let (cookie, attributes) = header(&login, "set-cookie").split_once("; ").expect("a cookie");
         assert!(attributes.starts_with("Path=/kapacitor/"), "{attributes}");
+
         for page in [
             "",
             "/tasks",

@@ -15,14 +15,17 @@ fn missing(files: &[&str], environment: &[(&str, &str)]) -> String {
         fs::create_dir_all(path.parent().expect("it lies in a folder")).expect("the folder can be made");
         fs::write(path, "").expect("the file can be written");
     }
+
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/ci/prerequisites.sh");
     let mut command = Command::new("/bin/sh");
     command.arg(script).arg("missing").arg(machine.path());
+
     // Stands in for the compiler, because every machine has it.
     command.env("CXX", "sh").env_remove("LIBCLANG_PATH");
     for (name, value) in environment {
         command.env(name, value.replace("ROOT", &machine.path().display().to_string()));
     }
+
     let output = command.output().expect("the script can be run");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()

@@ -19,16 +19,19 @@ fn check(name: &str, mut directive: impl FnMut(&str, &str) -> String) {
     let mut parts = text.split("<% ");
     let mut page = format!("<!-- Generated from {template} and the code. Do not edit. -->\n\n");
     page.push_str(parts.next().unwrap_or_default());
+
     for part in parts {
         let (call, prose) = part.split_once(" %>").expect("the end of a directive");
         let (name, arguments) = call.split_once(' ').unwrap_or((call, ""));
         page.push_str(directive(name, arguments).trim_end());
         page.push_str(prose);
     }
+
     let path = format!("docs/reference/{name}.md");
     if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
         return std::fs::write(source::path(&path), page).expect("written");
     }
+
     let written = source::read(&path);
     let diff = similar::TextDiff::from_lines(&written, &page);
     assert!(

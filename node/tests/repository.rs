@@ -54,6 +54,7 @@ fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
             found.push(path);
         }
     }
+
     found.sort();
     found
 }
@@ -87,9 +88,11 @@ fn every_package_uses_only_what_stands_upstream() {
             // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
             let is_backend =
                 *package == "engine" && ["farad-insight", "farad-jobs", "farad-listeners"].contains(&&*name);
+
             // The tests of `alerting` apply commands to a catalog, also across the upgrade from a frozen version.
             let is_upgrade = ["alerting", "catalog"].contains(package)
                 && ["farad-catalog", "farad-frozen"].contains(&&*name);
+
             // The tests of `api` cover the console too.
             let is_console = *package == "api" && name == "farad-console-routes";
             let for_tests = table == "dev-dependencies"
@@ -97,6 +100,7 @@ fn every_package_uses_only_what_stands_upstream() {
                     || is_backend
                     || is_upgrade
                     || is_console);
+
             if own.is_some_and(|place| place.is_none_or(|place| place >= at)) && !for_tests {
                 wrong.push(format!("{package} must not use {name}: it is not upstream of it"));
             }
@@ -108,6 +112,7 @@ fn every_package_uses_only_what_stands_upstream() {
             }
         }
     }
+
     // Besides the crates: proto, cli and node.
     let present = ["crates", "testing"].map(|dir| files(&root().join(dir), "Cargo.toml")).concat().len() + 3;
     assert_eq!(packages.len(), present, "a package is missing in DATA_FLOW");
@@ -174,6 +179,7 @@ fn impurities(code: &str) -> Vec<&'static str> {
             grouped.iter().any(|g| g.split(['{', '}', ',', ':']).any(|part| part == module))
         })
     };
+
     let starts_word = |at: usize| !code[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_');
     let named = |word: &str| code.match_indices(word).any(|(at, _)| starts_word(at));
     IMPURE.split(' ').filter(|word| named(word) || in_group(word)).collect()
@@ -228,16 +234,19 @@ fn every_node_has_a_case_file() {
             (path.file_stem().unwrap_or_default().to_string_lossy().replace(['-', '_'], ""), read(&path))
         })
         .collect();
+
     // A page may cover a family, as state.md and influxql-*.md do, and a node may have several pages, such as
     // alert-levels.md.
     let tells_of = |stem: &str, name: &str| {
         name.starts_with(stem) || stem.starts_with(name) || stem.starts_with("influxql")
     };
+
     let missing = pipeline::nodes::all().filter(|kind| {
         let name = kind.name.to_lowercase();
         let call = format!("|{}(", kind.name);
         !cases.iter().any(|(stem, text)| tells_of(stem, &name) && text.contains(&call))
     });
+
     let missing: Vec<String> = missing
         .map(|kind| format!("|{}() has no case file in crates/tasks/pipeline/cases", kind.name))
         .collect();
@@ -277,15 +286,18 @@ fn the_repository_has_no_binary_and_no_large_files() {
     ] {
         assert_eq!(unfit(name, contents), expected, "{name}");
     }
+
     // A copy without its history tracks nothing.
     if !root().join(".git").exists() {
         return;
     }
+
     // The repository may belong to another user, as in a container or with sudo.
     let arguments = ["-c", "safe.directory=*", "ls-files", "-z"];
     let listed = Command::new("git").args(arguments).current_dir(root()).output();
     let listed = listed.expect("git lists the tracked files");
     assert!(listed.status.success(), "git ls-files: {}", String::from_utf8_lossy(&listed.stderr));
+
     let names = String::from_utf8(listed.stdout).expect("names are UTF-8");
     let mut wrong = Vec::new();
     for name in names.split_terminator('\0') {

@@ -31,16 +31,19 @@ fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
     let site = Site::new();
     let server = site.start();
     let good = TREE.replace("URL", "http://127.0.0.1:1");
+
     // As an editor on Windows saves it.
     site.kapacitor(&[
         "routes",
         "apply",
         &site.save("good.yml", &format!("\u{feff}{}", good.replace('\n', "\r\n"))),
     ]);
+
     let bad =
         good.replace("receiver: db", "receiver: dba") + "        colour: red\n    pigeon_configs: [{}]\n";
     let ran = site.try_kapacitor(&["routes", "apply", &site.save("bad.yml", &bad)]);
     assert!(!ran.success);
+
     for part in [
         "line 8: route.routes.0.receiver: \"dba\"",
         "line 14: receivers.1.webhook_configs.0.colour",
@@ -48,6 +51,7 @@ fn a_wrong_file_is_refused_with_lines_and_the_tree_stays() {
     ] {
         assert!(ran.stderr.contains(part), "{part}: {}", ran.stderr);
     }
+
     let refused = server.request("PUT", "/kapacitor/v1/alerts/routes", r#"{"config":{"route":{}}}"#);
     assert_eq!(refused.status, 400, "{}", refused.body);
     assert_eq!(site.kapacitor(&["routes", "test", "host=db1"]), "db\n");
@@ -58,9 +62,11 @@ fn an_export_has_no_secrets_and_applies_without_a_change() {
     let site = Site::new();
     let _server = site.start();
     site.save("in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
+
     let [source, exported] = ["in", "out"].map(|name| site.path(name).display().to_string());
     site.kapacitor(&["apply", "-yes", "-f", &source]);
     site.kapacitor(&["export", &exported]);
+
     let file = format!("{exported}/routes/alertmanager.yml");
     let shown = [std::fs::read_to_string(&file).expect("exported"), site.kapacitor(&["routes", "show"])];
     assert!(shown.iter().all(|text| text.contains("(hidden)") && !text.contains("s3cret")), "{shown:?}");
@@ -80,6 +86,7 @@ fn apply_omits_only_the_warning_about_a_tree_that_it_creates() {
         ran.stderr
     };
     assert!(apply("first").contains("no routing tree"));
+
     site.save("in/routes/alertmanager.yml", &TREE.replace("URL", "http://127.0.0.1:1"));
     assert!(!apply("second").contains("no routing tree"));
 }
@@ -91,12 +98,14 @@ fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
     site.save("load/routes/alertmanager.yml", &TREE.replace("URL", &receiver.url()));
     site.save("load/handlers/tree.yaml", "{id: tree, topic: alerts, kind: route}");
     site.configure(&format!("[load]\nenabled = true\ndir = {:?}\n", site.path("load")));
+
     let server = site.start();
     site.kapacitor(&["library", "install", "-yes", "telegraf"]);
     let write = |server: &crate::support::Server, time: u32| {
         let point = |host| format!("mem,host={host} available_percent=20 {time}\n");
         server.write("telegraf", "autogen", &["db1", "db2"].map(point).concat());
     };
+
     site.kapacitor(&["table", "set", "thresholds", "memory/db1", "warn=50", "crit=75"]);
     until("the table to apply", || {
         write(&server, 1000);
@@ -104,6 +113,7 @@ fn the_telegraf_rules_use_the_table_and_the_tree_of_the_load_directory() {
     });
     site.kapacitor(&["table", "set", "thresholds", "memory/other", "warn=1"]);
     server.kill();
+
     let server = site.start();
     write(&server, 1300);
     let first = until("the notification", || bodies(&receiver, "/s3cret").first().cloned());
@@ -121,6 +131,7 @@ fn a_rule_test_names_the_routed_receiver() {
         "a.tick",
         "dbrp \"d\".\"r\"\nstream|from().groupBy('host')|alert().crit(lambda: TRUE).topic('t')",
     );
+
     let passes = |to: &str| {
         let test = format!(
             "{{name: n, input: 'm,host=db1 v=1 0s', until: 1m, expect: {{deliveries: [{{to: {to}}}]}}}}"

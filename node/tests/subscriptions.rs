@@ -71,6 +71,7 @@ fn assert_delivered_once(influxd: &Influxd, servers: &[&Server], measurement: &s
         influxd.write("db", &format!("{marker} v=1"));
         servers.iter().all(|server| received(server, &marker) > 0)
     });
+
     for written in 1..=20 {
         influxd.write("db", &format!("{measurement} v=1"));
         for server in servers {
@@ -158,6 +159,7 @@ fn an_address_that_serves_only_influxdb_is_healthy_once_it_delivers() {
     });
     let site = Site::new();
     let server = subscriber(&site, "new", &influxd, proxy.address().port());
+
     until("a point", || {
         influxd.write("db", "m v=1");
         proxy.requests().iter().any(|request| request.method() == "POST")
@@ -201,17 +203,20 @@ fn points_reach_members_whose_hostnames_do_not_resolve() {
         let site = &sites[number];
         // Every site starts with the same ids.
         std::fs::remove_dir_all(site.data()).expect("removed");
+
         // The third member shares the address of the second, as behind a load balancer.
         let http_port = if number == 2 { sites[1].port() } else { 0 };
         let own = &gossip[number];
         let rpc = free_port();
         let url = &influxd.url;
+
         site.configure(&format!(
             "[cluster]\nenabled = true\nbind-address = '{own}'\npeers = {gossip:?}\nbootstrap-expect = 3\nshards = 2\n\
              shared-secret = '0f7b1c9d2e8a4536b7c8d9e0f1a2b3c4'\n[rpc]\nbind-address = '127.0.0.1:{rpc}'\n\
              [[influxdb]]\nurls = ['{url}']\nkapacitor-hostname = '127.0.0.1'\nhttp-port = {http_port}\n\
              subscriptions-sync-interval = '1h'\n[influxdb.subscriptions]\ndb = ['autogen']\n"
         ));
+
         // A member advertises its hostname only if its bind address has no host.
         let hostname = format!("member-{number}.invalid");
         let bind = format!(":{}", site.port());
@@ -240,11 +245,14 @@ fn one_command_drops_only_the_servers_own_subscription() {
     let Some(influxd) = influxd_with_database() else { return };
     let site = Site::new();
     create_subscription(&influxd, "kapacitor-old", free_port());
+
     let server = subscriber(&site, "new", &influxd, site.port());
     assert_eq!(names(&influxd), ["kapacitor-old", "kapacitor-new"]);
+
     let (code, out) = crate::moving::kapacitorctl(&site, &["unsubscribe"]);
     assert_eq!((code, names(&influxd)), (0, vec!["kapacitor-old".to_owned()]), "{out}");
     assert!(server.request("GET", "/kapacitor/v1/cluster", "").body.contains("kapacitorctl unsubscribe"));
+
     synchronize(&server);
     assert_eq!(names(&influxd).len(), 2);
 }

@@ -167,6 +167,7 @@ fn a_live_server_ignores_the_flag() {
     let server = site.start();
     define(&server, "t", &threshold(&receiver.url(), "m", 5));
     server.terminate();
+
     let server = site.start_with(&["-trial"]);
     define(&server, "other", "stream|from().measurement('other')");
     server.write("db", "rp", "m,host=a v=9");
@@ -247,6 +248,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
         ("window", r#"window().period(20s).every(2s)|sum('v')|alert().crit(lambda: "sum" > 150)"#),
         ("points", r#"window().periodCount(20).everyCount(2)|sum('v')|alert().crit(lambda: "sum" > 150)"#),
     ];
+
     for (name, nodes) in tasks {
         let state = json!({"level": "CRITICAL", "time": "1970-01-01T00:01:00Z"});
         let events = ["bad", "good"].map(|host| json!({"id": format!("{name} {host}"), "state": state}));
@@ -258,6 +260,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
         );
         define(&server, name, &format!("stream|from().measurement('m').groupBy('host')|{nodes}{alert}"));
     }
+
     let write = |server: &Server, times: std::ops::Range<u32>, bad: u32| {
         for time in times {
             server.write("db", "rp", &format!("m,host=bad v={bad} {time}\nm,host=good v=1 {time}"))
@@ -268,6 +271,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
     until("the tags and tasks of the imported alerts", || {
         get(&server, "/alerts?match=host%3Dbad&match=task%3D~.%2B")["total"] == 4
     });
+
     // The warm-up is part of the checkpoint.
     server.terminate();
     let server = site.start();
@@ -275,6 +279,7 @@ fn an_imported_alert_recovers_only_on_evidence() {
     receives(&receiver, &["count good", "duration good", "points good", "window good"].map(|id| (id, "OK")));
     write(&server, 130..140, 0);
     until("all recoveries", || received(&receiver).len() == 8);
+
     let times: Vec<Value> = receiver.requests().iter().map(Request::json).collect();
     let of_bad = times.iter().filter(|event| event["id"].as_str().is_some_and(|id| id.ends_with("bad")));
     assert!(

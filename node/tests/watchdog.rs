@@ -121,6 +121,7 @@ fn a_silent_subscription_fires_until_points_arrive() {
     let (_site, server, operator) =
         monitored(&FAST.replace("enabled = false", &format!("urls = ['{}']", influxdb.server.url())));
     enable_task(&server, "cpu", "stream|from()|httpOut('last')");
+
     let id = "subscription-silent:database=db,retention_policy=rp";
     operator.expect(id, &["WARNING"]);
     until("the alert to be resolved", || {
@@ -142,6 +143,7 @@ fn refused_series_fire_and_are_resolved() {
         assert!(response.status == 204 || is_partial, "{}", response.body);
         is_partial && !operator.server.requests().is_empty()
     });
+
     assert!(server.request("GET", "/health", "").body.contains("refuses new series of database db"));
     operator.expect("series-refused:database=db", RESOLVED);
 }

@@ -14,6 +14,7 @@ pub fn split(list: &str) -> Vec<&str> {
         urls.push(list[start..at].trim());
         start = at + 1;
     }
+
     urls.push(list[start..].trim());
     urls
 }
@@ -46,12 +47,14 @@ fn parse(text: &str) -> Result<Url, ClientError> {
             format!("cannot use {text:?} as a URL: {error}; write it as http://host:port")
         })
     })?;
+
     if !matches!(url.scheme(), "http" | "https") {
         return Err(ClientError::Url(format!(
             "Unsupported protocol scheme: {}, your address must start with http:// or https://",
             url.scheme()
         )));
     }
+
     url.set_query(None);
     url.set_fragment(None);
     Ok(url)

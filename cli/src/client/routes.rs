@@ -94,6 +94,7 @@ impl Client {
         if reset {
             url.set_query(Some("reset=true"));
         }
+
         match self.answer(self.http.post(url)) {
             Ok(answer) => {
                 let reloaded: Reloaded =

@@ -77,12 +77,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         return explain::run(session, id);
     }
+
     if given.on("pending") {
         return pending::run(session, &given);
     }
     if given.on("history") {
         return history(session, &given);
     }
+
     let mut query = vec![("min-level", given.text("level")), ("limit", given.text("limit"))];
     query.retain(|(_, value)| !value.is_empty());
     query.extend(given.rest.iter().map(|matcher| ("match", matcher.as_str())));
@@ -90,16 +92,19 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let found = session.client.json(&format!("{BASE}/alerts"), &query)?;
         return session.print(&found);
     }
+
     let found = session.client.alerts(&query)?;
     let id = 1 + widest(2, found.alerts.iter().map(|alert| alert.id.as_str()));
     let duration = 1 + widest(8, found.alerts.iter().map(|alert| alert.duration.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
+
     writeln!(
         out,
         "{:<id$}{:<9}{:<23}{:<duration$}{:<13}Message",
         "ID", "Level", "Date", "Duration", "State"
     )?;
+
     for alert in &found.alerts {
         let date = go::rfc822_in(&alert.time, zone);
         writeln!(
@@ -111,10 +116,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             state(alert),
             alert.message
         )?;
+
         for note in notes(alert) {
             writeln!(out, "  {note}")?;
         }
     }
+
     if found.total > found.alerts.len() {
         writeln!(out, "{} more: add a matcher, or raise -limit", found.total - found.alerts.len())?;
     }
@@ -129,11 +136,13 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         let found = session.client.json(&format!("{BASE}/alerts/history"), &query)?;
         return session.print(&found);
     }
+
     let found = session.client.alert_history(&query)?;
     let id = 1 + widest(2, found.changes.iter().map(|change| change.id.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
     writeln!(out, "{:<23}{:<id$}{:<9}{:<9}Message", "Date", "ID", "Before", "Level")?;
+
     for change in &found.changes {
         let date = go::rfc822_in(&change.time, zone);
         write!(out, "{date:<23}{:<id$}{:<9}", change.id, change.previous_level)?;
@@ -143,10 +152,12 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
             silence => format!(" (silence {silence})"),
         };
         writeln!(out, "{:<9}{}{kept_by}", change.level, change.message)?;
+
         for one in &change.suppressed {
             writeln!(out, "  {}", not_sent(one))?;
         }
     }
+
     if found.total > found.changes.len() {
         writeln!(out, "{} more: add a matcher, or raise -limit", found.total - found.changes.len())?;
     }

@@ -96,12 +96,14 @@ pub(super) fn apply(
         check(session, &changes)?;
         return if changes.is_empty() { Ok(()) } else { Err(Failure::Differs) };
     }
+
     if changes.is_empty() {
         if mode != Mode::Diff {
             writeln!(session.out, "nothing to change")?;
         }
         return Ok(());
     }
+
     let is_dry_run = mode == Mode::Diff || given.on("dry-run");
     let asks = !given.on("yes") && session.surroundings.is_interactive();
     for change in &changes {
@@ -115,14 +117,17 @@ pub(super) fn apply(
             }
             continue;
         }
+
         let difference = change.difference(session.surroundings.colored_output);
         session.out.write_all(difference.as_bytes())?;
     }
+
     session.out.flush()?;
     check(session, &changes)?;
     if is_dry_run {
         return Err(Failure::Differs);
     }
+
     if asks {
         write!(session.err, "Make these changes? [y/N] ")?;
         session.err.flush()?;
@@ -130,6 +135,7 @@ pub(super) fn apply(
             return Err(Failure::Failed("nothing was changed".to_owned()));
         }
     }
+
     let tables = changes.iter().map(Change::definition).filter(|table| table.kind == What::Table);
     let tables: Vec<String> = tables.map(|table| table.id.clone()).collect();
     make(session, changes)?;
@@ -144,9 +150,11 @@ fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure>
         let found = files::read(path, session.surroundings, &mut ignored);
         files.extend(found.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?);
     }
+
     if given.all("f").next().is_none() {
         return Err(Failure::Arguments("Must specify files with -f".to_owned()));
     }
+
     for (path, why) in ignored {
         tell_warnings(session, &path, &[why])?;
     }
@@ -165,6 +173,7 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
                 None => Ok(new),
             }
         });
+
         tell_warnings(session, &file.path, &warnings)?;
         match read {
             Ok(definition) => definitions.push(definition),
@@ -175,6 +184,7 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
             }
         }
     }
+
     // A new task may alert at once, so its handlers, thresholds and silences come first.
     definitions.sort_by_key(|new| (matches!(new.kind, What::Template | What::Task | What::Flux), new.kind));
     match wrong {
@@ -190,6 +200,7 @@ fn refuse(session: &mut Session<'_>, path: &str, script: Option<&str>, why: &str
     if let Some(name) = template.filter(|name| offline::library::template(name).is_some()) {
         writeln!(session.err, "add it to templates/, or run kapacitor library install {name}")?;
     }
+
     if let Some(script) = script {
         let excerpt = excerpt(session, path, script, why)?;
         session.err.write_all(&excerpt)?;
@@ -211,6 +222,7 @@ fn compare(
             changes.extend(old.map(Change::Delete));
             continue;
         }
+
         // Only the server can tell whether a secret differs.
         if new.kind == What::Routes {
             let checked = session.client.set_routes(&new.request.clone().into(), true)?;
@@ -232,6 +244,7 @@ fn compare(
                 continue;
             }
         }
+
         changes.push(match old {
             // Kapacitor would take the word for the secret.
             Some(old) if old.lacks_secrets() || !new.lacks_secrets() => Change::Update(old, new),
@@ -242,6 +255,7 @@ fn compare(
             _ => Change::Create(new),
         });
     }
+
     let mut deleted = Vec::new();
     let in_files: BTreeSet<What> = known.iter().map(|(kind, _)| *kind).collect();
     for pattern in given.all("prune") {
@@ -252,12 +266,14 @@ fn compare(
             )?;
             continue;
         }
+
         for (kind, id) in server::list(&session.client, pattern)? {
             if known.insert((kind, id.clone())) {
                 deleted.extend(server::find(&session.client, kind, &id)?);
             }
         }
     }
+
     // Tasks go before their templates and handlers.
     deleted.sort_by_key(|old| old.kind != What::Task);
     changes.extend(deleted.into_iter().map(Change::Delete));
@@ -298,9 +314,11 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
         }
         new.push(definition);
     }
+
     if new.is_empty() {
         return Ok(());
     }
+
     let checked = session.client.check(&definitions)?;
     let find = |kind: &str, id: &str| new.iter().find(|new| change::name(new.kind) == kind && new.id == id);
     for found in &checked.refused {
@@ -308,6 +326,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
             refuse(session, &definition.path, definition.script(), &found.error)?;
         }
     }
+
     // The server warns that a route handler lacks the tree which is about to be created.
     let creates_tree =
         changes.iter().any(|change| matches!(change, Change::Create(new) if new.kind == What::Routes));
@@ -319,6 +338,7 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
             tell_warnings(session, &definition.path, std::slice::from_ref(&found.warning))?;
         }
     }
+
     match checked.refused.len() {
         0 => Ok(()),
         wrong => Err(Failure::Failed(format!("files that the server rejects: {wrong}; nothing was changed"))),
@@ -340,9 +360,11 @@ fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failu
                 Err(error) => return Err(error.into()),
             }
         }
+
         if refused.is_empty() {
             return Ok(());
         }
+
         if refused.len() == before {
             for (change, why) in &refused {
                 let definition = change.definition();
@@ -350,6 +372,7 @@ fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failu
             }
             return Err(Failure::Failed(format!("changes that the server rejected: {before}")));
         }
+
         changes = refused.into_iter().map(|(change, _)| change).collect();
     }
 }

@@ -22,10 +22,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [file] = args else {
         return Err(Failure::FailedWithUsage("must provide the path of one file".to_owned()));
     };
+
     // A device or a pipe is written to as it is.
     if fs::metadata(file).is_ok_and(|there| !there.is_file()) {
         return write(session, file, file);
     }
+
     let file = fs::canonicalize(file).map_or_else(|_| file.clone(), |path| path.display().to_string());
     // An earlier backup stays until this one is whole.
     let unfinished = format!("{file}.part");
@@ -39,6 +41,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), Failure> {
     let failed = |error| Failure::Failed(format!("cannot write {file}: {error}"));
     let mut answer = session.client.backup()?;
+
     // Options of handlers may be secret.
     let mut out = OpenOptions::new()
         .write(true)
@@ -47,14 +50,17 @@ fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), 
         .mode(0o600)
         .open(unfinished)
         .map_err(failed)?;
+
     let missing =
         answer.headers().get("x-farad-missing").and_then(|value| value.to_str().ok()).map(str::to_owned);
     answer.copy_to(&mut out).map_err(|error| {
         Failure::Failed(format!("the backup did not complete: {error}; check the server's log and try again"))
     })?;
+
     if unfinished != file {
         out.sync_all().and_then(|()| fs::rename(unfinished, file)).map_err(failed)?;
     }
+
     if let Some(missing) = missing {
         writeln!(
             session.err,

@@ -26,20 +26,24 @@ pub(super) fn complete(
     let Some((name, args)) = line.main.rest.split_first() else {
         return if line.is_flag() { line.offer_flags(out, MAIN_FLAGS) } else { line.offer(out, names()) };
     };
+
     let Some(command) = find(name) else { return Ok(()) };
     if line.is_flag() {
         return line.offer_flags(out, command.flags);
     }
+
     let flag = awaited(command.flags, args);
     if name == flux::FLUX.name && flag.is_none() {
         return line.offer(out, flux::words(args).iter().map(|word| (*word).to_owned()));
     }
+
     let described = flag.map_or_else(|| command.argument(), |flag| flag.doc);
     let words = flags::parse_anywhere(command.flags, args).map(|given| given.rest).unwrap_or_default();
     let subcommands = command.subcommands();
     if flag.is_none() && words.is_empty() && !subcommands.is_empty() {
         return line.offer(out, subcommands.into_iter().map(str::to_owned));
     }
+
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let own = flag.is_none().then(|| subject_of(command.name, &words)).flatten();
     let subject = match (flag, choices(described), args.first()) {
@@ -52,12 +56,14 @@ pub(super) fn complete(
         (None, ..) if described == "command" => return line.offer(out, names()),
         (None, ..) => described,
     };
+
     let url = Some(line.main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
     let client = Client::with_limit(
         url.unwrap_or(DEFAULT_URL),
         &tls(&line.main, surroundings, skip_verify),
         ANSWER_TIMEOUT,
     );
+
     let ids = client.and_then(|client| match topic(command, args) {
         Some(topic) => {
             let handlers = client.topic_handlers(&topic_handlers_path(topic), "")?;
@@ -65,6 +71,7 @@ pub(super) fn complete(
         }
         None => ids(&client, subject),
     });
+
     // Without an answer, there is nothing to offer.
     line.offer(out, ids.unwrap_or_default())
 }

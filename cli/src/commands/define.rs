@@ -83,11 +83,13 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             file_settings(session, file, id)?
         }
     };
+
     let existing = match session.client.task(id, &[]) {
         Ok(task) => Some(task),
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => None,
         Err(error) => return Err(error.into()),
     };
+
     let path = task_path(id);
     let result = if existing.is_some() {
         session.client.update_task(&path, &Value::Object(settings))
@@ -98,6 +100,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         session.client.create_task(&Value::Object(settings))
     };
+
     match result {
         Ok(warnings) => tell_warnings(session, id, &warnings)?,
         Err(error) => {
@@ -105,6 +108,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             return Err(Failure::FailedInScript(error.to_string(), excerpt));
         }
     }
+
     if existing.is_some_and(|task| task.status == ENABLED) && !parsed.on("no-reload") {
         reload(session, id, &path, parsed.on("reset"))?;
     }
@@ -150,6 +154,7 @@ fn settings(
     if !parsed.text("template").is_empty() {
         settings.insert("template-id".to_owned(), json!(parsed.text("template")));
     }
+
     let pairs: Vec<Dbrp> = parsed
         .all("dbrp")
         .map(|text| {
@@ -158,12 +163,14 @@ fn settings(
             })
         })
         .collect::<Result<_, _>>()?;
+
     if !pairs.is_empty() {
         settings.insert("dbrps".to_owned(), json!(pairs));
     }
     if let Some(script) = script {
         settings.insert("script".to_owned(), json!(script));
     }
+
     let file = parsed.text("vars");
     if !file.is_empty() {
         let format = Format::of(file).unwrap_or(Format::Json);

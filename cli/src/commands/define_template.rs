@@ -38,6 +38,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let (id, parsed) = split(args, FLAGS, "Must provide a template ID.")?;
     let path = parsed.text("tick");
     let script = read_script(path)?;
+
     let mut settings = Map::new();
     if let Some(kind) = kind(parsed.text("type"))? {
         settings.insert("type".to_owned(), json!(kind));
@@ -45,6 +46,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if let Some(script) = &script {
         settings.insert("script".to_owned(), json!(script));
     }
+
     let result = match session.client.template(id) {
         Ok(_) => session.client.update_template(&template_path(id), &Value::Object(settings)),
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
@@ -53,6 +55,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
         Err(error) => return Err(error.into()),
     };
+
     match result {
         Ok(reloaded) => reloaded.iter().try_for_each(|(task, nodes)| tell_new(session, task, &nodes.new)),
         Err(error) => {

@@ -35,6 +35,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [path] = given.as_slice() else {
         return Err(Failure::Arguments("Must provide a path to a handler file.".to_owned()));
     };
+
     let format = format(path)?;
     let file = vars::read_document(&read(path)?, format).map_err(|why| {
         Failure::Failed(format!("failed to unmarshal {} handler file {path:?}: {why}", format.name()))
@@ -43,10 +44,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     handler::definition::resolve_secrets(&mut file, handler::Secrets::ReadFor(std::path::Path::new(path)))
         .map_err(|why| Failure::Failed(format!("{path}: {why}")))?;
     tell_warnings(session, path, &file.warnings)?;
+
     let (topic, spec) =
         handler::definition::spec(&file).map_err(|why| Failure::Failed(format!("{path}: {why}")))?;
     let mut warnings =
         session.client.define_topic_handler(topic, &spec.id, &Value::Object(file.values.clone()))?;
+
     // The server reports ignored keys too.
     warnings.retain(|warning| !file.warnings.contains(warning));
     tell_warnings(session, &spec.id, &warnings)

@@ -38,9 +38,11 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         [topic, handlers @ ..] if kind == "topic-handlers" => (topic.as_str(), handlers),
         _ => ("", patterns),
     };
+
     if patterns.is_empty() {
         return Err(Failure::Arguments("Must pass at least one ID".to_owned()));
     }
+
     for pattern in patterns {
         let links: Vec<Link> = match kind.as_str() {
             "tasks" => switch::matching(session, pattern)?.into_iter().map(|task| task.link).collect(),
@@ -71,6 +73,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 return Err(Failure::Failed(text));
             }
         };
+
         for link in links {
             session.client.delete(&link.href)?;
         }

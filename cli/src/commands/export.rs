@@ -37,6 +37,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         [folder] => Some(Path::new(folder)),
         [_, extra, ..] => return Err(Failure::Arguments(format!("unexpected argument {extra}"))),
     };
+
     if let Some(folder) =
         folder.filter(|folder| FOLDERS.iter().chain(&["routes"]).any(|name| folder.join(name).exists()))
     {
@@ -46,12 +47,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         );
         return Err(Failure::Failed(text));
     }
+
     let (files, left_out) = files(session)?;
     match folder {
         None => session.out.write_all(write_yaml(&Value::Object(files)).as_bytes())?,
         Some(folder) => write(folder, &files)
             .map_err(|error| Failure::Failed(format!("cannot write to {}: {error}", folder.display())))?,
     }
+
     if left_out > 0 {
         Err(Failure::Failed(format!("definitions that were skipped: {left_out}")))
     } else {
@@ -76,6 +79,7 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
                 }
                 found => found?,
             };
+
             // It may have been deleted just now.
             let Some(found) = found else { continue };
             let is_taken = files.contains_key(&found.path);
@@ -85,6 +89,7 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
                 writeln!(session.err, "{} was skipped: {why}", escape(&found.path, Lines::One))?;
                 continue;
             }
+
             if found.request.get("status").is_some_and(|status| status == "disabled" || status == "inactive")
             {
                 writeln!(
@@ -93,6 +98,7 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
                     escape(&id, Lines::One)
                 )?;
             }
+
             files.insert(found.path, Value::String(found.text));
         }
     }
@@ -103,9 +109,11 @@ fn write(folder: &Path, files: &Map<String, Value>) -> std::io::Result<()> {
     if let Some(path) = files.keys().find(|path| folder.join(path).exists()) {
         return Err(std::io::Error::other(format!("{path} exists already: specify a new directory")));
     }
+
     for name in FOLDERS {
         fs::create_dir_all(folder.join(name))?;
     }
+
     files.iter().try_for_each(|(path, text)| {
         let path = folder.join(path);
         path.parent().map_or(Ok(()), fs::create_dir_all)?;

@@ -91,6 +91,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             Err(Failure::Arguments("Must specify a subcommand, such as: kapacitor flux task list".to_owned()))
         }
     };
+
     done.map_err(|failure| match failure {
         // So answers a path that is no route, not a missing task.
         Failure::Failed(text) if text == "Not Found" => Failure::Failed(
@@ -132,6 +133,7 @@ fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<Strin
     let of_file = |path: &str| {
         files::read_given(path).map_err(|error| Failure::Failed(format!("cannot read {path}: {error}")))
     };
+
     match (file, words) {
         ("", [] | ["-"]) => {
             let read = session.surroundings.read_input();
@@ -155,6 +157,7 @@ fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         let task = session.client.json(&path(id), &[])?;
         return print(session, json!([task]));
     }
+
     let limit = limit(given, "limit", 500)?;
     let user = first(given, &["user-id", "n"]);
     let query = [("limit", &*limit), ("user", user)];

@@ -37,9 +37,11 @@ pub(super) fn run(
     let job: Job = decode(response.clone())?;
     writeln!(session.out, "{}", job.id)?;
     session.out.flush()?;
+
     if no_wait {
         return Ok(None);
     }
+
     let ended = poll(session, job, &mut response);
     clear(session)?;
     let job = ended?;
@@ -63,10 +65,12 @@ fn poll(session: &mut Session<'_>, mut job: Job, response: &mut Value) -> Result
             clear(session)?;
             writeln!(session.err, "{}", job.error)?;
         }
+
         if session.surroundings.terminal {
             write!(session.err, "{}", bar(&job))?;
             session.err.flush()?;
         }
+
         thread::sleep(backoff.fail());
         *response = session.client.get(&job.link.href, &[])?;
         job = decode(response.clone())?;
@@ -106,18 +110,21 @@ pub(super) fn duration(text: &str) -> Result<Duration, Failure> {
         ("d", 86_400_000_000_000),
         ("w", 604_800_000_000_000),
     ];
+
     let part = |text: &str| {
         let digits = text.find(|c: char| !c.is_ascii_digit())?;
         let number: u64 = text[..digits].parse().ok()?;
         let unit = UNITS.iter().find(|(unit, _)| text[digits..].starts_with(unit))?;
         Some((number.checked_mul(unit.1)?, digits + unit.0.len()))
     };
+
     let mut nanos = 0_u64;
     let mut rest = text;
     let wrong = || {
         let text = tick::quote(text);
         Failure::Arguments(format!("invalid duration {text}: write numbers with units, as 60s, 1h30m or 2d"))
     };
+
     while !rest.is_empty() || text.is_empty() {
         let (more, length) = part(rest).ok_or_else(wrong)?;
         nanos = nanos.checked_add(more).ok_or_else(wrong)?;
@@ -134,12 +141,14 @@ pub(super) fn text(time: Result<Timestamp, jiff::Error>) -> Result<String, Failu
 /// A size as Kapacitor prints it, such as `1.4 kB`.
 pub(super) fn bytes(size: u64) -> String {
     const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
+
     let mut value = size as f64;
     let mut unit = 0;
     while value >= 1000.0 && unit < UNITS.len() - 1 {
         value /= 1000.0;
         unit += 1;
     }
+
     let value = (value * 10.0 + 0.5).floor() / 10.0;
     if unit == 0 || value >= 10.0 {
         format!("{value:.0} {}", UNITS[unit])

@@ -78,15 +78,18 @@ fn install(session: &mut Session<'_>, given: &Parsed, names: &[&str]) -> Result<
             files.extend(sets::tasks(session, set, given.text("dbrp"))?);
         }
     }
+
     let tasks = files.len();
     files.extend(templates.iter().map(|name| template(name)).collect::<Result<Vec<_>, _>>()?);
     if files.iter().any(|file| library::reads_table(&file.text)) && !given.on("dry-run") {
         session.client.change_table(TABLE, &json!({}), false)?;
     }
+
     apply::apply(session, &files, given, Mode::Install)?;
     if given.on("dry-run") {
         return Ok(());
     }
+
     let next = match tasks {
         0 => {
             "Next, define a task with kapacitor define ID -file FILE. kapacitor library show TEMPLATE lists its variables."

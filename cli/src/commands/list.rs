@@ -38,10 +38,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if patterns.is_empty() {
         patterns.push("");
     }
+
     if session.json {
         let items = items(&session.client, kind, &patterns)?;
         return session.print(&Value::Array(items));
     }
+
     match kind.as_str() {
         "tasks" => tasks(session, &patterns),
         "templates" => templates(session, &patterns),
@@ -96,6 +98,7 @@ fn tasks(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> {
     for pattern in patterns {
         tasks.extend(session.client.tasks(pattern, &["type", "status", "executing", "dbrps"])?);
     }
+
     tasks.sort_by(|a, b| a.id.cmp(&b.id));
     let id = 1 + widest(2, tasks.iter().map(|task| task.id.as_str()));
     let out = &mut session.out;
@@ -104,6 +107,7 @@ fn tasks(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> {
         "{:<id$}{:<10}{:<10}{:<10}Databases and Retention Policies",
         "ID", "Type", "Status", "Executing"
     )?;
+
     for task in &tasks {
         let pairs = dbrp::show_all(task.dbrps.as_deref().unwrap_or_default());
         writeln!(out, "{:<id$}{:<10}{:<10}{:<10}{pairs}", task.id, task.r#type, task.status, task.executing)?;
@@ -116,10 +120,12 @@ fn templates(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure
     for pattern in patterns {
         templates.extend(session.client.templates(pattern, &["type", "vars"])?);
     }
+
     templates.sort_by(|a, b| a.id.cmp(&b.id));
     let id = 1 + widest(2, templates.iter().map(|template| template.id.as_str()));
     let out = &mut session.out;
     writeln!(out, "{:<id$}{:<10}{:<40}", "ID", "Type", "Vars")?;
+
     for template in &templates {
         let vars: Vec<&str> = template.vars.keys().map(String::as_str).collect();
         writeln!(out, "{:<id$}{:<10}{:<40}", template.id, template.r#type, vars.join(","))?;
@@ -132,10 +138,12 @@ fn recordings(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failur
     for pattern in patterns {
         recordings.extend(session.client.recordings(pattern, &["type", "size", "date", "status"])?);
     }
+
     let id = 1 + widest(2, recordings.iter().map(|recording| recording.id.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
     writeln!(out, "{:<id$}{:<8}{:<10}{:<10}{:<23}", "ID", "Type", "Status", "Size", "Date")?;
+
     for one in &recordings {
         let size = jobs::bytes(one.size);
         let date = go::rfc822_in(&one.date, zone);
@@ -150,16 +158,19 @@ fn replays(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> 
         let fields = ["task", "recording", "status", "clock", "date"];
         replays.extend(session.client.replays(pattern, &fields)?);
     }
+
     let id = 1 + widest(2, replays.iter().map(|replay| replay.id.as_str()));
     let task = 1 + widest(4, replays.iter().map(|replay| replay.task.as_str()));
     let recording = 1 + widest(9, replays.iter().map(|replay| replay.recording.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
+
     writeln!(
         out,
         "{:<id$}{:<task$}{:<recording$}{:<9}{:<8}{:<23}",
         "ID", "Task", "Recording", "Status", "Clock", "Date"
     )?;
+
     for one in &replays {
         writeln!(
             out,
@@ -180,10 +191,12 @@ fn topics(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> {
     for pattern in patterns {
         topics.extend(session.client.topics(pattern)?);
     }
+
     let id = 1 + widest(2, topics.iter().map(|topic| topic.id.as_str()));
     let level = 1 + widest(8, topics.iter().map(|topic| topic.level.as_str()));
     let out = &mut session.out;
     writeln!(out, "{:<id$}{:<level$}{:>10}", "ID", "Level", "Collected")?;
+
     for topic in &topics {
         writeln!(out, "{:<id$}{:<level$}{:>10}", topic.id, topic.level, topic.collected)?;
     }
@@ -200,11 +213,13 @@ fn topic_handlers(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Fa
             }
         }
     }
+
     let topic = 1 + widest(10, rows.iter().map(|row| row.0.as_str()));
     let id = 1 + widest(10, rows.iter().map(|row| row.1.as_str()));
     let kind = 1 + widest(10, rows.iter().map(|row| row.2.as_str()));
     let out = &mut session.out;
     writeln!(out, "{:<topic$}{:<id$}{:<kind$}", "Topic", "ID", "Kind")?;
+
     for row in &rows {
         writeln!(out, "{:<topic$}{:<id$}{:<kind$}", row.0, row.1, row.2)?;
     }

@@ -30,6 +30,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if let Some(extra) = parsed.rest.first() {
         return Err(Failure::Arguments(format!("unexpected argument {extra}")));
     }
+
     let input = session.surroundings.stdin.as_ref().and_then(|input| input.try_clone().ok());
     let input = input.ok_or_else(|| Failure::Failed("there is no standard input".to_owned()))?;
     match serve(input, session.out) {

@@ -43,17 +43,20 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let mut query = ["last", "start", "stop", "by"].map(|name| (name, given.text(name))).to_vec();
     query.push(("limit", given.all("limit").last().unwrap_or("10")));
     query.extend(given.rest.iter().map(|matcher| ("match", matcher.as_str())));
+
     let path = format!("{BASE}/alerts/noisy");
     if session.json {
         let report = session.client.json(&path, &query)?;
         return session.print(&report);
     }
+
     let report: NoiseReport = session.client.get(&path, &query)?;
     let [start, stop] =
         [&report.start, &report.stop].map(|time| go::rfc822_in(time, &session.surroundings.zone));
     if report.rules.is_empty() {
         return Ok(writeln!(session.out, "No alert changed its level from {start} to {stop}.")?);
     }
+
     writeln!(session.out, "From {start} to {stop}")?;
     table(session.out, "Rule", &report.rules)?;
     table(session.out, "Alert", &report.alerts)?;
@@ -67,6 +70,7 @@ fn table(out: &mut dyn Write, heading: &str, rows: &[Noise]) -> io::Result<()> {
     for saving in rows.iter().take(1).flat_map(|row| &row.savings) {
         write!(out, "{:>7}", format!("+{}", saving.longer_by))?;
     }
+
     for (row, name) in rows.iter().zip(&names) {
         let Noise { notifications, firings, flapping, .. } = row;
         write!(

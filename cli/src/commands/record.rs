@@ -88,6 +88,7 @@ fn stream(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     let task = needed(given, "task")?;
     let duration = given.text("duration");
     let past = given.text("past").to_owned();
+
     let stop = match (duration, past.as_str()) {
         ("", "") => return Err(Failure::Arguments("must set one of -duration or -past".to_owned())),
         (duration, "") => jobs::text(session.surroundings.now.checked_add(jobs::duration(duration)?))?,

@@ -109,18 +109,22 @@ fn show(session: &mut Session<'_>, effects: &Effects, executed: bool) -> Result<
         let to = if to.is_empty() { to } else { format!(" -> {to}") };
         writeln!(err, "{time:<22}{:<10}{:<9}{}{to}", effect.kind, effect.level, effect.text)?;
     }
+
     let all: u64 = effects.counts.0.iter().map(|(_, count)| count).sum();
     let more = all.saturating_sub(effects.list.len().min(SHOWN_MAX) as u64);
     if more > 0 {
         writeln!(err, "... and {more} more")?;
     }
+
     for (why, times) in &effects.failures {
         writeln!(err, "not sent ({times}): {why}")?;
     }
+
     if all == 0 {
         writeln!(err, "The task sent nothing.")?;
         return Ok(());
     }
+
     let counts: Vec<String> =
         effects.counts.0.iter().map(|(kind, count)| format!("{kind} {count}")).collect();
     let counts = counts.join(", ");

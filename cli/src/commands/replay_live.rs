@@ -50,9 +50,11 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     };
     let given = only_flags(flags, args)?;
     let id = given.text("replay-id").to_owned();
+
     let task = needed(&given, "task")?;
     let recording_time = given.on("rec-time");
     let clock = clock(&given);
+
     let execute = given.on("execute");
     if kind == "batch" {
         let (start, stop) = range(session, &given)?;

@@ -54,6 +54,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 "no alert matches; only tasks that group by all of these tags can have forgotten a group"
             )?;
         }
+
         for alert in resolved {
             writeln!(session.out, "resolved: {} {}", alert.level, alert.id)?;
         }

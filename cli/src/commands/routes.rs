@@ -43,6 +43,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let words: Vec<&str> = given.rest.iter().map(String::as_str).collect();
     let has_file = !given.text("file").is_empty();
+
     let is_dry_run = given.on("dry-run");
     match words[..] {
         ["apply", path] if !has_file => apply(session, path, is_dry_run),
@@ -78,6 +79,7 @@ fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), 
     let mut warnings = Vec::new();
     let document = handler::receivers::read(&read(path)?, Path::new(path), &mut warnings);
     tell_warnings(session, path, &warnings)?;
+
     let applied = session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)?;
     tell_warnings(session, path, applied.notice.as_slice())?;
     let result = match applied.changed {
@@ -96,6 +98,7 @@ fn test(session: &mut Session<'_>, given: &Parsed, labels: &[&str]) -> Result<()
         path => handler::receivers::parse(&read(path)?).map_err(|why| unusable(path, &why))?,
     };
     let receivers = routes.receivers_of(&labels);
+
     if session.json {
         return session.print(&receivers.iter().map(ToString::to_string).collect());
     }

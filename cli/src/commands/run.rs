@@ -109,11 +109,13 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [path, files @ ..] = given.rest.as_slice() else {
         return Err(Failure::Arguments("Must specify a script and files with points.".to_owned()));
     };
+
     if files.is_empty() {
         return Err(Failure::Arguments(
             "Must specify files with points, or - for standard input.".to_owned(),
         ));
     }
+
     let script = script(session, path, &given)?;
     let precision = precision(&given)?;
     let columns = Columns {
@@ -123,10 +125,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let nodes: Vec<String> = given.all("node").map(str::to_owned).collect();
     let watched = Watched { leaves: nodes.is_empty(), nodes, conditions: false };
     let prepared = script.prepare(&watched).map_err(|wrong| failure(session, Error::Script(wrong)))?;
+
     let now = i64::try_from(session.surroundings.now.as_nanosecond()).unwrap_or_default();
     let stopped = interrupted();
     let setup = Setup { stopped, ..setup(session, &given) };
     let begun = Instant::now();
+
     let printer = RefCell::new(Printer {
         out: &mut *session.out,
         err: &mut *session.err,
@@ -140,6 +144,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         failed: None,
     });
     let listener = Shown { printer: &printer, text: &script.text, prepared: &prepared };
+
     let played = Run::new(&prepared, &script.text, &setup, Box::new(listener)).and_then(|mut run| {
         let mut refused = None;
         for file in files {
@@ -151,6 +156,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             let played = run.play(source.map_err(Error::Data)?, precision, now, &mut |points, progress| {
                 printer.borrow_mut().progress(before + points, progress);
             });
+
             match played {
                 // What came before the line is shown all the same.
                 Err(Error::Line(why)) => {
@@ -160,31 +166,38 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 played => played?,
             }
         }
+
         let doubt = run.doubt(precision).filter(|_| refused.is_none());
         run.finish()?;
         Ok((doubt, refused))
     });
+
     let mut printer = printer.into_inner();
     printer.flush();
     let points = printer.points;
     let alerts = printer.alerts;
     let results = printer.results;
+
     let failed = printer.failed;
     if let Some(error) = failed {
         return Err(error.into());
     }
+
     let ((doubt, refused), after) = match played {
         Err(Error::Replay(_)) if stopped.load(Relaxed) => ((None, None), "interrupted after "),
         played => (played.map_err(|error| failure(session, error))?, ""),
     };
+
     for (node, count, why) in failures(&prepared.task) {
         let name = &prepared.task.names[node];
         let why = escape(&why, Lines::One);
         writeln!(session.err, "{name} could not use {}: {why}", offline::points(count))?;
     }
+
     if let Some(doubt) = doubt {
         writeln!(session.err, "{}", escape(&doubt, Lines::One))?;
     }
+
     let seconds = begun.elapsed().as_secs_f64();
     // Shorter runs say nothing about the speed.
     let speed = if seconds >= 1.0 {
@@ -192,11 +205,13 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     } else {
         String::new()
     };
+
     writeln!(
         session.err,
         "{after}{}{speed}; alert events: {alerts}, results: {results}",
         offline::points(points)
     )?;
+
     let Some(why) = refused else { return Ok(()) };
     writeln!(session.err, "Error: {}", escape(&why, Lines::Many))?;
     Err(Failure::Differs)
@@ -217,9 +232,11 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
         Ok((pair.database, pair.retention_policy))
     });
     let pairs: Vec<_> = pairs.collect::<Result<_, Failure>>()?;
+
     if !pairs.is_empty() {
         script.dbrps = pairs;
     }
+
     let file = given.text("vars");
     if !file.is_empty() {
         // JSON is YAML as well.
@@ -230,11 +247,13 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
                 vars.values.get("vars").and_then(|vars| vars.as_object()).cloned().unwrap_or_default();
             vars.spelling = vars.spelling["vars"].take();
         }
+
         let mut values = vars.values.into_iter().collect();
         let warnings = [vars.warnings, script.read_vars(&mut values, &vars.spelling)].concat();
         tell_warnings(session, file, &warnings)?;
         script.vars.extend(values);
     }
+
     let config = given.text("config");
     if !config.is_empty() {
         script.functions = Arc::new(functions(Path::new(config)).map_err(Failure::Failed)?);
@@ -331,6 +350,7 @@ impl Printer<'_> {
             What::Delivery(_) => return true,
             _ => self.results += 1,
         }
+
         let line = if self.json { in_json(happened).to_string() } else { in_text(happened) };
         // A vector takes everything.
         let _ = writeln!(self.text, "{line}");
@@ -408,6 +428,7 @@ fn point(fact: &Fact) -> Value {
         model::Value::Str(text) => json!(&**text),
         model::Value::Null => Value::Null,
     };
+
     let all = |begin: char| -> Map<String, Value> {
         let named = fact
             .values
@@ -415,6 +436,7 @@ fn point(fact: &Fact) -> Value {
             .filter_map(|(name, of)| Some((name.strip_prefix(begin)?.to_owned(), value(of))));
         named.collect()
     };
+
     let name = fact.values.get("").map(value);
     json!({"name": name, "tags": all(','), "fields": all('=')})
 }

@@ -26,6 +26,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             "must provide at least one service name or pattern: see kapacitor list service-tests".to_owned(),
         ));
     }
+
     let mut results = Vec::new();
     for pattern in args {
         let tests = session.client.service_tests(pattern)?;
@@ -37,6 +38,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             results.push((test.name, result));
         }
     }
+
     let all = results.len();
     let failed = results.iter().filter(|(_, result)| !result.success).count();
     if session.json {
@@ -50,6 +52,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             writeln!(session.out, "{name:<20}{:<10}{}", result.success, result.message)?;
         }
     }
+
     match failed {
         0 if all == 0 => Err(Failure::Failed("no service was tested".to_owned())),
         0 => Ok(()),

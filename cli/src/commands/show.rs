@@ -24,14 +24,17 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [id] = parsed.rest.as_slice() else {
         return Err(Failure::Arguments("Must specify one task ID".to_owned()));
     };
+
     let query = match parsed.text("replay") {
         "" => [("diagnose", "true")],
         replay => [("replay-id", replay)],
     };
+
     if session.json {
         let task = session.client.json(&task_path(id), &query)?;
         return session.print(&task);
     }
+
     let task = session.client.task(id, &query)?;
     let out = &mut session.out;
     writeln!(out, "ID: {}", task.id)?;
@@ -43,9 +46,11 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     writeln!(out, "Created: {}", go::rfc822(&task.created))?;
     writeln!(out, "Modified: {}", go::rfc822(&task.modified))?;
     writeln!(out, "LastEnabled: {}", go::rfc822(&task.last_enabled))?;
+
     let pairs = dbrp::show_all(task.dbrps.as_deref().unwrap_or_default());
     writeln!(out, "Databases Retention Policies: {pairs}")?;
     writeln!(out, "TICKscript:\n{}", task.script)?;
+
     let variables = task.vars.unwrap_or_default();
     if !variables.is_empty() {
         writeln!(out, "Vars:")?;
@@ -54,12 +59,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             writeln!(out, "{name:<30}{:<10}{:<40}", var.r#type, vars::show(var))?;
         }
     }
+
     writeln!(out, "DOT:\n{}", task.dot)?;
     if !task.node_errors.is_empty() {
         let queries = if task.r#type == "batch" { "Queries that failed, and points" } else { "Points" };
         writeln!(out, "{queries} that could not be used:")?;
         writeln!(out, "{:<20}{:<10}{:<26}Reason", "Node", "Points", "Last")?;
     }
+
     for (node, errors) in &task.node_errors.0 {
         for error in errors {
             let points = error.points;
@@ -67,15 +74,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             writeln!(out, "{node:<20}{points:<10}{at:<26}{}", reason(error))?;
         }
     }
+
     if !task.lost_alerts.is_empty() {
         writeln!(out, "Failed deliveries, most recent first:")?;
         writeln!(out, "{:<26}{:<20}Alert and reason", "Date", "Handler")?;
     }
+
     for lost in &task.lost_alerts {
         let date = go::rfc822(&lost.time);
         let why = &lost.error;
         writeln!(out, "{date:<26}{:<20}{}: {}: {why}", lost.handler, lost.id, lost.reason)?;
     }
+
     for warning in &task.warnings {
         writeln!(out, "Warning: {warning}")?;
     }

@@ -23,6 +23,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let template = session.client.json(&template_path(id), &[])?;
         return session.print(&template);
     }
+
     let template = session.client.template(id)?;
     let out = &mut session.out;
     writeln!(out, "ID: {}", template.id)?;
@@ -33,10 +34,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     writeln!(out, "TICKscript:\n{}", template.script)?;
     writeln!(out, "Vars:")?;
     writeln!(out, "{:<30}{:<10}{:<40}{:<40}", "Name", "Type", "Default Value", "Description")?;
+
     for (name, var) in &template.vars {
         let value = if var.value == Value::Null { "<required>".to_owned() } else { vars::show(var) };
         writeln!(out, "{name:<30}{:<10}{value:<40}{:<40}", var.r#type, var.description)?;
     }
+
     writeln!(out, "DOT:\n{}", template.dot)?;
     Ok(())
 }

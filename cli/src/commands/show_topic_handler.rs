@@ -18,10 +18,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [topic, id] = given.as_slice() else {
         return Err(Failure::Arguments("Must specify both topic and handler IDs".to_owned()));
     };
+
     if session.json {
         let handler = session.client.json(&topic_handler_path(topic, id), &[])?;
         return session.print(&handler);
     }
+
     let handler = session.client.topic_handler(topic, id)?;
     let out = &mut session.out;
     writeln!(out, "ID: {}", handler.id)?;

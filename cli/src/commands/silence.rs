@@ -60,10 +60,12 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         Some((word, ids)) if word == "end" => return end(session, ids),
         _ => {}
     }
+
     let given = flags::parse_anywhere(FLAGS, args)?;
     if given.rest.is_empty() {
         return Err(Failure::Arguments("Must specify at least one matcher, such as host=db1".to_owned()));
     }
+
     let text = |flag: &str| given.text(flag).to_owned();
     let has_end = !given.text("for").is_empty() || !given.text("end").is_empty();
     let made = session.client.put_silence(&NewSilence {
@@ -78,14 +80,17 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         author: author(session, &given),
         comment: text("comment"),
     })?;
+
     if session.json {
         return session.print(&json!(made));
     }
+
     let zone = &session.surroundings.zone;
     let start = go::rfc822_in(&made.start, zone);
     let end = go::rfc822_in(&made.end, zone);
     let when = if made.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };
     let again = if made.every.is_empty() { String::new() } else { format!(", again every {}", made.every) };
+
     writeln!(
         session.out,
         "silence {} {when}{again}; alerts that match now: {}",
@@ -100,17 +105,20 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
         let silences = session.client.json(&format!("{BASE}/alerts/silences"), &[])?;
         return session.print(&silences);
     }
+
     let silences = session.client.silences()?.silences;
     let id = 1 + widest(2, silences.iter().map(|one| one.id.as_str()));
     let author = 1 + widest(6, silences.iter().map(|one| one.author.as_str()));
     let every = 1 + widest(5, silences.iter().map(|one| one.every.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
+
     writeln!(
         out,
         "{:<id$}{:<8}{:<21}{:<21}{:<every$}{:<author$}Matchers",
         "ID", "State", "Start", "End", "Every", "Author"
     )?;
+
     for one in &silences {
         let start = go::rfc822_in(&one.start, zone);
         let end = go::rfc822_in(&one.end, zone);

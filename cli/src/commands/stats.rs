@@ -47,6 +47,7 @@ fn general(session: &mut Session<'_>, vars: &DebugVars) -> Result<(), Failure> {
             "version": vars.version,
         }));
     }
+
     let rows: [(&str, &dyn std::fmt::Display); 8] = [
         ("ClusterID:", &vars.cluster_id),
         ("ServerID:", &vars.server_id),
@@ -57,6 +58,7 @@ fn general(session: &mut Session<'_>, vars: &DebugVars) -> Result<(), Failure> {
         ("Platform:", &vars.platform),
         ("Version:", &vars.version),
     ];
+
     for (name, value) in rows {
         let value = value.to_string();
         writeln!(session.out, "{name:<30}{value:<30}")?;
@@ -85,21 +87,25 @@ fn ingress(session: &mut Session<'_>, vars: &DebugVars) -> Result<(), Failure> {
         })
         .collect();
     rows.sort();
+
     if session.json {
         let rows = rows
             .iter()
             .map(|(db, rp, name, points)| json!({"db": db, "rp": rp, "measurement": name, "points": points}));
         return session.print(&rows.collect());
     }
+
     let database = 1 + widest(8, rows.iter().map(|row| row.0.as_str()));
     let policy = 1 + widest(16, rows.iter().map(|row| row.1.as_str()));
     let measurement = 1 + widest(11, rows.iter().map(|row| row.2.as_str()));
     let out = &mut session.out;
+
     writeln!(
         out,
         "{:<database$}{:<policy$}{:<measurement$}Points Received",
         "Database", "Retention Policy", "Measurement"
     )?;
+
     for row in &rows {
         writeln!(out, "{:<database$}{:<policy$}{:<measurement$}{:>15}", row.0, row.1, row.2, row.3)?;
     }

@@ -133,6 +133,7 @@ pub(super) fn matching(session: &mut Session<'_>, pattern: &str) -> Result<Vec<T
         tasks => tasks,
     };
     let tasks = tasks.map_err(|error| Failure::Failed(format!("listing tasks: {error}")))?;
+
     if tasks.is_empty() {
         // Kapacitor says nothing here, and a misspelt ID goes unseen.
         writeln!(session.err, "no task matches {pattern}")?;

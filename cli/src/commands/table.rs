@@ -62,11 +62,13 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         }
     };
     let values = rows.as_object().into_iter().flatten().filter_map(|(_, row)| row.as_object()).flatten();
+
     for (key, text) in values.filter_map(|(key, value)| Some((key, value.as_str()?))) {
         if text.starts_with(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_err() {
             writeln!(session.err, "warning: {key:?} is the string {text:?}, which cannot be a threshold")?;
         }
     }
+
     session.client.change_table(name, &rows, replaces)?;
     let is_changed = |warning: &str| {
         rows.as_object().into_iter().flatten().any(|(row, _)| warning.contains(&format!("row {row:?}")))

@@ -90,18 +90,22 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             Failure::Arguments(format!("{} is not a regular expression: {error}", tick::quote(pattern)))
         })?),
     };
+
     let timeout = match given.text("timeout") {
         "" => None,
         timeout => Some(duration(timeout)?),
     };
+
     let mut paths: Vec<PathBuf> = given.rest.iter().map(PathBuf::from).collect();
     if paths.is_empty() {
         paths.push(PathBuf::from("."));
     }
+
     let mut tests = Tests { paths, pattern, timeout, given: &given, files: Vec::new() };
     if !given.on("watch") {
         return tests.run(session);
     }
+
     loop {
         let begun = SystemTime::now();
         match tests.run(session) {
@@ -112,12 +116,14 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             }
             Err(other) => return Err(other),
         }
+
         session.out.flush()?;
         writeln!(session.err, "Waiting for a change. Ctrl-C exits.")?;
         let before = tests.state();
         let now = SystemTime::now();
         let changed_meanwhile =
             before.iter().any(|(_, changed)| changed.is_some_and(|at| (begun..now).contains(&at)));
+
         while !changed_meanwhile && tests.state() == before {
             thread::sleep(POLL);
         }
@@ -143,14 +149,17 @@ impl Tests<'_> {
                 Err(other) => return Err(other),
             }
         }
+
         if self.given.on("coverage") {
             write!(session.out, "{coverage}")?;
         }
+
         let report = self.given.text("junit");
         if !report.is_empty() {
             fs::write(report, junit(&results))
                 .map_err(|error| Failure::Failed(format!("cannot write {report}: {error}")))?;
         }
+
         let all: usize = results.iter().map(|(_, outcomes)| outcomes.len()).sum();
         let failed = results.iter().flat_map(|(_, outcomes)| outcomes).filter(|one| !one.passed()).count();
         match (mistakes, all, failed) {
@@ -180,6 +189,7 @@ impl Tests<'_> {
             Error::Script(wrong) => Failure::Mistake(wrong.to_string(), excerpt(session, wrong)),
             other => Failure::Mistake(other.to_string(), Vec::new()),
         };
+
         let read = || {
             let mut suite = Suite::read(path)?;
             suite.timeout = self.timeout.unwrap_or(suite.timeout);
@@ -188,9 +198,11 @@ impl Tests<'_> {
         };
         let suite = read().map_err(|error| mistake(session, &error))?;
         self.files.extend(suite.files.iter().cloned());
+
         for warning in &suite.warnings {
             writeln!(session.err, "{}", escape(warning, Lines::One))?;
         }
+
         let is_wanted = |name: &str| self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(name));
         let cases = suite.cases.iter().filter(|case| is_wanted(&case.name));
         let outcomes = cases.map(|case| suite.run(case, coverage)).collect::<Result<Vec<Outcome>, Error>>();
@@ -198,6 +210,7 @@ impl Tests<'_> {
         if outcomes.is_empty() {
             return Ok(outcomes);
         }
+
         writeln!(session.out, "{}", path.display())?;
         let updated = self.given.on("update").then(|| suite.updated(&outcomes));
         if let Some(text) = updated.filter(|text| suite.differs(text)) {
@@ -210,6 +223,7 @@ impl Tests<'_> {
             let again = cases.map(|case| suite.run(case, coverage)).collect::<Result<_, Error>>();
             outcomes = again.map_err(|error| Failure::Mistake(error.to_string(), Vec::new()))?;
         }
+
         for outcome in &outcomes {
             let name = escape(&outcome.name, Lines::One);
             if outcome.passed() {
@@ -222,6 +236,7 @@ impl Tests<'_> {
                     escape(&outcome.explain(), Lines::Many)
                 )?;
             }
+
             for warning in &outcome.warnings {
                 writeln!(session.out, "        warning: {}", escape(warning, Lines::One))?;
             }

@@ -62,6 +62,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if parsed.rest.is_empty() {
         return Err(Failure::Arguments("Must provide a script, or a directory with scripts.".to_owned()));
     }
+
     let fails = |severity: Severity, is_strict_kind: bool| {
         severity == Severity::Error || parsed.on("pedantic") || (parsed.on("strict") && is_strict_kind)
     };
@@ -88,6 +89,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 }
                 continue;
             }
+
             for found in ide::diagnostics(&text) {
                 has_mistake |= fails(found.severity, found.code <= STRICT_CODE_MAX);
                 if session.json {
@@ -98,6 +100,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             }
         }
     }
+
     if session.json {
         session.print(&Value::Array(rows))?;
     }
@@ -117,18 +120,22 @@ fn read(session: &Session<'_>, path: &str) -> Result<Vec<(String, String)>, Fail
         let text = session.surroundings.read_input().map_err(|error| failed("standard input", error))?;
         return Ok(vec![("stdin".to_owned(), text)]);
     }
+
     let text = |file: &Path| {
         let name = file.display().to_string();
         let text = files::read_given(file).map_err(|error| failed(&name, error))?;
         Ok((name, text))
     };
+
     if !Path::new(path).is_dir() {
         return Ok(vec![text(Path::new(path))?]);
     }
+
     let is_script = |file: &Path| files::extension(file) == "tick";
     let is_wanted =
         |file: &Path| (is_script(file) || is_definition(&file.to_string_lossy())) && file.is_file();
     let found = files::find(Path::new(path), is_wanted).map_err(|error| failed(path, error))?;
+
     // A YAML or JSON file that is not text belongs to another program.
     let read =
         found.iter().filter_map(|file| Some(text(file)).filter(|read| read.is_ok() || is_script(file)));

@@ -65,6 +65,7 @@ fn follow<'a>(
         let (key, value) = pair.ok_or_else(|| Failure::Failed(format!("bad keyvalue pair: '{tag}'")))?;
         tags.insert(key, value);
     }
+
     let mut lines = session.client.logs(tags)?;
     let mut buffer = [0; 8 << 10];
     loop {

@@ -48,6 +48,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let [old, new, files @ ..] = given.rest.as_slice() else {
         return Err(Failure::Arguments("Must specify the old and the new script.".to_owned()));
     };
+
     let data = match (given.text("influxdb"), files) {
         ("", []) => {
             return Err(Failure::Arguments(
@@ -58,6 +59,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         (url, []) => Data::Past(past(session, url, &given)?),
         _ => return Err(Failure::Arguments("cannot use both files and -influxdb".to_owned())),
     };
+
     let zone = session.surroundings.zone.clone();
     let scripts = (script(session, old, &given)?, script(session, new, &given)?);
     let timelines = what_if(&scripts.0, &scripts.1, &data, &setup(session, &given));
@@ -65,15 +67,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if let Some(doubt) = doubt {
         writeln!(session.err, "{}", escape(&doubt, Lines::One))?;
     }
+
     let compared = compare(&before, &after);
     let picture = given.text("svg");
     if !picture.is_empty() {
         std::fs::write(picture, svg(&compared, [old, new], &zone))
             .map_err(|error| Failure::Failed(format!("cannot write {picture}: {error}")))?;
     }
+
     if session.json {
         return session.print(&compared.iter().map(in_json).collect());
     }
+
     print(session, &compared, &zone)?;
     let left_out = before.left_out + after.left_out;
     if left_out > 0 {
@@ -90,6 +95,7 @@ fn past(session: &Session<'_>, url: &str, given: &Parsed) -> Result<Past, Failur
             Failure::Arguments(format!("invalid -{name} {}: write 2026-12-24T18:00:00Z", tick::quote(text)))
         })
     };
+
     let start = match (given.text("start"), given.text("past")) {
         ("", "") => return Err(Failure::Arguments("must set one of -start or -past".to_owned())),
         ("", past) => now
@@ -98,6 +104,7 @@ fn past(session: &Session<'_>, url: &str, given: &Parsed) -> Result<Past, Failur
         (_, "") => time("start")?,
         _ => return Err(Failure::Arguments("cannot set both -start and -past".to_owned())),
     };
+
     let stop = if given.text("stop").is_empty() { now } else { time("stop")? };
     let nanos = |time: Timestamp| i64::try_from(time.as_nanosecond()).unwrap_or_default();
     Ok(Past { url: url.to_owned(), start: nanos(start), stop: nanos(stop) })
@@ -110,6 +117,7 @@ fn print(session: &mut Session<'_>, compared: &[Compared], zone: &TimeZone) -> R
     if differing.is_empty() {
         return Ok(writeln!(session.out, "No difference. Alerts: {same}")?);
     }
+
     let shown =
         |episode: &Option<Episode>| episode.as_ref().map_or("–".to_owned(), |one| in_text(one, zone));
     let head = ["Change", "Old", "New", "Alert"].map(str::to_owned);
@@ -119,6 +127,7 @@ fn print(session: &mut Session<'_>, compared: &[Compared], zone: &TimeZone) -> R
     let rows: Vec<[String; 4]> = std::iter::once(head).chain(rows).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
     let change = width(0);
+
     let old = width(1);
     let new = width(2);
     for row in &rows {

@@ -41,15 +41,18 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let Some((task, matchers)) = given.rest.split_first().filter(|(task, _)| !task.contains('=')) else {
         return Err(Failure::Arguments("Must specify a task ID".to_owned()));
     };
+
     let at = given.all("at").last().map(|text| past_time(text, &Timestamp::now().to_zoned(zone.clone())));
     let at = at.transpose().map_err(Failure::Arguments)?.map(|at| at.to_string()).unwrap_or_default();
     let mut query = vec![("task", task.as_str()), ("at", &at)];
     query.extend(matchers.iter().map(|matcher| ("match", matcher.as_str())));
+
     let path = format!("{BASE}/alerts/why");
     if session.json {
         let why = session.client.json(&path, &query)?;
         return session.print(&why);
     }
+
     let why: Why = session.client.get(&path, &query)?;
     let tags: String = why.group.iter().map(|(name, value)| format!(" {name}={value}")).collect();
     writeln!(session.out, "{}{tags} at {}", why.task, go::rfc822_in(&why.at, zone))?;
@@ -57,6 +60,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let mark = if step.stop.is_some() { "STOP" } else { "ok" };
         writeln!(session.out, "  {mark:<6}{:<11}{}", step.stage, local_text(step, zone))?;
     }
+
     for note in &why.notes {
         writeln!(session.out, "{note}")?;
     }

@@ -84,10 +84,12 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             session.progress(&report::progress(&tally.results(), begun.elapsed(), length));
             reported = Some(Instant::now());
         }
+
         let next = (begun.elapsed() + every).min(length);
         while begun.elapsed() < next && !interrupted.load(Relaxed) {
             std::thread::sleep(INTERRUPT_POLL_INTERVAL);
         }
+
         let Err(error) = observe(&mut tally, [&old, &session.client], begun.elapsed()) else {
             failure = None;
             continue;
@@ -95,6 +97,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         session.progress(&format!("Skipping one reading: {error}"));
         tally.skip();
         failure = Some(error);
+
         if begun.elapsed() - tally.watched > OUTAGE_MAX + every {
             break;
         }
@@ -120,6 +123,7 @@ fn observe(tally: &mut Tally, [old, new]: [&Client; 2], now: Duration) -> Result
     for (topic, events) in predecessor::firing(old, |topic| tally.has_topic(topic))? {
         on_old.extend(events.iter().map(|event| (key(&topic, event), seen(&event["state"]))));
     }
+
     let [mut of_old, mut of_new] = [old, new].map(predecessor::LastEvents::new);
     let last_event = |side, key: &Key| {
         let events = if side == Side::Old { &mut of_old } else { &mut of_new };

@@ -22,6 +22,7 @@ pub(super) fn complete(line: &str, out: &mut dyn Write) -> io::Result<()> {
                 })
                 .map(|name| name[given.len()].to_owned())
                 .collect();
+
             // `member` begins several commands.
             next.dedup();
             line.offer(out, next)

@@ -25,6 +25,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         }
         None => return Err(Failure::Failed(no_command(&given.rest))),
     };
+
     // The user asked for this text, so it goes to standard output.
     Ok(session.out.write_all(text.as_bytes())?)
 }

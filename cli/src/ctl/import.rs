@@ -48,16 +48,19 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let templates = client.templates("", &["id"])?.into_iter().map(|template| template.id).collect();
     let known = Known { tasks, templates };
     let mut done = Vec::new();
+
     let taken = objects::each::<Stopped>(&bolt, &mut |object| {
         let (kind, id, outcome) = take(session, &known, object, given.flags.on("disabled"))?;
         done.push((kind, id, outcome));
         Ok(())
     });
+
     report(session, &done)?;
     taken.map_err(|stopped| match stopped {
         Stopped::Database(error) => failed(error),
         Stopped::Client(error) => error.into(),
     })?;
+
     match done.iter().filter(|(.., outcome)| matches!(outcome, Outcome::Refused(_))).count() {
         0 => Ok(()),
         refused => Err(Failure::Failed(format!(
@@ -120,6 +123,7 @@ fn take(
             if disabled {
                 request["status"] = "inactive".into();
             }
+
             match client.add_flux_task(&name, &request) {
                 Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
                     let why = "set enabled = true in [fluxtask] of the server, and import again";
@@ -137,6 +141,7 @@ fn take(
             ("topic", name, restored.map(|restored| without_warnings(restored > 0)))
         }
     };
+
     let outcome = match taken {
         Ok(Some(warnings)) => Outcome::Taken(warnings),
         Ok(None) => Outcome::Known,
@@ -158,6 +163,7 @@ fn report(session: &mut Session<'_>, done: &[(&str, String, Outcome)]) -> Result
         Outcome::Left(why) => ("left out", why.clone()),
         Outcome::Refused(why) => ("refused", why.clone()),
     };
+
     if session.json {
         let shown = done.iter().map(|(kind, id, outcome)| {
             let (result, reason) = word(outcome);
@@ -165,6 +171,7 @@ fn report(session: &mut Session<'_>, done: &[(&str, String, Outcome)]) -> Result
         });
         return session.print(&Value::Array(shown.collect()));
     }
+
     let mut rows = vec![row(["Type", "ID", "Result", "Reason"])];
     for (kind, id, outcome) in done {
         let (result, reason) = word(outcome);

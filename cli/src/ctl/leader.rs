@@ -45,6 +45,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         _ => given.only("the group (control, shard-N, shards or all)")?,
     };
     let request = Transfer { group: group.to_owned(), from: from.to_owned(), to: to.to_owned() };
+
     session.progress(&format!("Transferring leadership of {}...", described(group)));
     session.client.order(&format!("{BASE}/leader"), &request)?;
     let (value, cluster) = session.cluster()?;
@@ -55,6 +56,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             .collect();
         return session.print(&json!({"control": value["control"]["leader"], "shards": leaders}));
     }
+
     Ok(session.out.write_all(leaders(&cluster).as_bytes())?)
 }
 

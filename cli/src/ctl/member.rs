@@ -86,6 +86,7 @@ fn can_stop(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         writeln!(session.out, "No: {} cannot be stopped now.", check.member)?;
         check.reasons.iter().try_for_each(|reason| writeln!(session.out, "  {reason}"))?;
     }
+
     if check.can_stop { Ok(()) } else { Err(Failure::Unhealthy) }
 }
 
@@ -100,6 +101,7 @@ fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             "members": value["members"],
         }));
     }
+
     Ok(session.out.write_all(listed(&cluster).as_bytes())?)
 }
 
@@ -118,6 +120,7 @@ fn listed(cluster: &Cluster) -> String {
             member.status.clone(),
         ]);
     }
+
     format!("{}\n{}", head(cluster), columns(&rows))
 }
 
@@ -134,9 +137,11 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     if !address.contains(':') {
         return Err(Failure::Failed(format!("the port is missing in {address}: write {address}:9091")));
     }
+
     let begun = Instant::now();
     let server = session.client.server();
     session.progress(&format!("Asking {server} to add {address}..."));
+
     let mut answer = request_join(session, address)?;
     let mut member: Member = decode(answer.clone())?;
     session.progress(&format!(
@@ -144,12 +149,14 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         shown(&member),
         member.id
     ));
+
     if !given.flags.on("no-wait") && member.status != "alive" {
         (answer, member) = wait(session, member, begun)?;
     }
     if session.json {
         return session.print(&answer);
     }
+
     writeln!(session.out, "Added member {} ({}): {}", member.id, shown(&member), member.status)?;
     if member.status == "alive" {
         session.progress("Watch the shards move with kapacitorctl status.");
@@ -196,6 +203,7 @@ fn wait(session: &mut Session<'_>, mut member: Member, begun: Instant) -> Result
                 return Ok((value["members"][at].clone(), member));
             }
         }
+
         if begun.elapsed() > session.timeout {
             return Err(Failure::Failed(format!(
                 "{} is not alive after {:?}, and is still joining: check its log and kapacitorctl member list; wait longer with -timeout",
@@ -225,6 +233,7 @@ fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         // The server may still know it as an abbreviated id.
         None => session.progress(&format!("Removing {id}...")),
     }
+
     let id = known.map_or(id, |member| &member.id);
     let stranded = cluster.shards.iter().filter(|view| {
         view.group.leader.is_none() && view.group.voters.iter().any(|voter| voter.starts_with(id))
@@ -233,10 +242,12 @@ fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     if !stranded.is_empty() {
         session.progress(&format!("warning: it votes in {} without quorum, and its replicas can no longer restore that. Start the other voters, or run: kapacitorctl shard recover {}", count(stranded.len(), "shard"), stranded.join(" ")));
     }
+
     session.client.delete(&format!("{BASE}/members/{}", escape(id)))?;
     if session.json {
         return session.print(&json!({"removed": id}));
     }
+
     let name = known.map(|member| format!(" ({})", shown(member))).unwrap_or_default();
     Ok(writeln!(session.out, "Removed member {id}{name}")?)
 }

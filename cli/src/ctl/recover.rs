@@ -54,6 +54,7 @@ fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failur
     if shards.is_empty() {
         return Err(Failure::Usage("the number of the shard is missing".to_owned()));
     }
+
     let confirm = given.flags.on("yes");
     let mut responses = Vec::new();
     for shard in shards {
@@ -64,9 +65,11 @@ fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failur
         }
         responses.push(response);
     }
+
     if session.json {
         return session.print(&json!({"shards": Value::Array(responses)}));
     }
+
     let next =
         if confirm { "Check with: kapacitorctl status" } else { "To proceed, run this again with -yes." };
     Ok(writeln!(session.out, "{next}")?)
@@ -79,6 +82,7 @@ fn describe(plan: &ShardRecovery) -> String {
         RecoverySource::Partial => "from the incomplete replica",
         RecoverySource::Empty => "empty",
     };
+
     let verb = if plan.recovered { "has restarted" } else { "would restart" };
     let mut text = format!("Shard {shard} {verb} {source} on {member}.\n  Lost: {loses}.\n");
     if !plan.removes.is_empty() {
@@ -98,6 +102,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             b"Proceed only if the other members are permanently stopped: any that still run would form a second cluster.\nPermanently lost: what the cluster committed just before the other members failed, their recordings,\nand points that only they have. To proceed, run this again with -yes.\n",
         )?);
     }
+
     session.progress("Bootstrapping a new cluster...");
     session.client.order(&format!("{BASE}/recover"), &json!({}))?;
     Ok(session.out.write_all(

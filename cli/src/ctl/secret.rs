@@ -22,6 +22,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let random = rustls::crypto::ring::default_provider().secure_random.fill(&mut bytes);
     random
         .map_err(|_| Failure::Failed("the operating system's random number generator failed".to_owned()))?;
+
     let secret: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     if session.json {
         return session.print(&json!({"secret": secret}));

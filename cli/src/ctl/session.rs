@@ -85,12 +85,14 @@ fn with_user_part(text: &str) -> String {
     let of = |name: &str| url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned());
     let user = of("u");
     let password = of("p");
+
     if let Some(user) = user {
         let _ = url.set_username(&user);
     }
     if let Some(password) = password {
         let _ = url.set_password(Some(&password));
     }
+
     url.set_query(None);
     url.into()
 }

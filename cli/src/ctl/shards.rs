@@ -31,6 +31,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             "shards": value["shards"],
         }));
     }
+
     if cluster.state == "standalone" {
         writeln!(session.out, "This server is not clustered: it stores and runs all shards itself.")?;
         return Ok(());
@@ -63,6 +64,7 @@ fn line(cluster: &Cluster, shard: &ShardView) -> Vec<String> {
         && group.leader.as_ref().is_some_and(|leader| *leader != shard.preferred_leader);
     let lag = group.lag.values().max().map_or("-".to_owned(), u64::to_string);
     let age = span(i64::try_from(shard.checkpoint_age_seconds).unwrap_or(i64::MAX));
+
     vec![
         shard.shard.to_string(),
         format!("{}{}", cluster.leader(group), if elsewhere { "*" } else { "" }),

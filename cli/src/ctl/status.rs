@@ -45,9 +45,11 @@ fn screen(cluster: &Cluster) -> String {
         let _ = write!(text, "\n{}\n{}\n", control(cluster), shards(cluster));
         text.extend(shard_shortage(cluster));
     }
+
     if let Some(version) = &cluster.cluster_version {
         let _ = writeln!(text, "{}", cluster_version(version));
     }
+
     for problem in &cluster.problems {
         let word = problem.severity.to_uppercase();
         let _ = write!(text, "\n{word}: {}\n    {}\n", problem.what, problem.advice);
@@ -76,6 +78,7 @@ fn cluster_version(version: &ClusterVersion) -> String {
             MemberVersion { name, reachable, .. } => (!reachable).then(|| format!("{name} to return")),
         };
         let obstacles: Vec<String> = version.members.iter().filter_map(obstacle).collect();
+
         let _ = if obstacles.is_empty() {
             write!(text, ", rising to {next}")
         } else {
@@ -112,6 +115,7 @@ fn line(cluster: &Cluster, member: &Member) -> Vec<String> {
     } else {
         "-"
     };
+
     let groups = cluster.shards.iter().map(|shard| &shard.group).chain([&cluster.control]);
     let lag = groups.filter_map(|group| group.lag.get(&member.id)).max();
     vec![
@@ -133,6 +137,7 @@ fn control(cluster: &Cluster) -> String {
         Some(id) => format!("led by {}", cluster.name(id)),
         None => "no leader".to_owned(),
     };
+
     format!(
         "Control group: {leader}, term {}, {}, {} committed of {}, {} applied",
         group.term,
@@ -149,6 +154,7 @@ fn shards(cluster: &Cluster) -> String {
     let moving = shards.iter().filter(|shard| !moves(shard).is_empty()).count();
     let queued = shards.iter().fold(0, |sum: u64, shard| sum.saturating_add(shard.queue_bytes));
     let behind = shards.iter().fold(0, |sum: u64, shard| sum.saturating_add(shard.behind));
+
     format!(
         "Shards: {led} of {} with a leader, {} each, {moving} moving, {} queued, {behind} entries to run, epoch {}",
         shards.len(),

@@ -14,6 +14,7 @@ pub fn columns(rows: &[Vec<String>]) -> String {
             *width = (*width).max(cell.chars().count());
         }
     }
+
     let mut text = String::new();
     for row in rows {
         let mut line = String::new();

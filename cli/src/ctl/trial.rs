@@ -71,6 +71,7 @@ fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     if session.json {
         return session.print(&value);
     }
+
     let trial: Trial = printable::escaped(value, Lines::One).map_err(crate::client::ClientError::Decode)?;
     match (trial.state.as_str(), &trial.since) {
         ("running", Some(since)) => {
@@ -79,6 +80,7 @@ fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         ("ended", _) => writeln!(session.out, "The trial has ended: the cluster is live.")?,
         _ => writeln!(session.out, "The cluster is live, and has had no trial.")?,
     }
+
     let listed = if given.flags.on("all") { usize::MAX } else { LISTED_PER_KIND };
     for (kind, total) in &trial.counts {
         let effects = trial.effects.iter().filter(|effect| effect.kind == *kind).take(listed);
@@ -88,6 +90,7 @@ fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         );
         write!(session.out, "\nWithheld of the kind {kind}: {total}\n{}", columns(&rows))?;
     }
+
     if !trial.missing.is_empty() {
         session.progress(&format!("No response from {}.", trial.missing.join(", ")));
     }
@@ -102,6 +105,7 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         }
         (false, false) => {}
     }
+
     let is_url = |source: &String| source.contains("://");
     let mut topics = Vec::new();
     for source in &given.rest {
@@ -114,6 +118,7 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             topics.push(ForeignTopic { topic, events: events.iter().filter_map(firing_event).collect() });
         }
     }
+
     let response = session.client.order(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
     let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
@@ -125,6 +130,7 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             "Not repeated, because Kapacitor has sent the same level: {}",
             count(same, "alert")
         )?;
+
         writeln!(session.out, "Sent now, unless silenced or acknowledged: {}", count(different, "alert"))?;
         writeln!(
             session.out,
@@ -132,15 +138,18 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             count(foreign, "alert")
         )?;
     }
+
     if given.rest.iter().any(is_url) {
         session.progress("Stop Kapacitor now. Until then, both servers notify.");
     }
+
     if !unknown_topics.is_empty() {
         let topics = unknown_topics.join(", ");
         session.progress(&format!(
             "Close the incidents of these topics yourself, because Farad does not have them: {topics}"
         ));
     }
+
     if !unconfirmed.is_empty() {
         let members = unconfirmed.join(", ");
         session.progress(&format!(
@@ -171,6 +180,7 @@ fn firing_event(event: &Value) -> Option<NewEvent> {
     let parsed =
         || i64::try_from(state["duration"].as_str()?.parse::<SignedDuration>().ok()?.as_nanos()).ok();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+
     let state = NewEventState {
         message: text(&state["message"]),
         details: String::new(),

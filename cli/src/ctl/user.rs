@@ -80,6 +80,7 @@ fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     if session.json {
         return session.print(&Value::Array(users));
     }
+
     let mut rows = vec![row(["Name", "Type", "Permissions"])];
     for user in &users {
         let text = |name: &str| user[name].as_str().unwrap_or_default();
@@ -87,6 +88,7 @@ fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         let permissions: Vec<&str> = permissions.filter_map(Value::as_str).collect();
         rows.push(row([text("name"), text("type"), &permissions.join(",")]));
     }
+
     Ok(session.out.write_all(columns(&rows).as_bytes())?)
 }
 
@@ -108,6 +110,7 @@ fn set(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     if user.password.is_empty() && user.r#type.is_empty() && user.permissions.is_none() {
         return Err(Failure::Usage("specify what to change: -password, -type or -permissions".to_owned()));
     }
+
     session.client.update_user(name, &user).map_err(explained)?;
     done(session, "Changed", name)
 }
@@ -151,6 +154,7 @@ fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, 
     } else {
         surroundings.read_line()
     };
+
     match text.map_err(failed)?.lines().next() {
         None | Some("") => Err(Failure::Failed("the password is empty".to_owned())),
         Some(password) => Ok(password.to_owned()),

@@ -16,6 +16,7 @@ pub fn read(
     if given == "-" {
         return printed(&surroundings.read_input().map_err(|error| error.to_string())?);
     }
+
     let place = Path::new(given);
     if place.is_dir() {
         let contents = load_dir::read(place)?;
@@ -28,6 +29,7 @@ pub fn read(
         let below = |file: File| File { path: place.join(&file.path).display().to_string(), ..file };
         return Ok(contents.files.into_iter().map(below).collect());
     }
+
     let text = load_dir::text(place)?.ok_or("it is neither a file nor a directory")?;
     match by_directory(given, &text) {
         Some(file) => Ok(Vec::from_iter(Some(file).filter(|file| !file.is_rule_test()))),

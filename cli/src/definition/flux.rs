@@ -17,6 +17,7 @@ pub fn shown(client: &Client, name: &str) -> Result<Option<Value>, ClientError> 
         }
         found => found?,
     };
+
     if let [one, other, ..] = &found[..] {
         let text = format!("{} and {} are both called {name}: delete one of them", one["id"], other["id"]);
         let text = escape(&text, Lines::One);
@@ -40,11 +41,13 @@ pub fn names(client: &Client) -> Result<Vec<String>, ClientError> {
             tasks => tasks?,
         };
         names.extend(tasks.iter().filter_map(|task| task["name"].as_str().map(str::to_owned)));
+
         match tasks.get(FLUX_PAGE - 1).and_then(|last| last["id"].as_str()) {
             Some(last) => after = last.to_owned(),
             None => break,
         }
     }
+
     names.sort();
     names.dedup();
     Ok(names)

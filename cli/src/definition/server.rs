@@ -20,6 +20,7 @@ pub fn find(client: &Client, kind: Kind, id: &str) -> Result<Option<Definition>,
         Some(path) => client.json(&path, &query),
         None => flux::shown(client, id).map(Option::unwrap_or_default),
     };
+
     match shown {
         Ok(Value::Object(shown)) if kind == Kind::Silence => {
             Ok(silence::of_server(id, shown).map(|request| definition(kind, id, request)))
@@ -59,16 +60,19 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
     let template = text("template-id");
     let error = text("error");
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
+
     if tick::parse(&script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
         // The script says them itself.
         shown.remove("dbrps");
     }
+
     if !template.is_empty() {
         shown.remove("script");
     }
     if let Some((topic, _)) = id.split_once('/') {
         shown.insert("topic".to_owned(), json!(topic));
     }
+
     let names: &[&str] = match kind {
         Kind::Template => &["script"],
         Kind::Task => &["template-id", "script", "dbrps", "vars", "status"],
@@ -79,9 +83,11 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
         Kind::Silence => &config::silence_file::KEYS,
     };
     shown.retain(|name, _| names.contains(&name.as_str()));
+
     if let Some(Value::Object(config)) = shown.remove("config") {
         shown = config;
     }
+
     let found = Definition::new(kind, id.to_owned(), String::new(), shown);
     let path = match kind {
         Kind::Template => format!("templates/{id}.tick"),
@@ -106,6 +112,7 @@ pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failu
         Pattern::new(names)
             .map_err(|error| Failure::Arguments(format!("{pattern} is not a valid pattern: {error}")))
     };
+
     Ok(match *parts {
         ["tables", names] => {
             let names = glob(names)?;

@@ -23,12 +23,14 @@ pub fn of_server(id: &str, mut shown: Map<String, Value>) -> Option<Map<String, 
     if !shown.contains_key("every") || shown.get("state")? == "expired" {
         return None;
     }
+
     // Earlier releases show only the next window.
     let first = |name: &str| time(&shown, &format!("first-{name}")).or_else(|_| time(&shown, name)).ok();
     let start = first("start")?;
     let end = first("end")?;
     shown.retain(|name, _| KEYS.contains(&name.as_str()));
     shown.insert("duration".to_owned(), json!(format_influx(end.checked_sub(start)?)));
+
     let spec = SilenceSpec { start, end, ..spec(id, &shown).ok()? };
     normalize(&mut shown, &spec);
     Some(shown)
@@ -60,6 +62,7 @@ fn spec(id: &str, request: &Map<String, Value>) -> Result<SilenceSpec, String> {
         let nanos = parse_influx(text(request, key)).ok().filter(|nanos| *nanos > 0);
         nanos.ok_or_else(|| format!("{key} must be a duration such as 90m, 2h or 1w"))
     };
+
     let zone = match text(request, "time-zone") {
         "" => None,
         name if TimeZone::get(name).is_err() && !jiff::tz::db().is_definitively_empty() => {
@@ -67,6 +70,7 @@ fn spec(id: &str, request: &Map<String, Value>) -> Result<SilenceSpec, String> {
         }
         name => Some(Arc::new(Zone { name: name.to_owned(), offset: 0, transitions: Vec::new() })),
     };
+
     let matchers = request.get("matchers").cloned().unwrap_or_default();
     let start = time(request, "start")?;
     Ok(SilenceSpec {

@@ -91,10 +91,12 @@ impl<'o> Connection<'o> {
                 return self.answer(&Value::Null, Err((code, error.to_string())));
             }
         };
+
         if message.method != "$/cancelRequest" {
             self.waiting.push_back(message);
             return Ok(());
         }
+
         let id = message.params.get("id").filter(|id| !id.is_null());
         let cancelled = self.waiting.iter().position(|request| id.is_some() && request.id.as_ref() == id);
         match cancelled.and_then(|at| self.waiting.remove(at)?.id) {
@@ -138,9 +140,11 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
                 _ => Err(wrong("the message headers are not terminated".to_owned())),
             };
         }
+
         if line.trim_end().is_empty() {
             break;
         }
+
         let shown = || line.chars().take(40).collect::<String>();
         let (name, value) =
             line.split_once(':').ok_or_else(|| wrong(format!("{:?} is not a message header", shown())))?;
@@ -149,10 +153,12 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
             length = Some(number.map_err(|_| wrong(format!("{:?} has no number", shown())))?);
         }
     }
+
     let length = length.ok_or_else(|| wrong("a message has no Content-Length".to_owned()))?;
     if length > MESSAGE_BYTES_MAX {
         return Err(wrong(format!("a message has {length} bytes, {MESSAGE_BYTES_MAX} are allowed")));
     }
+
     let mut content = Vec::new();
     input.take(length).read_to_end(&mut content)?;
     if content.len() as u64 == length {
@@ -180,8 +186,10 @@ mod tests {
         ] {
             connection.take(content.to_string().as_bytes()).unwrap();
         }
+
         let left: Vec<String> = connection.waiting.iter().map(|message| message.method.clone()).collect();
         assert_eq!(left, ["a", "c"]);
+
         let written = String::from_utf8(output).unwrap();
         assert_eq!(written.matches("Content-Length").count(), 1, "{written}");
         assert!(written.contains("-32800") && written.contains("\"id\":\"2\""), "{written}");

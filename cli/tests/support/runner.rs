@@ -74,6 +74,7 @@ impl Program {
             *value.pointer_mut(pointer).unwrap_or_else(|| panic!("nothing at {pointer}")) =
                 serde_json::from_str(changed).unwrap();
         }
+
         (status.parse().unwrap(), value.to_string())
     }
 
@@ -84,6 +85,7 @@ impl Program {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, body).unwrap();
         }
+
         let stdin = tempfile::NamedTempFile::new().unwrap();
         fs::write(stdin.path(), case.one("stdin")).unwrap();
         let stdin = Some(Arc::new(File::open(stdin.path()).unwrap()));
@@ -92,6 +94,7 @@ impl Program {
         let folder = dir.path().to_str().unwrap();
         let line = case.one("run").replace("$DIR", folder);
         let args: Vec<&str> = line.split_whitespace().collect();
+
         let surroundings = Surroundings { url: Some(url.clone()), stdin, ..surroundings() };
         let (exit, stdout, stderr) = self.run(&args, &surroundings);
         let hide = |text: String| text.replace(&url, "$URL").replace(folder, "$DIR");
@@ -109,6 +112,7 @@ impl Program {
         let text = fs::read_to_string(&path).unwrap();
         let cases = read_cases(&text);
         assert!(!cases.is_empty(), "{name} has no cases");
+
         let outcomes: Vec<Outcome> = cases.iter().map(|case| self.run_case(case)).collect();
         if std::env::var_os("UPDATE").is_some() {
             let head = text.split("\n## ").next().unwrap().trim_end();
@@ -117,6 +121,7 @@ impl Program {
             fs::write(&path, format!("{head}\n\n{}", cases.join("\n"))).unwrap();
             return;
         }
+
         for (case, outcome) in cases.iter().zip(&outcomes) {
             let requests: Vec<&str> = case.all("request").map(|(_, body)| body).collect();
             assert_eq!(outcome.requests, requests, "requests of {}", case.name);
@@ -136,14 +141,17 @@ fn print_case(case: &Case, outcome: &Outcome) -> String {
             block(format!("{kind}{rest}").trim(), body);
         }
     }
+
     for request in &outcome.requests {
         block("request", request);
     }
+
     for (tag, body) in [("stdout", &outcome.stdout), ("stderr", &outcome.stderr)] {
         if !body.is_empty() {
             block(tag, body);
         }
     }
+
     block("exit", &format!("{}\n", outcome.exit));
     text
 }

@@ -22,6 +22,7 @@ pub fn network() -> Outcome<String> {
         links.filter_map(|link| Some(link.ok()?.file_name().to_string_lossy().into_owned())).collect();
     seen.sort_unstable();
     seen.push(std::fs::read_to_string("/proc/sys/net/ipv4/ip_forward").trying("read ip_forward")?);
+
     for table in ["filter", "nat"] {
         let path = std::env::var("PATH").unwrap_or_default();
         let mut command = within(Duration::from_secs(20), "iptables");

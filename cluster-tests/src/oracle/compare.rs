@@ -97,6 +97,7 @@ pub fn compare(
     let found = events(deliveries);
     judge.verdict.events = found.len();
     judge.verdict.repeats = found.values().flat_map(|told| told.keys.values()).map(|times| times - 1).sum();
+
     for (key, told) in &reference.events {
         match found.get(key) {
             None => judge.wrong(key, "did not come"),
@@ -104,6 +105,7 @@ pub fn compare(
             Some(_) => {}
         }
     }
+
     for (key, told) in &found {
         if !reference.events.contains_key(key) {
             judge.wrong(key, "should not have come");
@@ -115,6 +117,7 @@ pub fn compare(
             judge.verdict.problems.push(format!("{} came without a key", name(key)));
         }
     }
+
     judge.shared_keys(&found);
     judge.order(deliveries);
     judge.verdict
@@ -265,9 +268,11 @@ mod tests {
             list.remove(index);
             list
         };
+
         let with = |more: Delivery| [same.clone(), vec![more]].concat();
         let mut swapped = same.clone();
         swapped.swap(0, 1);
+
         let mut other_words = same.clone();
         other_words[0].event["message"] = json!("else");
         for (deliveries, counted, doubtful, problem) in [

@@ -62,6 +62,7 @@ mod tests {
             from: None,
             arrived: at(second),
         };
+
         for (last, crashes, is_kept) in [
             (delivery("b-7", "OK", 65), &[30][..], false),
             (delivery("b-7", "OK", 65), &[5, 30], false),
@@ -89,6 +90,7 @@ mod tests {
             from: None,
             arrived: Instant::now(),
         };
+
         for (earlier, is_kept) in [
             (&[("a", false), ("a", true), ("b", true)][..], false),
             (&[("a", false), ("b", true)], true),

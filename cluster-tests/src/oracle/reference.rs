@@ -42,11 +42,14 @@ pub fn reference(kapacitord: PathBuf, folder: &Path, bodies: u64) -> Outcome<Ref
         config: NO_INFLUXDB.to_owned(),
         alone: false,
     })?;
+
     let receiver = Receiver::start(Processes::default())?;
     define(&cluster, &receiver.url())?;
     feed(&mut cluster, bodies)?;
+
     let totals = counted(&mut cluster, bodies)?;
     delivered(cluster.member(0)?)?;
+
     // A server delivers the last events before it stops.
     cluster.shut_down(0)?;
     let events = events(&receiver.deliveries());
@@ -105,12 +108,14 @@ fn counted(cluster: &mut Cluster, bodies: u64) -> Outcome<Totals> {
     for host in 0..points::HOSTS {
         expected.0.insert(("alerts".to_owned(), format!("host=h{host}")), bodies);
     }
+
     expected.0.insert(("total".to_owned(), String::new()), bodies * points::HOSTS);
     let member = cluster.member(0)?;
     let totals = wait::until("the reference to count its points", Duration::from_secs(60), || {
         let totals = Totals::ask(member)?;
         totals.reach(&expected).map(|()| totals)
     })?;
+
     if totals == expected {
         Ok(totals)
     } else {

@@ -123,6 +123,7 @@ fn data_stays_beside_other_files(shell: &Shell<'_>) -> Outcome {
     std::fs::write(shell.path("notes.txt"), "mine").trying("write a file")?;
     std::fs::create_dir(shell.path("work")).trying("make a folder")?;
     data_stays(shell, FOLDER)?;
+
     let notes = std::fs::read_to_string(shell.path("notes.txt")).trying("read the file again")?;
     let owner = |name| std::fs::metadata(shell.path(name)).trying("look for a file").map(|file| file.uid());
     let owners = (owner(".")?, owner("server.id")?);
@@ -175,12 +176,14 @@ fn influxdb(shell: &Shell<'_>) -> Outcome {
             is_critical()
         })
     })?;
+
     let refused = shell.run(&BESIDE_INFLUXDB.replace("run", "run -p 9092:9092"));
     if !refused.is_err_and(|why| why.to_string().contains("conflicting options")) {
         return Err(Failure::broken(
             "Docker takes -p with --net=container: the manual says that it does not",
         ));
     }
+
     shell.run(&BESIDE_INFLUXDB.replace("run", "run -d"))?;
     let host = shell.run("docker exec influxdb hostname")?;
     shell.is_subscribed(&format!("http://{host}:9092"))?;
@@ -194,6 +197,7 @@ fn client(shell: &Shell<'_>) -> Outcome {
     std::fs::write(shell.path("cpu.tick"), SCRIPT).trying("write a script")?;
     std::fs::write(shell.path("typed"), TYPED).trying("write what is typed")?;
     std::fs::write(shell.path("client"), CLIENT).trying("write a command")?;
+
     let shown = shell.run("script -qec \"$(cat client)\" /dev/null <typed")?;
     let tasks = std::fs::read_to_string(shell.path("tasks")).trying("read the list of tasks")?;
     if tasks.contains("cpu stream    enabled") {
@@ -216,6 +220,7 @@ impl<'a> Shell<'a> {
         let folder = tempfile::tempdir().trying("make a folder")?;
         std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o700))
             .trying("close the folder")?;
+
         let in_use = run(&mut engine.bash(IN_USE, folder.path()))?;
         if !engine.ours && !in_use.is_empty() {
             return Err(Failure::Skipped(format!(
@@ -223,6 +228,7 @@ impl<'a> Shell<'a> {
                 in_use.replace('\n', ", ")
             )));
         }
+
         let shell = Shell { engine, folder };
         // What a test left that was killed.
         shell.run(REMOVE)?;
@@ -248,11 +254,13 @@ impl<'a> Shell<'a> {
             wait::until("the server", ANSWER, || ask("GET", "/kapacitor/v1/ping", "")).and_then(|_| then());
         let stopped = self.run(STOP);
         let status = server.wait().trying("wait for the server")?;
+
         let failure = match (done, stopped) {
             (Ok(()), Ok(_)) if status.success() => return Ok(()),
             (Err(failure), _) | (_, Err(failure)) => failure.to_string(),
             _ => status.to_string(),
         };
+
         let output = std::fs::read_to_string(self.path("output")).unwrap_or_default();
         let output: Vec<&str> = output.lines().filter(|line| !line.contains("http request")).collect();
         Err(Failure::broken(format!("{command}: {failure}\n{}", output.join("\n"))))

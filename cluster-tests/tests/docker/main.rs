@@ -60,6 +60,7 @@ fn attempt(test: fn(&Engine) -> Outcome) -> Outcome {
     let ours = engine.ours;
     test(&engine)?;
     drop(engine);
+
     let after = engine::network()?;
     if !ours || before == after {
         Ok(())
@@ -127,12 +128,14 @@ fn no_alert_twice(mut alerts: Vec<String>) -> Outcome {
     if let Some(repeat) = alerts.iter().find(|alert| alert.contains("REPEAT")) {
         return Err(Failure::broken(format!("an alert was delivered again: {repeat}")));
     }
+
     for alert in &mut alerts {
         match alert.rsplit_once("  key ") {
             Some((event, key)) if !key.is_empty() => *alert = event.to_owned(),
             _ => return Err(Failure::broken(format!("an alert has no key: {alert}"))),
         }
     }
+
     alerts.sort();
     match alerts.windows(2).find(|pair| pair[0] == pair[1]) {
         Some(pair) => Err(Failure::broken(format!("an alert came under two keys: {}", pair[0]))),

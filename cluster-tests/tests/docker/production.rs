@@ -66,6 +66,7 @@ impl Deployment<'_> {
                     other => Err(format!("{other:?}")),
                 }
             })?;
+
             acknowledged.store(number, Relaxed);
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -80,13 +81,16 @@ impl Deployment<'_> {
             })
         };
         continues()?;
+
         let configuration =
             std::fs::read_to_string(root().join("deploy/compose/config/kapacitor.conf")).trying("read it")?;
         let containers = self.compose(&["ps", "-q"])?;
         self.save("config/kapacitor.conf", &format!("{configuration}[slak]\n"))?;
+
         if self.update().is_ok() || self.compose(&["ps", "-q"])? != containers {
             return Err(Failure::broken("an invalid configuration was rolled out"));
         }
+
         self.save("config/kapacitor.conf", &configuration)?;
         self.save("rules/tasks/added.tick", RULE)?;
         self.update()?;
@@ -100,11 +104,13 @@ impl Deployment<'_> {
             self.get("/tasks/sum")
                 .and_then(|task| (task["executing"] == true).then_some(()).ok_or(task.to_string()))
         })?;
+
         let anonymous = http::request(self.address, "GET", "/kapacitor/v1/tasks", "", RECOVERY)
             .map_err(Failure::broken)?;
         if anonymous.status != 401 {
             return Err(Failure::broken("the API needs no password"));
         }
+
         let acknowledged = AtomicU64::new(0);
         let is_done = AtomicBool::new(false);
         std::thread::scope(|scope| {
@@ -113,6 +119,7 @@ impl Deployment<'_> {
             is_done.store(true, Relaxed);
             feeder.join().expect("it does not panic").and(disturbed)
         })?;
+
         let expected = vec![acknowledged.into_inner(); HOSTS as usize];
         wait::until("exact sums", RECOVERY, || {
             let shown = self.get("/tasks/sum/sums")?;
@@ -141,6 +148,7 @@ pub fn keeps_exact_sums(engine: &Engine) -> Outcome {
         Deployment { engine, directory: tempfile::tempdir().trying("make a directory")?, address };
     run(within(LIMIT, "cp").args(["-R", "deploy/compose/."]).arg(deployment.directory.path()))?;
     deployment.save("rules/tasks/sum.tick", RULE)?;
+
     let settings = format!(
         "COMPOSE_PROJECT_NAME=farad-test-production\nFARAD_ADMIN_PASSWORD='{PASSWORD}'\nFARAD_URL=http://{address}\n\
          FARAD_PORT={}\nFARAD_IMAGE={}\nFARAD_PROXY_IMAGE={PROXY_IMAGE}\n",

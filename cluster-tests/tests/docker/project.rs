@@ -96,6 +96,7 @@ fn free_ports() -> Outcome<BTreeMap<&'static str, u16>> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).trying("find a free port")?;
         listeners.push((member, listener));
     }
+
     let port = |listener: &TcpListener| listener.local_addr().map(|address| address.port());
     listeners
         .iter()

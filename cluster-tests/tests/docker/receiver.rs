@@ -21,6 +21,7 @@ impl Receiver {
         let output = docker.stdout.take().ok_or_else(|| Failure::broken("docker logs has no output"))?;
         let lines = Arc::new(Mutex::new(Vec::new()));
         let shown = lines.clone();
+
         std::thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 shown.lock().unwrap_or_else(PoisonError::into_inner).push(line);

@@ -40,12 +40,14 @@ pub fn after_a_lost_quorum(stage: &Stage) -> Outcome {
         })?;
         write_all(to, turn);
         run.act("they return, and all is sent again", None, Cluster::start_all)?;
+
         for writer in 0..COUNT {
             let (key, line) = write(turn, writer);
             wait::until("a write to be taken", LATE, || run.write(&key, &line))?;
         }
         counted(&run, turn + 1)?;
     }
+
     run.step(&format!("{} writes count once each", TURNS * COUNT));
     run.verify()
 }
@@ -77,11 +79,13 @@ fn counted(run: &Run, wanted: u64) -> Outcome {
         let series = shown["series"].as_array().into_iter().flatten();
         Ok(series.filter_map(|row| row["values"][0][1].as_u64()).collect())
     };
+
     let counts = wait::until("all writers to be counted", LATE, || {
         let counts = counts()?;
         let all = counts.len() as u64 == COUNT && counts.iter().all(|count| *count >= wanted);
         if all { Ok(counts) } else { Err(format!("{counts:?} of {wanted}")) }
     })?;
+
     if counts.iter().all(|count| *count == wanted) {
         Ok(())
     } else {

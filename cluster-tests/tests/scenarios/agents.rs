@@ -21,9 +21,11 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     plan.config.push_str(&format!(
         "[udf.functions.number]\n  prog = \"python3\"\n  args = [\"-B\", {AGENT:?}, \"number\"]\n  timeout = \"20s\"\n"
     ));
+
     let mut run = Run::with(stage, Cluster::prepare(plan))?;
     oracle::define_one(&run.cluster, &NUMBERED.request(""))?;
     catalogs::equal_tasks(&run.cluster)?;
+
     let mut written = write(&run, 0)?;
     for who in run.cluster.running() {
         run.crash("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
@@ -34,16 +36,19 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         })?;
         written = write(&run, written)?;
     }
+
     wait::until("all points to come back from the agent", LATE, || match last(&run)? {
         (number, _) if number >= written => Ok(()),
         (number, _) => Err(format!("{number} of {written} have")),
     })?;
+
     let (number, count) = last(&run).map_err(Failure::broken)?;
     if (number, count) != (written, written) {
         return Err(Failure::broken(format!(
             "{written} points were written, the agent has counted {number}, and {count} came back"
         )));
     }
+
     run.step(&format!("{count} points came back, each once"));
     run.verify_unkeyed()
 }

@@ -11,6 +11,7 @@ pub fn killed_and_stopped(stage: &Stage) -> Outcome {
     if run.topic_owner("alerts")? != 0 {
         return Err(Failure::broken("another member delivers"));
     }
+
     for _ in 0..2 {
         run.crash("kill -9 and start", None, |cluster| {
             cluster.kill9(0)?;
@@ -18,6 +19,7 @@ pub fn killed_and_stopped(stage: &Stage) -> Outcome {
         })?;
         run.goes_on(100)?;
     }
+
     run.act("stop and start", None, |cluster| {
         cluster.shut_down(0)?;
         cluster.start_member(0)
@@ -38,11 +40,13 @@ pub fn with_a_full_disk(stage: &Stage) -> Outcome {
     let disk = Disk::mount(&cluster.member(0)?.data(), DISK)?;
     let mut run = Run::with(stage, cluster)?;
     run.define_bulk()?;
+
     let filled = run.act("the disk fills up", None, |_| disk.fill())?;
     run.step(&format!("{filled} MB filled it"));
     if run.write_bulk(0, TOO_MUCH)? == TOO_MUCH {
         return Err(Failure::broken("a full disk takes everything"));
     }
+
     run.act("there is room again", None, |_| disk.free())?;
     run.goes_on(100)?;
     run.crash("kill -9 and start", None, |cluster| {

@@ -40,6 +40,7 @@ pub fn one_of_two_with_a_witness_dies(stage: &Stage) -> Outcome {
         run.act("it returns", None, |cluster| cluster.start_member(who))?;
         run.goes_on(100)?;
     }
+
     let roles = run.cluster.roles()?;
     let witness = run.cluster.member(2)?.name();
     if roles.shards.iter().flatten().chain(&roles.control).any(|leader| *leader == witness) {
@@ -59,10 +60,12 @@ pub fn recovered(stage: &Stage) -> Outcome {
             refused.status, refused.body
         )));
     }
+
     run.crash("kill -9 of two members, which do not return", Some(IN_TIME), |cluster| {
         [1, 2].iter().try_for_each(|index| cluster.kill9(*index))
     })?;
     run.goes_on(100)?;
+
     run.act("the third begins a new cluster", None, |cluster| {
         let member = cluster.member(0)?;
         wait::until("the member to recover", BACK, || {
@@ -72,6 +75,7 @@ pub fn recovered(stage: &Stage) -> Outcome {
             }
         })
     })?;
+
     run.goes_on(100)?;
     run.act("the others come with empty disks", None, |cluster| {
         for index in [1, 2] {
@@ -81,6 +85,7 @@ pub fn recovered(stage: &Stage) -> Outcome {
         }
         Ok(())
     })?;
+
     run.goes_on(200)?;
     run.verify()
 }
@@ -103,12 +108,14 @@ fn left_alone(run: &mut Run, who: usize, dies: bool) -> Outcome {
     })?;
     run.goes_on(200)?;
     run.step("the member that is left takes points");
+
     if dies {
         run.crash("kill -9 of the last one, which returns at once", None, |cluster| {
             cluster.kill9(who)?;
             cluster.launch(who)
         })?;
     }
+
     run.act("the others return", None, |cluster| others.iter().try_for_each(|index| cluster.launch(*index)))?;
     run.goes_on(200)?;
     brought(run, who)
@@ -129,6 +136,7 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     let mut run = start(stage, 2)?;
     oracle::define_one(&run.cluster, &SIDE.request(&run.receiver.url()))?;
     catalogs::equal_tasks(&run.cluster)?;
+
     let members = run.cluster.targets();
     run.aim(vec![members[0]]);
     let side = Side { to: members[1], points: 0 };
@@ -136,19 +144,23 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     let one = run.cluster.member(0)?.ip();
     let two = run.cluster.member(1)?.ip();
     run.crash("the members do not reach each other", Some(IN_TIME), |_| network.cut(one, two))?;
+
     let begun = Instant::now();
     side = side.level(&run, 99)?;
     told(&run, &["CRITICAL"])?;
     run.step(&format!("an alert of one side is told after {:.1} s", begun.elapsed().as_secs_f64()));
+
     if begun.elapsed() > IN_TIME {
         return Err(Failure::broken(format!("an alert was told after {:?}", begun.elapsed())));
     }
+
     run.goes_on(200)?;
     side = side.level(&run, 1)?;
     run.act("they reach each other again", None, |_| network.heal())?;
     for who in [0, 1] {
         brought(&mut run, who)?;
     }
+
     side = side.level(&run, 99)?;
     told(&run, &["CRITICAL", "OK", "CRITICAL"])?;
     let count =

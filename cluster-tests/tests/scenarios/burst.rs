@@ -20,14 +20,17 @@ pub fn of_alerts_and_a_kill(stage: &Stage) -> Outcome {
         sums::storm(&run, turn, ALERTS)?;
         sums.goes_on(WRITES)?;
         sums::checkpointed(&run.cluster)?;
+
         let who = run.cluster.shard_leader()?;
         run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
         sums.goes_on(WRITES)?;
         run.act("the member returns", None, |cluster| cluster.start_member(who))?;
         run.cluster.whole()?;
+
         let points = sums.check(&run.cluster)?;
         run.step(&format!("{} sums hold {points} points, each once", sums::GROUPS));
     }
+
     drop(sums);
     run.verify()
 }

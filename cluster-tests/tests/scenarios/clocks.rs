@@ -29,6 +29,7 @@ fn jumps_among(stage: &Stage, members: usize) -> Outcome {
         cluster.member(index)?.set_clock(clock.clone());
         clocks.push(clock);
     }
+
     let mut run = Run::with(stage, cluster)?;
     for jump in JUMPS {
         let who = run.cluster.control_leader()?;
@@ -40,6 +41,7 @@ fn jumps_among(stage: &Stage, members: usize) -> Outcome {
         )?;
         run.goes_on(80)?;
     }
+
     run.act("all clocks are right again", None, |_| clocks.iter().try_for_each(|clock| clock.shift(0)))?;
     run.goes_on(50)?;
     run.verify()

@@ -18,6 +18,7 @@ pub fn full(stage: &Stage) -> Outcome {
     for index in 0..3 {
         disks.push(Disk::mount(&cluster.member(index)?.data(), DISK)?);
     }
+
     let mut run = Run::with(stage, cluster)?;
     run.define_bulk()?;
     let who = run.cluster.control_leader()?;
@@ -28,20 +29,24 @@ pub fn full(stage: &Stage) -> Outcome {
             disk.fill()
         })?;
     run.step(&format!("{filled} MB filled it"));
+
     let other = run.cluster.follower()?;
     let taken = run.write_bulk(other, MUCH)?;
     run.step(&format!("{taken} MB of other points were taken by the cluster"));
+
     // The member may end itself rather than acknowledge what it cannot store. That is no failure.
     let died = run.goes_on(200).is_err() && run.cluster.member(who)?.check().is_err();
     if died {
         run.crash(&format!("{name} has ended; the others go on"), None, |cluster| cluster.kill9(who))?;
         run.goes_on(100)?;
     }
+
     run.act("there is room again", None, |cluster| {
         disk.free()?;
         if died { cluster.start_member(who) } else { Ok(()) }
     })?;
     run.goes_on(100)?;
+
     if run.cluster.whole().is_err() {
         run.crash(&format!("{name} does not recover by itself: it is started again"), None, |cluster| {
             cluster.kill9(who)?;

@@ -26,22 +26,26 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     oracle::define_one(&run.cluster, &WRITES_BACK.request(""))?;
     catalogs::equal_tasks(&run.cluster)?;
     write(&run, 0)?;
+
     let who = run.cluster.shard_leader()?;
     run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
     write(&run, WRITES)?;
     run.act("the member returns", None, |cluster| cluster.start_member(who))?;
     write(&run, 2 * WRITES)?;
+
     let wanted = 3 * WRITES * HOSTS;
     wait::until("all points to have gone round", LATE, || match counted(&run)? {
         count if count >= wanted => Ok(()),
         count => Err(format!("{count} of {wanted} have")),
     })?;
+
     // Duplicates would be counted by the time that the members are whole again.
     run.cluster.whole()?;
     let count = counted(&run).map_err(Failure::broken)?;
     if count != wanted {
         return Err(Failure::broken(format!("{wanted} points were written, {count} went round")));
     }
+
     run.step(&format!("{count} points went round, each once"));
     run.verify_unkeyed()
 }

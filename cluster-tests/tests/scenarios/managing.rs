@@ -95,6 +95,7 @@ fn grouped(run: &Run) -> Outcome {
         Ok(messages)
     })?;
     let different: BTreeSet<&String> = messages.iter().collect();
+
     match messages.len() - different.len() {
         0 => run.step(&format!("{} messages of a group came, each once", messages.len())),
         _ => return Err(Failure::broken(format!("a message came twice: {messages:?}"))),

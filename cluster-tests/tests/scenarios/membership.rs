@@ -18,12 +18,14 @@ pub fn wipe(stage: &Stage) -> Outcome {
         Ok(cluster.roles()?.member(&name).map(|member| member.id.clone()))
     };
     let before = id(&run.cluster)?;
+
     run.crash(&format!("kill -9 of {name}, and its disk is lost"), None, |cluster| {
         cluster.kill9(who)?;
         cluster.member(who)?.wipe()
     })?;
     run.goes_on(100)?;
     run.act(&format!("{name} comes back with nothing"), None, |cluster| cluster.start_member(who))?;
+
     wait::until("it to be taken in as another member", CHANGE, || {
         let roles = run.cluster.roles().map_err(|failure| failure.to_string())?;
         match roles.member(&name) {
@@ -32,6 +34,7 @@ pub fn wipe(stage: &Stage) -> Outcome {
             _ => Err(roles.list()),
         }
     })?;
+
     run.step("it is taken in as another member, and keeps shards");
     run.goes_on(100)?;
     run.verify()
@@ -64,6 +67,7 @@ fn replace_in_turn(stage: &Stage, gate: fn(&Member) -> Result<(), String>) -> Ou
             wait::until("the replacement to report that it is complete", CHANGE, || gate(member))
         })?;
     }
+
     run.goes_on(100)?;
     run.verify()
 }
@@ -82,9 +86,11 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
                 _ => Err(roles.list()),
             }
         })?;
+
         run.aim(run.cluster.targets());
         run.goes_on(100)?;
     }
+
     run.cluster.whole()?;
     run.step("five members are a whole cluster");
     for who in [run.cluster.control_leader()?, 3] {
@@ -96,6 +102,7 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
             // A removed member ends by itself, with any exit status.
             cluster.member(who)?.ends_by_itself().map(drop)
         })?;
+
         run.step(&format!("{name} has ended"));
         run.goes_on(50)?;
     }
@@ -107,6 +114,7 @@ pub fn removed_while_it_copies(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     run.define_bulk()?;
     run.write_bulk(0, 40)?;
+
     let who = run.cluster.add();
     let name = run.cluster.member(who)?.name();
     run.crash(&format!("{name} joins, and dies while it copies"), None, |cluster| {
@@ -117,6 +125,7 @@ pub fn removed_while_it_copies(stage: &Stage) -> Outcome {
         })?;
         cluster.kill9(who)
     })?;
+
     run.act(&format!("{name} is removed"), None, |cluster| remove(cluster, who))?;
     wait::until("no shard to wait for it", CHANGE, || match learners(&run.cluster)? {
         0 => Ok(()),
@@ -143,9 +152,11 @@ fn remove(cluster: &mut Cluster, who: usize) -> Outcome {
     let path = format!("/kapacitor/v1/cluster/members/{id}");
     let answer =
         http::request(cluster.member(asked)?.api(), "DELETE", &path, "", CHANGE).map_err(Failure::Broken)?;
+
     if answer.status != 204 {
         return Err(Failure::broken(format!("{name} is not removed: {} {}", answer.status, answer.body)));
     }
+
     wait::until("the removed member to be gone", CHANGE, || {
         let roles = cluster.seen_by(asked)?;
         let gone = roles.member(&name).is_none_or(|member| !member.voter && member.replicas == 0);

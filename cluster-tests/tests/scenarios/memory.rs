@@ -28,13 +28,16 @@ pub fn short(stage: &Stage) -> Outcome {
         hoard["id"] = json!(format!("hoard{number}"));
         oracle::define_one(&run.cluster, &hoard)?;
     }
+
     run.write_all_bulk(0, POINTS)?;
     run.goes_on(100)?;
     let ended = ended(&mut run)?;
     run.step(&format!("{POINTS} MB of points are taken, {ended} of {HOARDS} large tasks were ended"));
+
     if !(1..HOARDS).contains(&ended) {
         return Err(Failure::broken("some of the large tasks should have made room for the others"));
     }
+
     scripts_are_bounded(&mut run)?;
     run.crash("kill -9 and start", None, |cluster| {
         cluster.kill9(0)?;
@@ -68,5 +71,6 @@ fn scripts_are_bounded(run: &mut Run) -> Outcome {
             status => return Err(Failure::broken(format!("a long script: {status} {}", answer.body))),
         }
     }
+
     Err(Failure::broken("scripts may take all memory"))
 }

@@ -19,6 +19,7 @@ pub fn rules(stage: &Stage) -> Outcome {
     let plan = stage.plan(3);
     let sockets = (0..3).map(|index| UdpSocket::bind((plan.ip(index), 9090))).collect::<Result<Vec<_>, _>>();
     let sockets = sockets.trying("bind three addresses")?;
+
     let arrives = |from: usize, to: usize| -> Outcome<bool> {
         let sender = &sockets[from];
         let receiver = &sockets[to];
@@ -26,6 +27,7 @@ pub fn rules(stage: &Stage) -> Outcome {
         sender.send_to(b"x", (plan.ip(to), 9090)).trying("send a datagram")?;
         Ok(receiver.recv(&mut [0; 8]).is_ok())
     };
+
     let expect = |what: &str, expected: [bool; 3]| -> Outcome {
         let found = [arrives(0, 1)?, arrives(1, 0)?, arrives(0, 2)?];
         stage.timeline.step(&format!("{what}: {found:?}"));
@@ -52,6 +54,7 @@ pub fn leader(stage: &Stage) -> Outcome {
         others(cluster.running(), who).try_for_each(|other| network.cut(ip, cluster.member(other)?.ip()))
     })?;
     run.goes_on(100)?;
+
     wait::until("the others to have another leader", MISSED, || {
         for other in others(run.cluster.running(), who) {
             let roles = run.cluster.seen_by(other)?;
@@ -61,6 +64,7 @@ pub fn leader(stage: &Stage) -> Outcome {
         }
         Ok(())
     })?;
+
     run.step("the others have another leader");
     run.goes_on(50)?;
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
@@ -86,10 +90,12 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     let one = run.cluster.member(one)?.ip();
     let two = run.cluster.member(two)?.ip();
     run.crash(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
+
     for target in run.cluster.targets() {
         run.aim(vec![target]);
         run.goes_on(60)?;
     }
+
     run.aim(run.cluster.targets());
     wait::until("every member to be healthy, and to name the link", MISSED, || {
         run.cluster.running_members().try_for_each(|member| {
@@ -103,6 +109,7 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
             }
         })
     })?;
+
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
     run.goes_on(100)?;
     run.verify()

@@ -25,6 +25,7 @@ pub fn leader(stage: &Stage) -> Outcome {
     run.act(&format!("SIGCONT to {name}"), None, |cluster| cluster.member(who)?.resume())?;
     run.goes_on(100)?;
     run.cluster.whole()?;
+
     for member in run.cluster.running_members() {
         // Calls that members gave up during the pause must not be reported as an attack.
         let status = member.json("/kapacitor/v1/cluster").map_err(Failure::broken)?;
@@ -33,6 +34,7 @@ pub fn leader(stage: &Stage) -> Outcome {
             return Err(Failure::broken(format!("{} warns of other members: {problems}", member.name())));
         }
     }
+
     run.step("nobody takes another member for a stranger");
     run.verify()
 }

@@ -20,6 +20,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     influxdb.write("telegraf", "m v=1")?;
     let mut plan = stage.plan(3);
     plan.config = "[[influxdb]]\n  name = \"default\"\n  urls = [\"http://127.0.0.1:8086\"]\n  disable-subscriptions = true\n".to_owned();
+
     let mut run = Run::with(stage, Cluster::prepare(plan))?;
     let mut task = QUERIES.request(&run.receiver.url());
     task["type"] = "batch".into();
@@ -27,6 +28,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
     oracle::define_one(&run.cluster, &task)?;
     catalogs::equal_tasks(&run.cluster)?;
     more_runs(&run)?;
+
     for who in run.cluster.running() {
         run.crash("kill -9 of a member", SUDDEN, |cluster| cluster.kill9(who))?;
         more_runs(&run)?;
@@ -36,15 +38,18 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         })?;
         more_runs(&run)?;
     }
+
     let runs = runs(&run);
     let seconds: Vec<i64> = runs.values().copied().collect();
     let first = seconds.iter().min().copied().unwrap_or(0);
+
     let last = seconds.iter().max().copied().unwrap_or(0);
     if last - first + 1 != seconds.len() as i64 {
         return Err(Failure::broken(format!(
             "one run a second from {first} to {last} should make as many events, but these came: {runs:?}"
         )));
     }
+
     run.step(&format!("{} runs, each once", seconds.len()));
     run.verify_unkeyed()
 }

@@ -35,10 +35,12 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
     let others: Vec<usize> = cluster.running().into_iter().filter(|index| *index != who).collect();
     let names = others.iter().map(|index| Ok(cluster.member(*index)?.name())).collect::<Outcome<Vec<_>>>()?;
     let lines_before = repeated(cluster.member(who)?)?;
+
     others.iter().try_for_each(|index| cluster.kill9(*index))?;
     stage.timeline.step(&format!("SIGKILL to {}", names.join(" and ")));
     let begun = Instant::now();
     let member = cluster.member(who)?;
+
     wait::until("the member that is left to say what is missing", NOTICED, || {
         let health = member.request("GET", "/health", "")?;
         let problems = member.json("/kapacitor/v1/cluster")?["problems"].to_string();
@@ -50,17 +52,20 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
             Err(format!("{} {} {problems}", health.status, health.body))
         }
     })?;
+
     stage.timeline.step("/health is 503, and it names the quorum");
     wait::until("the member to be alone for a while", ALONE * 2, || match begun.elapsed() {
         passed if passed < ALONE => Err(format!("{passed:?} passed")),
         _ => Ok(()),
     })?;
+
     for (line, times) in repeated(member)? {
         let times = times - lines_before.get(&line).copied().unwrap_or_default();
         if times > REPEATS_MAX {
             return Err(Failure::broken(format!("{times} times in {ALONE:?}: {line}")));
         }
     }
+
     stage.timeline.step("its log does not repeat itself");
     let returned = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     cluster.start_all()?;
@@ -70,12 +75,14 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
             if health.status != 200 {
                 return Err(format!("{}: {}", member.name(), health.body));
             }
+
             let status = member.json("/kapacitor/v1/cluster")?;
             let mut returned_members = status["members"]
                 .as_array()
                 .into_iter()
                 .flatten()
                 .filter(|other| names.iter().any(|name| other["name"] == **name));
+
             if !returned_members
                 .all(|other| other["since"].as_u64().is_some_and(|since| since + 1 >= returned))
             {
@@ -87,6 +94,7 @@ fn left_alone(stage: &Stage, choose: fn(&Cluster) -> Outcome<usize>) -> Outcome 
         }
         Ok(())
     })?;
+
     stage.timeline.step("everybody is back, and shown as there since then");
     writers.finish()?.verify(&cluster, &stage.timeline)
 }

@@ -40,6 +40,7 @@ impl Receivers {
         let task =
             json!({"id": "routed", "type": "stream", "dbrps": dbrps, "script": script, "status": "enabled"});
         oracle::define_one(&run.cluster, &task)?;
+
         for (kind, options) in [
             ("publish", json!({"topics": ["published"]})),
             ("aggregate", json!({"by": ["dc"], "wait": "1s", "interval": "2s", "topic": "grouped"})),
@@ -47,6 +48,7 @@ impl Receivers {
         ] {
             handle(run, "routed", &json!({"id": kind, "kind": kind, "options": options}))?;
         }
+
         for topic in ["routed", "published", "grouped", "escalated"] {
             handle(
                 run,
@@ -54,6 +56,7 @@ impl Receivers {
                 &json!({"id": "post", "kind": "post", "options": {"url": format!("{url}/{topic}")}}),
             )?;
         }
+
         catalogs::equal_tasks(&run.cluster)?;
         Ok(Receivers { receiver, values: [0; HOSTS], writes: 0 })
     }
@@ -67,6 +70,7 @@ impl Receivers {
             *value = random.below(LEVELS.len() as u64) as usize;
             lines += &format!("routed,dc=d{},host=h{host} v={value}i {time}\n", host / GROUP_SIZE);
         }
+
         let members: Vec<_> = run.cluster.running_members().collect();
         let to = members[random.below(members.len() as u64) as usize].api();
         wait::until("a write of new levels", LIMIT, || run.write_to(to, &format!("routed-{time}"), &lines))
@@ -79,16 +83,19 @@ impl Receivers {
             let hosts = self.values.iter().enumerate();
             expected.extend(hosts.map(|(host, value)| (receiver, format!("h{host}"), LEVELS[*value])));
         }
+
         for (dc, values) in self.values.chunks(GROUP_SIZE).enumerate() {
             let worst = values.iter().copied().fold(0, usize::max);
             expected.push(("grouped", format!("routed dc=d{dc}"), LEVELS[worst]));
         }
+
         wait::until("every receiver to have the true levels", LIMIT, || {
             let deliveries = self.receiver.deliveries();
             let last: BTreeMap<_, _> = deliveries
                 .iter()
                 .map(|one| ((one.task.as_str(), one.event["id"].as_str()), one.event["level"].as_str()))
                 .collect();
+
             expected.iter().try_for_each(|(receiver, id, level)| {
                 match last.get(&(*receiver, Some(id.as_str()))).copied().flatten().unwrap_or("OK") {
                     got if got == *level => Ok(()),

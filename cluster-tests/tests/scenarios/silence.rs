@@ -22,6 +22,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     oracle::define_one(&run.cluster, &SILENCE.request(&run.receiver.url()))?;
     catalogs::equal_tasks(&run.cluster)?;
     beat_until(&mut run, &["a", "b"], "both hosts to be counted", |run| counted(run, "b"))?;
+
     let who = run.cluster.shard_leader()?;
     run.crash("kill -9 of a leader of shards, and one host falls silent", SUDDEN, |cluster| {
         cluster.kill9(who)
@@ -29,6 +30,7 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     beat_until(&mut run, &["a"], "the silent host to be found dead", |run| heard(run, "b", "CRITICAL"))?;
     run.act("the member returns, and so does the host", None, |cluster| cluster.start_member(who))?;
     beat_until(&mut run, &["a", "b"], "the host to be found alive", |run| heard(run, "b", "OK"))?;
+
     // On a slow machine the task may be found dead before the first beat. That event is of no host.
     let of_hosts =
         |delivery: &Delivery| delivery.task == SILENCE.id && delivery.event["id"].as_str() != Some("");
@@ -36,11 +38,13 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     let events: BTreeSet<(String, String)> =
         deliveries.iter().map(|delivery| (delivery.key.clone(), delivery.event.to_string())).collect();
     let levels: Vec<&str> = events.iter().filter_map(|(_, event)| level(event)).collect();
+
     if events.len() != 2 || deliveries.iter().any(|delivery| delivery.event["id"] != "b") {
         return Err(Failure::broken(format!(
             "one host was dead once and alive again, but these came: {deliveries:?}"
         )));
     }
+
     run.step(&format!("two events came, {} and {}", levels[0], levels[1]));
     run.verify_unkeyed()
 }

@@ -54,15 +54,18 @@ pub fn soak(stage: &Stage) -> Outcome {
     let seed = number("FARAD_SEED", clock.as_secs())?;
     let time = Duration::from_secs(60 * number("FARAD_MINUTES", MINUTES)?);
     stage.timeline.step(&format!("FARAD_SEED={seed} repeats these faults in this order"));
+
     let network = Network::open();
     if let Err(failure) = &network {
         stage.timeline.step(&format!("without faults of the network: {failure}"));
     }
+
     let plan = Plan { alone: seed % 2 == 1, ..stage.plan(3) };
     let isolates = plan.alone;
     let mut random = Random::new(seed);
     let mut run = Run::with(stage, Cluster::prepare(plan))?;
     let sums = Sums::start(&run)?;
+
     // A generator of its own, so that a seed's faults do not depend on the levels.
     let mut receivers = Receivers::start(&run)?;
     let mut levels = Random::new(!seed);
@@ -71,6 +74,7 @@ pub fn soak(stage: &Stage) -> Outcome {
         if begun.elapsed() > time {
             break;
         }
+
         let who = random.below(3) as usize;
         let alerts = random.below(2) * random.below(ALERTS_MAX);
         let checkpointed = random.below(2) == 0;
@@ -78,20 +82,25 @@ pub fn soak(stage: &Stage) -> Outcome {
         let writes = 20 + random.below(200) as usize;
         let kills_majority = isolates && matches!(name, "SIGSTOP" | "cut off" | "cannot call");
         let name = if kills_majority { "kill -9 of all but" } else { name };
+
         if network.is_err() && matches!(name, "cut off" | "cannot call") {
             continue;
         }
+
         if alerts > 0 {
             run.step(&format!("{alerts} alerts at once"));
             sums::storm(&run, round, alerts)?;
         }
+
         if checkpointed {
             // The fault then leaves a new checkpoint and little log after it.
             sums::checkpointed(&run.cluster)?;
         }
+
         // The fault meets notifications in flight, open groups and running escalation timers.
         receivers.change(&run, &mut levels)?;
         receivers.change(&run, &mut levels)?;
+
         let member = run.cluster.member(who)?.name();
         run.crash(&format!("{name}: {member}"), None, |_| Ok(()))?;
         if kills_majority {
@@ -104,12 +113,14 @@ pub fn soak(stage: &Stage) -> Outcome {
         } else {
             fault(&mut run, who, network.as_ref().ok())?;
         }
+
         run.cluster.whole()?;
         run.goes_on(writes)?;
         let points = sums.check(&run.cluster)?;
         receivers.check()?;
         run.step(&format!("{} sums hold {points} points, each once; {}", sums::GROUPS, bounded(&run)?));
     }
+
     sums::checkpointed(&run.cluster)?;
     drop(sums);
     run.verify()

@@ -22,6 +22,7 @@ fn recorded_answers_and_files() {
         for case in text.clone().split("\n## ").skip(1) {
             let blocks = blocks(case);
             assert!(!blocks.is_empty(), "{} has a case without blocks", path.display());
+
             for (tag, expected, found) in run(&blocks) {
                 if expected != found {
                     text = text.replacen(
@@ -29,6 +30,7 @@ fn recorded_answers_and_files() {
                         &format!("```{tag}\n{found}```"),
                         1,
                     );
+
                     let name = case.lines().next().unwrap_or_default();
                     wrong.push(format!(
                         "{}: {name}: {tag}\n{}",
@@ -38,10 +40,12 @@ fn recorded_answers_and_files() {
                 }
             }
         }
+
         if std::env::var_os("UPDATE").is_some() {
             std::fs::write(&path, text).expect("written");
         }
     }
+
     assert!(wrong.is_empty(), "\n{}\nUPDATE=1 writes what is there now", wrong.join("\n"));
 }
 
@@ -70,11 +74,13 @@ fn run(blocks: &[Block]) -> Vec<(String, String, String)> {
             _ => {}
         }
     }
+
     let farad = Fake::new(|_| Some((204, String::new())));
     let url = format!("http://{}", farad.behind_port());
     if blocks.iter().any(|(tag, _)| tag == "lines") {
         variables.push(("PUSH_URL", &url));
     }
+
     let exporter = folder.start(&docker(answers), &variables);
     let expectations = blocks.iter().filter(|(tag, _)| tag == "metrics" || tag == "lines");
     let found = expectations.map(|(tag, expected)| {

@@ -66,6 +66,7 @@ fn build(engine: &Engine, base: &str) -> Outcome {
         RUNTIME,
         ".",
     ])?;
+
     let runtime = format!("RUNTIME={RUNTIME}");
     let folder = context.path("").display().to_string();
     docker(&["-f", "deploy/docker/prebuilt.Dockerfile", "--build-arg", &runtime, "-t", IMAGE, &folder])?;
@@ -104,9 +105,11 @@ impl Running<'_> {
             if answer.status == 200 { Ok(answer.body) } else { Err(answer.body) }
         })?;
         format::check(&metrics);
+
         let sample = format!("{name}{{container=\"{HUNGRY}\"}} ");
         let bytes = metrics.lines().find_map(|line| line.strip_prefix(&sample)?.parse::<u64>().ok());
         let plausible = bytes.is_some_and(|bytes| (93 << 20..=100 << 20).contains(&bytes));
+
         let whole = metrics.contains("docker_stats_exporter_containers_failed 0\n");
         if plausible
             && whole
@@ -114,6 +117,7 @@ impl Running<'_> {
         {
             return Ok(());
         }
+
         Err(Failure::broken(format!("{command}\n{metrics}")))
     }
 }

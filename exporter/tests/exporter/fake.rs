@@ -69,6 +69,7 @@ impl Fake {
                 let _ = stream.write_all(format!("HTTP/1.1 {status} X\r\n{headers}\r\n\r\n").as_bytes());
                 return;
             }
+
             request.path = request.path.trim_start_matches("/v1.52").to_owned();
             fake.running_max.fetch_max(fake.running.fetch_add(1, SeqCst) + 1, SeqCst);
             fake.requests.lock().expect("no panic").push(request.clone());

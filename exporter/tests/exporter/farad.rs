@@ -20,11 +20,13 @@ impl Farad {
         let folder = Folder::new();
         let address = SocketAddr::from(([127, 0, 0, 1], test_support::free_port()));
         folder.write("kapacitor.conf", format!("[[influxdb]]\n  enabled = false\n{more}"));
+
         let log = File::create(folder.path("farad.log")).expect("a log");
         let mut command = Command::new(binary::kapacitord().expect("a kapacitord"));
         command.arg("-config").arg(folder.path("kapacitor.conf")).env_clear().stderr(log);
         command.env("KAPACITOR_DATA_DIR", folder.path("data"));
         command.env("KAPACITOR_HTTP_BIND_ADDRESS", address.to_string());
+
         let farad = Farad { child: command.spawn().expect("it starts"), folder, address };
         let ping = || http::request(address, "GET", "/kapacitor/v1/ping", "", LIMIT);
         wait::until("kapacitord", LIMIT, ping)

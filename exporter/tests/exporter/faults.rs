@@ -64,12 +64,14 @@ fn many_clients_share_one_collection() {
     });
     let folder = Folder::new();
     let exporter = folder.start(&docker, &[]);
+
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..20).map(|_| scope.spawn(|| exporter.metrics())).collect();
         for client in clients {
             assert!(client.join().expect("an answer").contains(&memory("a", 1)));
         }
     });
+
     // The list, the container and its statistics.
     assert_eq!(docker.requests().len(), 3);
 }
@@ -84,6 +86,7 @@ fn the_list_of_containers_is_read_again() {
     );
     exporter.until("both", |metrics| metrics.contains(&memory("gone", 1)));
     *ids.lock().expect("no panic") = vec!["a".to_owned(), "new".to_owned()];
+
     // What is gone is seen at once, and is no failure.
     let metrics = exporter.metrics();
     assert!(!metrics.contains("gone") && metrics.contains("containers_failed 0\n"), "{metrics}");
@@ -114,6 +117,7 @@ fn an_engine_that_hangs_is_an_error_and_comes_back() {
     assert_eq!(answer.status, 503);
     assert!(answer.body.contains("GET /containers/json?all=1: no response within 5 s"), "{}", answer.body);
     assert_eq!(exporter.get("/health").status, 200);
+
     hangs.store(false, SeqCst);
     // Failures are not kept.
     assert!(exporter.metrics().contains(&memory("a", 1)));
@@ -131,6 +135,7 @@ fn errors_say_what_to_do() {
         let answer = folder.start(&docker, &[]).get("/metrics");
         assert!(answer.status == 503 && answer.body.contains(expected), "{answer:?}");
     }
+
     let folder = Folder::new();
     let exporter = folder.start(&Fake::new(|_| None), &[("DOCKER_CLIENT_URL", "unix:///none/docker.sock")]);
     let answer = exporter.get("/metrics");
@@ -143,10 +148,12 @@ fn errors_say_what_to_do() {
 #[test]
 fn thousands_of_containers_are_read_some_at_a_time() {
     const COUNT: usize = 3000;
+
     let ids = (0..COUNT).map(|number| format!("c{number}")).collect();
     let docker = engine(Arc::new(Mutex::new(ids)), |_| usage(1));
     let folder = Folder::new();
     let exporter = folder.start(&docker, &[]);
+
     // On a busy machine it takes longer than a client may wait: then it says so, and goes on.
     let answer = wait::until("all containers", LIMIT, || {
         let answer = exporter.get("/metrics");
@@ -155,6 +162,7 @@ fn thousands_of_containers_are_read_some_at_a_time() {
     let metrics = answer.expect("all containers");
     format::check(&metrics);
     assert_eq!(metrics.matches("docker_stats_memory_stats_usage{").count(), COUNT);
+
     let most = docker.running_max.load(SeqCst);
     assert!((2..=32).contains(&most), "{most} requests at a time");
 }
@@ -182,6 +190,7 @@ fn wrong_settings_end_it_with_a_reason() {
         let (success, text) = ends(arguments, variables);
         assert!(!success && text.contains(expected), "{text}");
     }
+
     let (success, text) = ends(&["--help"], &[]);
     assert!(success && text.contains("CONTAINER_REFRESH_INTERVAL [120]"), "{text}");
 }

@@ -17,8 +17,10 @@ pub fn check(text: &str) {
                 check_labels(key, line)
             }
         };
+
         let allowed = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':';
         assert!(name.chars().all(allowed) && !name.starts_with(|c: char| c.is_ascii_digit()), "{line}");
+
         if name != current {
             assert!(families.insert(name), "{name} stands in two places");
             current = name;
@@ -34,6 +36,7 @@ fn check_labels<'a>(key: &'a str, line: &str) -> &'a str {
     while !rest.is_empty() {
         let (label, text) = rest.split_once("=\"").expect(line);
         assert!(names.insert(label), "the label {label} comes twice: {line}");
+
         let mut escaped = false;
         let end = text.find(|c| {
             let ends = c == '"' && !escaped;

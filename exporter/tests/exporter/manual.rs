@@ -15,6 +15,7 @@ pub fn example(containing: &str) -> String {
             None => blocks.push(String::new()),
         }
     }
+
     let block = blocks.into_iter().find(|block| block.contains(containing));
     block.unwrap_or_else(|| panic!("the manual has no example with {containing:?}"))
 }

@@ -47,6 +47,7 @@ impl Folder {
         command.env_clear().env("DOCKER_CLIENT_URL", socket);
         command.env("CGROUP_DIRECTORY", self.path("cgroup")).env("PROC_DIRECTORY", self.path("proc"));
         command.envs(variables.iter().copied());
+
         let log = self.path("log");
         command.env("LISTEN_ADDRESS", "127.0.0.1:0").stderr(File::create(&log).expect("a log"));
         let mut child = command.spawn().expect("the exporter starts");
@@ -56,6 +57,7 @@ impl Folder {
                 text.split_once("listening address=").and_then(|(_, rest)| rest.lines().next()?.parse().ok());
             address.ok_or(text)
         });
+
         let address = listening.unwrap_or_else(|failure| {
             let _ = child.kill();
             panic!("{failure}")

@@ -53,9 +53,11 @@ fn what_was_not_taken_is_sent_again_under_its_key() {
     assert!(!requests[0].idempotency_key.is_empty());
     assert!(requests[0] == requests[1] && requests[1] == requests[2], "{requests:?}");
     assert_ne!(requests[2].idempotency_key, requests[3].idempotency_key);
+
     exporter.until("the figures", |metrics| {
         !metrics.contains("pushed_lines_total 0") && metrics.contains("dropped_lines_total 0")
     });
+
     let log = exporter.log();
     assert!(
         log.matches("503 Service Unavailable: busy").count() == 1 && log.contains("accepts lines again"),
@@ -106,6 +108,7 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
                 r#"{{"Name": "/{name}", "RestartCount": {restarts}, "State": {{"StartedAt": "{now}", {state}}}}}"#
             )
         };
+
         let running = r#""Running": true, "Status": "running""#;
         let response = match request.path.split('?').next().unwrap_or_default() {
             "/containers/json" => r#"[{"Id": "a"}, {"Id": "b"}, {"Id": "c"}, {"Id": "d"}]"#.to_owned(),
@@ -124,11 +127,13 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
         };
         Some((200, response))
     });
+
     let farad = farad(&[(204, "")]);
     let folder = Folder::new();
     let url = format!("http://{}", farad.behind_port());
     let _exporter = folder.start(&docker, &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
     let lines = requests(&farad, 1).remove(0).body;
+
     let mut messages = Vec::new();
     for (id, text) in
         offline::library::SETS.iter().filter(|set| set.name == "containers").flat_map(|set| set.tasks)
@@ -142,17 +147,20 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
             }
             true
         };
+
         let mut run =
             offline::Run::new(&prepared, &script.text, &offline::Setup::default(), Box::new(listen)).unwrap();
         run.lines(lines.as_bytes(), 0).and_then(|()| run.finish()).unwrap();
         assert_eq!(offline::failures(&prepared.task), [], "{id}");
     }
+
     let expected = [
         ("Memory usage of full on ", " is 99 % (critical at 98 %)"),
         ("killed on ", " was killed for lack of memory, and is not running"),
         ("sick on ", " keeps restarting (7 times so far)"),
         ("sick on ", " fails its health check"),
     ];
+
     let is_expected = |(message, (start, end)): (&String, (&str, &str))| {
         message.starts_with(start) && message.ends_with(end)
     };

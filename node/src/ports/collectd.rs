@@ -23,6 +23,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
     if !table.enabled {
         return Ok(());
     }
+
     let reader = reader(table)?;
     let source = Source {
         kind: "collectd",
@@ -37,6 +38,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
             dropped.map_or(Ok(None), |why| Err(Failure::permanent(why)))
         }),
     };
+
     let settings = UdpSettings {
         datagrams_max: size(table.batch_size),
         read_buffer: size(table.read_buffer),
@@ -53,12 +55,14 @@ pub fn reader(table: &Collectd) -> Result<Reader, String> {
         let path = &table.typesdb;
         tracing::warn!(path, "collectd.typesdb has no types: all values of collectd will be dropped");
     }
+
     let security = Security::parse(&table.security_level.to_lowercase()).unwrap_or_default();
     let users = match files::read_text(&table.auth_file, files::BYTES_MAX) {
         Ok(text) => Users::parse(&text),
         Err(_) if security == Security::None => Users::default(),
         Err(error) => return Err(format!("collectd.auth-file: cannot read {}: {error}", table.auth_file)),
     };
+
     let join = table.parse_multivalue_plugin.eq_ignore_ascii_case("join");
     Ok(Reader { types, users, security, join })
 }
@@ -70,15 +74,18 @@ fn types(path: &Path) -> io::Result<Types> {
         types.add(&files::read_text(path, TYPES_BYTES_MAX)?);
         return Ok(types);
     }
+
     let mut paths = Vec::new();
     let mut room = TYPES_BYTES_MAX;
     add_files(std::fs::read_dir(path)?, &mut paths)?;
     paths.sort();
+
     for path in paths {
         let read = files::read_text(&path, room).and_then(|text| match types.add(&text) {
             0 => Err(io::Error::other("it has no types")),
             _ => Ok(text.len() as u64),
         });
+
         match read {
             Ok(bytes) => room -= bytes,
             Err(error) => {

@@ -28,6 +28,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
                 read
             }),
         };
+
         if table.protocol.eq_ignore_ascii_case("udp") {
             let settings = UdpSettings {
                 datagrams_max: size(table.batch_size),

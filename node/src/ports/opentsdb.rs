@@ -20,6 +20,7 @@ pub fn open(
     if !table.enabled {
         return Ok(());
     }
+
     let source = Source {
         kind: "opentsdb",
         address: table.bind_address.clone(),
@@ -32,6 +33,7 @@ pub fn open(
             append(lines, |lines| inputs::opentsdb::put(&line, lines)).map(|()| None)
         }),
     };
+
     let tls = options::opentsdb_tls(config)?
         .map(|tls| -> OpenTls { Arc::new(move |stream| Box::pin(api::open_tls(tls.clone(), stream))) });
     Ok(listeners.listen_tcp(&source, Some(http), tls)?)

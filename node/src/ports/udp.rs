@@ -18,6 +18,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
                 Ok(None)
             }),
         };
+
         let settings = UdpSettings {
             datagrams_max: size(table.buffer),
             read_buffer: size(table.read_buffer),

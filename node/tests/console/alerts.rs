@@ -47,6 +47,7 @@ fn fill_disks(server: &Server) {
             };
             60.0 + (end - 60.0) * (step as f64 / 60.0).powi(2)
         };
+
         server.write(
             "d",
             "r",
@@ -87,12 +88,14 @@ async fn a_notification_leads_to_an_acknowledgement_in_a_cluster() -> Result {
             Some(path.replace("\\u0026", "&").replace("&amp;", "&"))
         })
         .await;
+
         browser.resize(size).await?;
         browser.open(&link).await?;
         browser.sees("h1", &format!("CRITICAL The disk of {host} is almost full")).await;
         for fact in [value, "90%", "Firing for"] {
             browser.sees(".tiles", fact).await;
         }
+
         browser.sees("figure", "critical 90%").await;
         browser.sees("td", "Delivered.").await;
         assert_eq!(
@@ -100,6 +103,7 @@ async fn a_notification_leads_to_an_acknowledgement_in_a_cluster() -> Result {
             4
         );
         assert_eq!(browser.evaluate("document.documentElement.scrollWidth").await?, size.0);
+
         browser.picture(picture).await?;
         browser.click("button.primary", "Acknowledge").await?;
         browser.sees("main .notice", "Acknowledged").await;

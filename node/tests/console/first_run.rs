@@ -29,18 +29,21 @@ fn write_fleet(server: &Server, minutes: u64) {
                 "web2" if age < 6 => 92.0,
                 _ => (30 + 5 * number + age % 7) as f64,
             };
+
             let used = match host {
                 "db1" => 96.4 - age as f64 * 0.05,
                 "db2" => 88.0,
                 "web3" if age % 12 > 3 => 86.0,
                 _ => 40.0,
             };
+
             lines += &format!("system,{tags} load5=1.5,n_cpus=4i {time}\n");
             lines += &format!("cpu,cpu=cpu-total,{tags} usage_idle={} {time}\n", 100.0 - busy);
             lines += &format!(
                 "disk,device=sda1,fstype=ext4,mode=rw,path=/var,{tags} used_percent={used},inodes_total=100i,inodes_used=9i,free=9000000000i,used=9000000000i {time}\n"
             );
         }
+
         server.write("telegraf", "autogen", &lines);
     }
 }

@@ -17,10 +17,12 @@ async fn who_is_not_logged_in_is_asked_first() -> Result {
     site.configure(
         "auth-enabled = true\n[auth]\nenabled = true\nadmin-password = \"secret\"\nbcrypt-cost = 4\n",
     );
+
     let server = site.start();
     until("the first administrator", || {
         server.request("GET", "/kapacitor/v1/ping?u=admin&p=secret", "").status == 204
     });
+
     let browser = Browser::start(&driver, &site).await;
     browser.open("/console/tasks").await?;
     browser.type_in("input[name=name]", "admin").await?;
@@ -30,6 +32,7 @@ async fn who_is_not_logged_in_is_asked_first() -> Result {
     browser.type_in("input[name=password]", "secret").await?;
     browser.click("main button", "Log in").await?;
     browser.sees("h1", "Tasks").await;
+
     // A page that is open elsewhere says so.
     let first = browser.driver.window().await?;
     let second = browser.driver.new_tab().await?;
@@ -49,6 +52,7 @@ fn start_provider(port: u16, console: &Site) -> Option<Running> {
         test_support::skip("npm's oidc-provider is not installed: run tools/ci/prerequisites.sh test");
         return None;
     }
+
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/console/login/provider.mjs");
     let redirect = format!("http://127.0.0.1:{}/console/login/callback", console.port());
     let provider = start(
@@ -86,6 +90,7 @@ fn start_cluster(sites: &[Site; 3], provider_port: u16) -> Vec<Server> {
             free_port(),
             gossip[number],
         ));
+
         // Members need identities of their own.
         std::fs::remove_dir_all(site.data()).expect("removed");
         site.start_in(&[("KAPACITOR_HOSTNAME", &format!("m{number}"))], &[])

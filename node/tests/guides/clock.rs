@@ -84,17 +84,21 @@ fn alerts_are_collected() {
         "cpu_alert",
         "stream|from().measurement('cpu').groupBy(*)|alert().crit(lambda: \"usage_idle\" < 10).topic('cpu')\n",
     );
+
     let log = site.path("aggregated.log").display().to_string();
     let aggregate = serde_json::json!({"id": "aggr_cpu_alerts", "kind": "aggregate", "options": {
         "interval": 700_000_000, "topic": "aggr_cpu", "message": "{{.Count}} CPU alerts in the last {{.Interval}}"}});
+
     let told = serde_json::json!({"id": "log", "kind": "log", "options": {"path": log}});
     for (topic, handler) in [("cpu", aggregate), ("aggr_cpu", told)] {
         let path = format!("/kapacitor/v1/alerts/topics/{topic}/handlers");
         let answer = server.request("POST", &path, &handler.to_string());
         assert_eq!(answer.status, 200, "{answer:?}");
     }
+
     let points = "cpu,host=a usage_idle=5 1\ncpu,host=b usage_idle=4 2\ncpu,host=c usage_idle=50 3\ncpu,host=a usage_idle=3 4\n";
     server.write("telegraf", "autogen", points);
+
     // The interval may end between two alerts.
     let counts = || -> Vec<u32> {
         let told = events(&site, "aggregated.log", "");
@@ -104,8 +108,10 @@ fn alerts_are_collected() {
     };
     until("three alerts", || counts().iter().sum::<u32>() >= 3);
     assert_eq!(counts().iter().sum::<u32>(), 3);
+
     let told = events(&site, "aggregated.log", "");
     assert!(levels(&told).iter().all(|level| *level == "CRITICAL"), "{told:?}");
+
     let series: usize =
         told.iter().filter_map(|event| event["data"]["series"].as_array()).map(Vec::len).sum();
     assert_eq!(series, 3, "{told:?}");
@@ -124,6 +130,7 @@ fn a_node_shows_its_statistics() {
          data|stats(100ms)|httpOut('stats')\n\
          data|where(lambda: \"v\" > 1)|httpOut('data')\n",
     );
+
     server.write("telegraf", "autogen", "cpu v=1i 1\ncpu v=2i 2\ncpu v=3i 3\nmem v=4i 4\n");
     let mut shown = Value::Null;
     until("the statistics", || {
@@ -147,12 +154,14 @@ fn a_barrier_ends_a_window() {
          |window().period(1s).every(500ms)|top(2, 'value')|alert().crit(lambda: TRUE).log('$DIR/top.log')\n\
          |httpOut('top')\n",
     );
+
     server.write("telegraf", "autogen", "cpu,host=a value=1\ncpu,host=a value=7\n");
     until("the window", || !events(&site, "top.log", "host=a").is_empty());
     until("the end of the group", || {
         let shown: Value = serde_json::from_str(&server.endpoint("top", "top")).expect("JSON");
         shown["series"].as_array().is_none_or(Vec::is_empty)
     });
+
     let told = events(&site, "top.log", "");
     let values = told[0]["data"]["series"][0]["values"].as_array().expect("values");
     assert_eq!(values.iter().map(|row| &row[1]).collect::<Vec<_>>(), [7, 1], "{told:?}");

@@ -81,6 +81,7 @@ fn compare(influxd: &Influxd, (begin, end): (i64, i64), every: &str, shift: i64)
     let expected: Vec<_> =
         expected.into_iter().map(|(tags, time, mean)| (tags, time + shift, mean)).collect();
     assert!(expected.len() >= 4, "{expected:?}");
+
     let own = range(begin + shift, end + shift);
     until(&format!("{expected:?}"), || {
         let found = means(influxd, &format!("SELECT usage_idle FROM telegraf.autogen.mean_cpu_idle {own} *"));
@@ -123,10 +124,12 @@ fn a_stream_task_computes_what_influxdb_does() {
             influxd.start_again();
             subscribed(&influxd, &fixture, "again");
         }
+
         let time = begin + at * 10 * SECOND;
         let lines =
             format!("cpu,cpu=cpu0 usage_idle={} {time}\ncpu,cpu=cpu1 usage_idle={} {time}", at % 17, at * 3);
         influxd.write("telegraf", &lines);
+
         // InfluxDB sends with several connections: a point must not overtake the one before.
         let count = (at + 1) * 2;
         until(&format!("{count} points"), || taken(&fixture, "cpu") >= count);
@@ -155,6 +158,7 @@ fn a_batch_task_computes_what_influxdb_does() {
     let Some(influxd) = Influxd::start() else { return };
     let fixture = fixture(&influxd);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock").as_secs().cast_signed() * SECOND;
+
     // The points of the next minute are there already, so that no query comes too early for one.
     let points: Vec<String> = (0..600)
         .map(|at| (at, now + at * SECOND / 10))
@@ -164,6 +168,7 @@ fn a_batch_task_computes_what_influxdb_does() {
         .collect();
     influxd.write("telegraf", &points.join("\n"));
     define(&fixture.site, "batch", BATCH);
+
     let written = || means(&influxd, "SELECT usage_idle FROM telegraf.autogen.mean_cpu_idle GROUP BY *");
     until("six means", || written().len() >= 6);
     let first = written().iter().map(|(_, time, _)| *time).min().expect("six means");

@@ -54,8 +54,10 @@ fn a_printer_gets_too_hot() {
         )
     };
     write(&site, "incomplete", &script(""));
+
     let enabled = site.try_kapacitor(&["enable", "incomplete"]);
     assert!(enabled.stderr.contains("set the number of values with .size()"), "{enabled:?}");
+
     define(&site, "printer", &script(".size(3)"));
     site.kapacitor(&[
         "record",
@@ -68,12 +70,14 @@ fn a_printer_gets_too_hot() {
         "hot",
         "-no-wait",
     ]);
+
     let temperatures = [200.0, 219.5, 230.5, 222.0, 180.5, 200.5];
     for (at, hotend) in temperatures.iter().enumerate() {
         let lines =
             format!("temperatures,printer=a hotend={hotend} {at}\ntemperatures,printer=b hotend=1.5 {at}\n");
         server.write("telegraf", "autogen", &lines);
     }
+
     until("the printer to cool down", || lines(&site.path("hot.log")).len() >= 2);
     until("the recording to end", || site.kapacitor(&["list", "recordings", "hot"]).contains("finished"));
     let replayed = site.try_kapacitor(&["replay", "-task", "printer", "-recording", "hot", "-rec-time"]);
@@ -81,12 +85,14 @@ fn a_printer_gets_too_hot() {
         replayed.success && replayed.stderr.contains("The task would have sent: alert 2."),
         "{replayed:?}"
     );
+
     server.terminate();
     let events: Vec<Value> = lines(&site.path("hot.log"))
         .iter()
         .map(|line| serde_json::from_str(line).expect("an event"))
         .collect();
     let told = |event: &Value| format!("{} {} {}", event["id"], event["level"], event["time"]);
+
     // The means are 200, 209.75, 216.7, 224, 211 and 201.
     let told: Vec<String> = events.iter().map(told).collect();
     let expected = ["\"a\" \"CRITICAL\" \"1970-01-01T00:00:03Z\"", "\"a\" \"OK\" \"1970-01-01T00:00:04Z\""];
@@ -104,11 +110,13 @@ fn an_agent_listens_on_a_socket() {
     let socket = site.path("mirror.sock");
     let mut command = std::process::Command::new("python3");
     let mut agent = command.args(["-B", AGENT, "mirror"]).arg(&socket).spawn().expect("python3 runs");
+
     define(
         &site,
         "mirrored",
         "stream|from().measurement('m')@mirror()|where(lambda: isPresent(\"v\"))|httpOut('o')\n",
     );
+
     server.write("telegraf", "autogen", "m v=1 1\n");
     until("the point to come back", || {
         server.endpoint("mirrored", "o").contains("[[\"1970-01-01T00:00:01Z\",1]]")
@@ -131,6 +139,7 @@ fn killing_the_server_loses_and_doubles_nothing() {
         server.kill();
         server = site.start();
     }
+
     let last = || {
         let shown: Value = serde_json::from_str(&server.endpoint("t", "o")).expect("JSON");
         let row = &shown["series"][0];
@@ -140,6 +149,7 @@ fn killing_the_server_loses_and_doubles_nothing() {
     };
     until("all points", || last().is_some_and(|(number, _)| number >= 100));
     assert_eq!(last(), Some((100, 100)));
+
     server.terminate();
     assert!(Path::new(AGENT).exists());
 }

@@ -123,11 +123,13 @@ pub fn follow_blocks(blocks: &[Block]) {
             .iter()
             .filter(|block| block.words.last().is_some_and(|word| word == "+kapacitor.conf"))
             .for_each(|block| reader.save(block));
+
         reader.must_print(
             "start",
             "touch kapacitor.conf; kapacitord -config kapacitor.conf -log-file server.log &",
             "",
         );
+
         reader.must_print(
             "start",
             "kapacitor list tasks",
@@ -159,6 +161,7 @@ impl Reader {
         let folder = tempfile::tempdir().expect("a folder");
         // A network of this page alone, so that a port that is free stays free.
         static PAGES: AtomicU32 = AtomicU32::new(0);
+
         let number = std::process::id().wrapping_mul(31).wrapping_add(PAGES.fetch_add(1, Relaxed));
         let net = format!("127.{}.{}.", 1 + number / 250 % 250, 1 + number % 250);
         let receiver = format!("http://{}/", receiver::http().0);
@@ -168,13 +171,16 @@ impl Reader {
             ("https://", receiver.clone()),
             ("/tmp/", format!("{}/", folder.path().display())),
         ]);
+
         for port in ["8080", "9090", "9091", "9092"] {
             here.insert(port, test_support::free_port().to_string());
         }
+
         let url = format!("{net}1:{}", here["9092"]);
         std::fs::write(folder.path().join(".curlrc"), "silent\nshow-error\n").expect("written");
         let programs = client().parent().expect("a folder").display().to_string();
         let (host, port) = receiver::mail();
+
         let mut shell = Command::new("bash")
             .current_dir(folder.path())
             .env_clear()
@@ -193,10 +199,12 @@ impl Reader {
             .spawn()
             .expect("bash starts");
         let output = BufReader::new(shell.stdout.take().expect("a pipe"));
+
         let (sender, printed) = channel();
         std::thread::spawn(move || {
             output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
         });
+
         let mut reader = Reader { shell, printed, folder, here };
         reader.run("exec 2>&1");
         reader
@@ -242,6 +250,7 @@ impl Reader {
             if fits(&timeless(expected), &timeless(&printed)) && (succeeded || !expected.is_empty()) {
                 return;
             }
+
             let log = std::fs::read_to_string(self.folder.path().join("server.log")).unwrap_or_default();
             let log = &log[log.floor_char_boundary(log.len().saturating_sub(4000))..];
             assert!(
@@ -258,6 +267,7 @@ impl Reader {
         // Otherwise the shell tells of its end among the output of a later command.
         let disown = if command.ends_with('&') { "\ndisown" } else { "" };
         writeln!(stdin, "{command}{disown}\nprintf '\\n%s %s\\n' '{END}' $?").expect("the shell reads");
+
         let mut printed = Vec::new();
         loop {
             // With all tests at once, a cluster takes long to do without a member.

@@ -43,12 +43,14 @@ impl Guide {
     fn step(&mut self, words: &str, succeeds: bool) {
         let (command, expected) = self.steps.next().expect("another command");
         assert!(command.contains(words), "the guide continues with {command}, not with {words}");
+
         let (mut printed, succeeded) = self.reader.run(&self.put_here(&command));
         let mut expected = self.put_here(&expected);
         if let Some(start) = expected.strip_suffix("\n…") {
             printed = printed.lines().take(start.lines().count()).collect::<Vec<_>>().join("\n");
             expected = start.to_owned();
         }
+
         let is_right = fits(&timeless(&expected), &timeless(&printed)) && succeeded == succeeds;
         assert!(is_right, "{command}\nexpected:\n{expected}\nprinted:\n{printed}");
     }
@@ -83,6 +85,7 @@ fn kapacitor_db(url: &str, firing: &[&str]) -> Vec<u8> {
         json!({"id": "chat", "topic": "disks", "kind": "post", "options": {"url": url}, "match": ""});
     let mut alerts = vec![("/handlers/data/disks/chat".to_owned(), versioned(2, &handler))];
     let state = json!({"message": "", "time": jiff::Timestamp::now().to_string(), "level": "WARNING"});
+
     for id in TASKS {
         let own = firing.iter().filter(|alert| alert.starts_with(id));
         let states: Map<String, Value> = own.map(|alert| ((*alert).to_owned(), state.clone())).collect();
@@ -92,6 +95,7 @@ fn kapacitor_db(url: &str, firing: &[&str]) -> Vec<u8> {
             alerts.push((format!("/topics/data/{topic}"), stored));
         }
     }
+
     let tasks = TASKS.map(stored_task).into();
     database(
         vec![("alert_store".into(), Item::Bucket(alerts)), ("task_store".into(), Item::Bucket(tasks))],

@@ -35,12 +35,15 @@ pub fn guide(name: &str) {
     let blocks = blocks(name);
     let first = blocks.first().filter(|block| block.words[0] == "conf");
     let fixture = Fixture::open(first.map_or("", |block| &block.text));
+
     let steps = blocks.iter().filter(|block| block.words[0] != "conf");
     for block in steps {
         fixture.step(block);
     }
+
     let Fixture { site, server, http, tcp } = fixture;
     server.terminate();
+
     // The last block about a file or a receiver must still hold after the stop.
     let last: BTreeMap<&[String], &Block> = blocks.iter().map(|block| (&*block.words, block)).collect();
     for block in last.values() {
@@ -73,6 +76,7 @@ impl Fixture {
         let arguments: Vec<String> = block.words[1..].iter().map(|word| self.filled(word)).collect();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let text = self.filled(&block.text);
+
         let place = &block.place;
         match (block.words[0].as_str(), &*arguments) {
             ("file", [name]) => self.file(name, &text),
@@ -130,9 +134,11 @@ impl Fixture {
         let tick = self.site.path(&name).display().to_string();
         let mut arguments = vec!["define", task, "-tick", &tick];
         arguments.extend(more);
+
         if !more.contains(&"-dbrp") && !text.lines().any(|line| line.starts_with("dbrp ")) {
             arguments.extend(["-dbrp", "telegraf.autogen"]);
         }
+
         self.site.kapacitor(&arguments);
         self.site.kapacitor(&["enable", task]);
     }

@@ -49,6 +49,7 @@ pub fn blocks_of(path: &Path) -> Vec<Block> {
             (None, None) => (),
         }
     }
+
     assert!(open.is_none(), "{name} ends within a block");
     blocks
 }
@@ -68,6 +69,7 @@ fn line_fits(pattern: &str, line: &str) -> bool {
     if parts.peek().is_none() {
         return rest.is_empty();
     }
+
     while let Some(part) = parts.next() {
         if parts.peek().is_none() {
             return rest.ends_with(part);

@@ -46,6 +46,7 @@ fn the_manuals_of_the_releases_still_hold() {
             }
         }
     }
+
     assert!(pages > 0, "no release has a page with commands");
 }
 
@@ -70,6 +71,7 @@ fn released_blocks(release: &str, page: &Path) -> Vec<Block> {
     {
         blocks.retain(|block| !needs_promtool(block));
     }
+
     for block in &mut blocks {
         block.place = format!("{release} {}", block.place);
         for change in CHANGES.iter().filter(|change| change.release == release) {

@@ -15,6 +15,7 @@ fn program(name: &str) -> String {
     if !commands.is_empty() {
         let link = |help: &Help| format!("[`{}`](#{})", help.command, help.title().replace(' ', "-"));
         let rows = commands.iter().map(|help| [link(help), help.summary.clone()]);
+
         // The table replaces the list in the program's own help.
         let is_listed =
             |line: &&str| commands.iter().any(|help| line.ends_with(&format!("  {}", help.summary)));
@@ -24,12 +25,14 @@ fn program(name: &str) -> String {
                 !is_listed(line) && !line.ends_with("ommands:") && !line.ends_with("commands are:")
             })
             .collect();
+
         let rest = regex::Regex::new("\n{3,}")
             .expect("a pattern")
             .replace_all(&rest.join("\n"), "\n\n")
             .into_owned();
         text = format!("{rest}\n\n{}", table(["Command", "Description"], rows));
     }
+
     for help in commands {
         for flag in help.completions("-") {
             assert!(help.text.contains(&flag), "the help of {} does not describe {flag}", help.title());

@@ -23,6 +23,7 @@ fn row(section: &Section, key: &Key) -> [String; 5] {
     let default = key.default.as_ref().map_or("not set".to_owned(), |value| format!("`{value}`"));
     let mut about = description(&key.field);
     assert!(!about.is_empty(), "{name} has no description");
+
     if let Some(alias) = key.field.alias {
         about.push_str(&format!(" Also spelled `{alias}`."));
     }
@@ -37,10 +38,12 @@ fn section(section: &Section) -> String {
             format!("## {}\n\n{}{overridable}\n\n", heading(section), description(field))
         }
     };
+
     let rows = section.keys.iter().map(|key| row(section, key));
     text.push_str(&table(["Key", "Type", "Default", "Environment variable", "Description"], rows));
     let not_inherited: Vec<&String> =
         section.keys.iter().filter(|key| !key.is_default_inherited).map(|key| &key.name).collect();
+
     if !not_inherited.is_empty() {
         text.push_str(&format!("\n[Built-in defaults](#repeated-sections): {}.\n", code_list(not_inherited)));
     }
@@ -57,6 +60,7 @@ fn other_variables(sections: &[Section]) -> String {
             readers.entry(name.to_owned()).or_default().push(reader.to_owned());
         }
     }
+
     let about = descriptions("environment", &readers.keys().cloned().collect::<Vec<_>>());
     let rows = readers
         .iter()

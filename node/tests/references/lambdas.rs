@@ -34,6 +34,7 @@ fn the_page_is_current() {
         if directive == "match-functions" {
             return match_functions();
         }
+
         let code: String = families
             .split(' ')
             .map(|family| code(&format!("crates/languages/lambda/src/functions/{family}.rs")))

@@ -13,12 +13,14 @@ fn the_page_is_current() {
     for (family, labels) in unlisted.iter_mut().filter(|family| family.labels.is_none()).zip(labels) {
         family.labels = Some(labels.split(' ').map(str::to_owned).collect());
     }
+
     check("metrics", |directive, prefixes| {
         if directive == "exporter" {
             let rows =
                 exporter().into_iter().map(|family| [format!("`{}`", family.name), family.kind, family.help]);
             return table(["Metric", "Type", "Description"], rows);
         }
+
         let families = unlisted
             .extract_if(.., |family| prefixes.split(' ').any(|prefix| family.name.starts_with(prefix)));
         let rows = families.map(|family| {
@@ -31,6 +33,7 @@ fn the_page_is_current() {
         });
         table(["Metric", "Type", "Labels", "Description"], rows)
     });
+
     let names: Vec<&String> = unlisted.iter().map(|family| &family.name).collect();
     assert!(names.is_empty(), "metrics.md.in has no section for {names:?}");
 }

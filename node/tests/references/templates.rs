@@ -30,6 +30,7 @@ fn functions() -> String {
         &code("crates/languages/template/src/function.rs"),
     );
     let names: Vec<String> = declared.iter().map(|[name, ..]| name.clone()).collect();
+
     let rows =
         declared.into_iter().zip(descriptions("functions", &names)).map(|([name, min, max], about)| {
             let arguments = match max.as_str() {

@@ -47,6 +47,7 @@ impl Draw {
             2 => route["matchers"] = json!([format!("{{{}, {}}}", self.matcher(), self.matcher())]),
             _ => route["matchers"] = (0..self.below(3)).map(|_| self.matcher()).collect(),
         }
+
         if self.below(4) > 0 {
             route["receiver"] = format!("r{}", self.below(10)).into();
         }
@@ -60,6 +61,7 @@ fn generated_trees_route_as_with_amtool() {
     if !test_support::has_program(PACKAGE, "amtool", &["--version"]) {
         return;
     }
+
     let site = Site::new();
     let mut draw = Draw(1);
     for _ in 0..std::env::var("FARAD_TREES").map_or(100, |count| count.parse().expect("a number")) {
@@ -69,11 +71,13 @@ fn generated_trees_route_as_with_amtool() {
         let labels = NAMES.map(|name| format!("{name}={:?}", draw.pick(&VALUES)));
         let labels: Vec<&str> = labels.iter().skip(draw.below(2)).map(String::as_str).collect();
         let mut amtool = Command::new("amtool");
+
         let theirs = amtool
             .args(["config", "routes", "test", "--config.file", &file])
             .args(&labels)
             .output()
             .expect("it runs");
+
         let ours = site.kapacitor(&[&["routes", "test", "-file", &file], &labels[..]].concat());
         assert_eq!(ours, String::from_utf8_lossy(&theirs.stdout), "{labels:?} in {tree}: {theirs:?}");
     }
@@ -200,10 +204,12 @@ fn the_alertmanager_handler_fires_changes_and_ends_an_alert() {
     let Some(_alertmanager) = start_alertmanager(&site, &file, port) else { return };
     let url = format!("http://127.0.0.1:{port}");
     site.configure(&format!("[alertmanager]\nenabled = true\nurl = {url:?}\n"));
+
     let server = site.start();
     let script = "dbrp \"d\".\"r\"\nstream|from()|alert().warn(lambda: \"v\" > 1).crit(lambda: \"v\" > 2).alertmanager()";
     site.kapacitor(&["define", "t", "-tick", &site.save("t.tick", script)]);
     site.kapacitor(&["enable", "t"]);
+
     let labels = |severity| json!([{ "alertname": "t", "code": "c2", "k8s_pod": "a", "severity": severity }]);
     for (value, expected) in [(2, labels("warning")), (3, labels("critical")), (0, json!([]))] {
         // The tag `code` is outside of the grouping.

@@ -48,6 +48,7 @@ impl Site {
         ] {
             std::fs::write(site.data().join(file), id).expect("written");
         }
+
         site.configure("");
         site
     }
@@ -122,6 +123,7 @@ impl Site {
         let mut command = self.command(&[&["run"], arguments].concat());
         let child = command.envs(environment.iter().copied()).stderr(log).stdout(Stdio::null()).spawn();
         let mut server = Server { child: child.expect("kapacitord starts"), port: self.port };
+
         until("the server to respond", || {
             assert!(
                 server.child.try_wait().expect("its state").is_none(),
@@ -147,6 +149,7 @@ impl Site {
             }
             std::thread::sleep(Duration::from_millis(5));
         }
+
         ended(child.wait_with_output().expect("its output"))
     }
 
@@ -197,6 +200,7 @@ impl Server {
             body.len()
         );
         stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body.as_bytes())).ok()?;
+
         let mut bytes = Vec::new();
         stream.read_to_end(&mut bytes).ok()?;
         parse(&String::from_utf8_lossy(&bytes))

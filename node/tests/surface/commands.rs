@@ -38,6 +38,7 @@ impl Help {
 /// One of the built programs, with an empty environment.
 pub fn program(name: &str) -> Command {
     static BUILD_EXPORTER: Once = Once::new();
+
     let path = client().with_file_name(name);
     if name == EXPORTER {
         // Like the client, it belongs to another package.
@@ -48,6 +49,7 @@ pub fn program(name: &str) -> Command {
             }
         });
     }
+
     let mut command = Command::new(path);
     command.env_clear().stdin(Stdio::null());
     command
@@ -64,6 +66,7 @@ fn output(command: &mut Command) -> String {
 /// The help of each program, followed by that of its commands.
 pub fn helps() -> &'static [Help] {
     static HELPS: OnceLock<Vec<Help>> = OnceLock::new();
+
     HELPS.get_or_init(|| {
         let mut helps = Vec::new();
         for name in ["kapacitor", "kapacitorctl", "kapacitord", "tickfmt", EXPORTER] {
@@ -89,10 +92,12 @@ pub fn facts() -> Facts {
         for [flag, value] in &listed {
             facts.insert(format!("{title} {flag} {}", if value.is_empty() { "switch" } else { "value" }));
         }
+
         // Short forms of flags are not listed.
         let unlisted =
             help.completions("-").into_iter().filter(|flag| listed.iter().all(|[name, _]| name != flag));
         facts.extend(unlisted.map(|flag| format!("{title} {flag}{ANY}")));
+
         if !["", "help"].contains(&help.command.as_str()) {
             add_subcommands(&mut facts, help, "");
         }

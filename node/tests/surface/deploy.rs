@@ -27,6 +27,7 @@ pub fn terraform() -> Facts {
             }
         }
     }
+
     // User data and image builds of the modules call these scripts.
     for script in
         ["deploy/run-kapacitor/run-kapacitor", "deploy/terraform/modules/install-kapacitor/install-kapacitor"]

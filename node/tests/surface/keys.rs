@@ -30,11 +30,13 @@ pub struct Key {
 pub fn sections() -> Vec<Section> {
     let mut config = Config::default();
     config.udf.functions.insert("NAME".to_owned(), UdfFunction::default());
+
     // The second element of each list is what a file gets for the keys that it omits.
     for setting in config.settings_mut() {
         setting.add_table();
         setting.add_table();
     }
+
     config.fill();
     let mut top = Section { path: String::new(), is_list: false, field: None, keys: Vec::new() };
     let mut sections = Vec::new();
@@ -49,9 +51,11 @@ pub fn sections() -> Vec<Section> {
                 continue;
             }
         }
+
         let is_list = matches!(setting.shape(), Shape::Tables(_));
         sections.push(Section { path: field.key.to_owned(), is_list, field: Some(*field), keys });
     }
+
     sections.insert(0, top);
     sections
 }
@@ -91,6 +95,7 @@ fn add(
         (Shape::Absent, _) if wanted == 0_i64.wanted() => ("integer", Some("")),
         (shape, _) => panic!("{name} has a new type: {shape:?}"),
     };
+
     let default = value(setting);
     let variable = suffix.map(|suffix| format!("{variable}{suffix}"));
     let is_default_inherited = default == value(added);
@@ -156,5 +161,6 @@ pub fn variables() -> Facts {
             }
         }
     }
+
     spellings.into_iter().filter(|name| is_read(name)).map(|name| format!("server {name}")).collect()
 }

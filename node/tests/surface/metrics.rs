@@ -25,6 +25,7 @@ pub fn server() -> Vec<Family> {
         Family { name, kind, help, labels }
     };
     let families: Vec<Family> = declared.into_iter().map(family).collect();
+
     for file in files("crates/http/api/src/routes", ".rs").iter().filter(|file| file.contains("/metrics")) {
         for [name] in captures(r#""((?:farad|process)_[a-z_]+)""#, &code(file)) {
             let is_scraped = families.iter().any(|family| family.name == name);

@@ -65,6 +65,7 @@ pub fn facts() -> Facts {
         let names = query.filter_map(|parameter| parameter["name"].as_str());
         facts.extend(names.map(|name| format!("{} ?{name}", operation.name())));
     }
+
     let lists = ["crates/http/api/src/routes.rs", "crates/http/console-routes/src/lib.rs"].map(code).concat();
     let undescribed = captures(r#"Route::new\(\s*Method::(\w+),\s*"([^"]+)""#, &lists);
     facts.extend(undescribed.into_iter().map(|[method, pattern]| format!("{method} {pattern}")));
@@ -91,9 +92,11 @@ fn add_schema(facts: &mut Facts, openapi: &Value, path: &str, schema: &Value) {
         let target = openapi.pointer(reference.trim_start_matches('#')).expect("a declared schema");
         return add_schema(facts, openapi, path, target);
     }
+
     for alternative in items(&schema["anyOf"]).chain(items(&schema["oneOf"])) {
         add_schema(facts, openapi, path, alternative);
     }
+
     if !path.ends_with(' ') {
         let types = items(&schema["type"]).chain([&schema["type"]]).filter_map(Value::as_str);
         facts.extend(types.filter(|kind| *kind != "null").map(|kind| format!("{path} {kind}")));
@@ -103,9 +106,11 @@ fn add_schema(facts: &mut Facts, openapi: &Value, path: &str, schema: &Value) {
             facts.insert(format!("{path}{ANY}"));
         }
     }
+
     for (name, property) in members(&schema["properties"]) {
         add_schema(facts, openapi, &format!("{path}.{name}"), property);
     }
+
     for (keyword, suffix) in [("items", "[]"), ("additionalProperties", ".*")] {
         if schema[keyword].is_object() {
             add_schema(facts, openapi, &format!("{path}{suffix}"), &schema[keyword]);

@@ -56,6 +56,7 @@ fn start(members: u32) -> (Site, Server) {
     let replay = site.path("replay");
     let api = site.port();
     std::fs::create_dir(&load).expect("a directory");
+
     let gossip = free_port();
     let rpc = free_port();
     let udp = free_port();
@@ -68,6 +69,7 @@ fn start(members: u32) -> (Site, Server) {
          [auth]\nenabled = true\nbcrypt-cost = 4\n[fluxtask]\nenabled = true\ntask-run-influxdb = 'none'\n\
          [load]\nenabled = true\ndir = {load:?}\n[replay]\ndir = {replay:?}\n"
     ));
+
     let server = site.start();
     (site, server)
 }
@@ -94,12 +96,14 @@ fn run() -> Observed {
     let operations = operations(&openapi);
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let scenario = source::read(SCENARIO);
+
     let mut variables = vec![
         ("DIR", site.path("").display().to_string()),
         ("URL", url(site.port())),
         ("WAITING", url(waiting.port())),
         ("CLOSED", url(free_port())),
     ];
+
     let mut observed = Observed::default();
     for step in steps(&scenario) {
         let expand = |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);
@@ -119,6 +123,7 @@ fn run() -> Observed {
             let operation = operations.iter().find(|operation| operation.matches(first, path));
             let name = operation.map_or_else(|| format!("{first} {path}"), Operation::name);
             let prefix = format!("{name} {status}");
+
             for (name, pointer) in &step.captures {
                 let value = body.as_ref().and_then(|body| body.pointer(pointer)?.as_str());
                 variables.push((
@@ -126,12 +131,14 @@ fn run() -> Observed {
                     value.unwrap_or_else(|| panic!("{line}: no {pointer} in {body:?}")).to_owned(),
                 ));
             }
+
             if let Some(body) = body {
                 add_fields(&mut observed.responses, &prefix, &body);
             }
             observed.responses.insert(prefix);
         }
     }
+
     check_coverage(&operations, &observed.responses);
     observed.metrics = server.request("GET", "/metrics", "").body;
     Observed { openapi, ..observed }
@@ -159,6 +166,7 @@ fn run_command(facts: &mut Facts, site: &Site, name: &str, line: &str) {
     let mut command = program(words[environment.len()]);
     command.args(&words[environment.len() + 1..]).current_dir(site.path(""));
     command.env("KAPACITOR_URL", format!("http://127.0.0.1:{}", site.port())).envs(environment);
+
     let output = command.output().expect("the program starts");
     facts.insert(format!("{name}: exit code {}", output.status.code().expect("no signal")));
     if let Ok(json) = serde_json::from_slice(&output.stdout) {

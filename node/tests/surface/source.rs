@@ -24,12 +24,14 @@ pub fn files(directory: &str, suffix: &str) -> Vec<String> {
         if is_test || name.ends_with("_tests.rs") || name.starts_with('.') {
             continue;
         }
+
         if entry.path().is_dir() {
             found.extend(files(&format!("{directory}/{name}"), suffix));
         } else if name.ends_with(suffix) {
             found.push(format!("{directory}/{name}"));
         }
     }
+
     found.sort();
     found
 }
@@ -61,6 +63,7 @@ pub fn environment_variables() -> Facts {
     let mut facts = Facts::new();
     let programs =
         [("server", "crates"), ("server", "node/src"), ("cli", "cli/src"), ("exporter", "exporter/src")];
+
     for (reader, directory) in programs {
         // That file lists the variables that the configuration ignores.
         let is_reader =
@@ -72,6 +75,7 @@ pub fn environment_variables() -> Facts {
             facts.extend(names.map(|name| format!("{reader} {}", name.as_str())));
         }
     }
+
     for (reader, file) in [
         ("image", "deploy/docker/entrypoint.sh"),
         ("image", "deploy/docker/healthcheck.sh"),

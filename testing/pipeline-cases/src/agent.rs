@@ -17,6 +17,7 @@ pub fn functions() -> Functions {
     let stream = EdgeKind::Stream;
     let batch = EdgeKind::Batch;
     let every: &[Kind] = &[Kind::Int, Kind::Duration];
+
     Functions::from([
         ("count".into(), function(batch, batch, &[])),
         ("halves".into(), function(stream, batch, &[("size", &[Kind::Float]), ("flag", &[])])),
@@ -106,6 +107,7 @@ fn line(data: &Data) -> String {
             let by_name = if point.by_name { " by name" } else { "" };
             let fields: String =
                 point.fields.iter().map(|(name, value)| format!(" {name}={value:?}")).collect();
+
             format!(
                 "point {database}.{retention_policy}.{name} group {group:?}{by}{by_name}{}{fields} {}",
                 tags(&point.tags),
@@ -123,6 +125,7 @@ pub fn answer(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
     for point in answered.points {
         Data::Point(of_point(point)).encode(&mut output);
     }
+
     for Batch { name, tags, time, points } in answered.batches {
         let group = Name::default();
         let tags = TagSet::new(tags);
@@ -130,11 +133,13 @@ pub fn answer(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
         let begin =
             data::Begin { name: name.clone(), group: group.clone(), tags: tags.clone(), size: 0, by_name };
         Data::Begin(begin).encode(&mut output);
+
         for point in points {
             Data::Point(of_point(point)).encode(&mut output);
         }
         Data::End(data::End { name, group, time, tags, by_name }).encode(&mut output);
     }
+
     let end = match answered.failed {
         Some(why) if answered.again => End::Failed(Failure::Temporary, why),
         Some(why) => End::Failed(Failure::Final, why),
@@ -152,6 +157,7 @@ fn of_point(point: Point) -> data::Point {
         serde_json::Value::String(text) => Value::str(&text),
         other => other.as_i64().map_or_else(|| Value::Float(other.as_f64().unwrap_or_default()), Value::Int),
     };
+
     data::Point {
         time: point.time,
         name: point.name,

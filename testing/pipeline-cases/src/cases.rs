@@ -75,16 +75,19 @@ impl CaseFile {
                 let text = lines[at + 1..close].join("\n");
                 let block = Block { kind: kind.trim().to_owned(), text, open: at, close };
                 check_kind(&block)?;
+
                 let case =
                     cases.last_mut().ok_or_else(|| malformed(at, "a block before the first heading"))?;
                 if case.block(&block.kind).is_some() {
                     return Err(malformed(at, format!("a second {:?} block in one case", block.kind)));
                 }
+
                 case.blocks.push(block);
                 at = close;
             }
             at += 1;
         }
+
         // A heading without blocks only structures the file.
         cases.retain(|case| !case.blocks.is_empty());
         match cases.iter().find(|case| case.block("tick").is_none()) {
@@ -118,9 +121,11 @@ fn check_kind(block: &Block) -> Result<(), Malformed> {
         Some(_) => false,
         None => KINDS.contains(&block.kind.as_str()),
     };
+
     if known {
         return Ok(());
     }
+
     Err(malformed(
         block.open,
         format!("no block is called {:?}: use output NAME or one of {}", block.kind, KINDS.join(", ")),
@@ -154,6 +159,7 @@ impl Case {
             let at = wanted.iter().position(|(kind, _)| *kind == block.kind);
             replaced.push((block, at.map(|at| wanted.remove(at).1)));
         }
+
         let added = wanted.iter().flat_map(|(kind, text)| fenced(kind, text));
         lines.splice(end + 1..end + 1, added);
         for (block, text) in replaced.into_iter().rev() {
@@ -174,9 +180,11 @@ pub fn expectations(observed: &Observed) -> Vec<(String, String)> {
     if let Some(error) = &observed.error {
         blocks.push(("error".to_owned(), error.clone()));
     }
+
     for (name, body) in &observed.outputs {
         blocks.push((format!("output {name}"), body.clone()));
     }
+
     let mut list = |kind: &str, lines: &[String]| {
         if !lines.is_empty() {
             blocks.push((kind.to_owned(), lines.join("\n")));
@@ -187,10 +195,12 @@ pub fn expectations(observed: &Observed) -> Vec<(String, String)> {
     list("calls", &observed.calls);
     list("writes", &observed.writes);
     list("kept", &observed.kept);
+
     let mut errors = String::new();
     for error in &observed.errors {
         let _ = writeln!(errors, "{}", error.line());
     }
+
     if !errors.is_empty() {
         blocks.push(("errors".to_owned(), errors.trim_end().to_owned()));
     }

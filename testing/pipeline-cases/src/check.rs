@@ -29,6 +29,7 @@ pub fn check_file(path: &Path, update: bool) -> std::io::Result<Checked> {
         }
     };
     checked.cases = file.cases.len();
+
     let mut observed = Vec::new();
     for case in &file.cases {
         let (seen, wrong) = check_case(case, !update);
@@ -38,6 +39,7 @@ pub fn check_file(path: &Path, update: bool) -> std::io::Result<Checked> {
             checked.failures.push(format!("{place}\n{wrong}"));
         }
     }
+
     let rewritten = file.rewritten(&observed);
     if update && rewritten != text {
         std::fs::write(path, rewritten)?;
@@ -53,12 +55,14 @@ pub fn check_case(case: &Case, stated: bool) -> (Option<Observed>, String) {
         Ok(outcome) => outcome,
         Err((way, error)) => return (None, format!("  {}: {error}\n", way.name)),
     };
+
     let mut wrong = String::new();
     if stated {
         let expected: Vec<(String, String)> =
             case.expected().map(|(kind, text)| (kind.to_owned(), text.to_owned())).collect();
         compare(&mut wrong, WAYS[0].name, &expected, &lenient(expectations(&plain), &expected));
     }
+
     for (way, other) in others {
         let expected = way.comparable(&plain);
         let got = way.comparable(&other);
@@ -99,6 +103,7 @@ fn compare(wrong: &mut String, way: &str, expected: &[(String, String)], got: &[
     let mut kinds: Vec<&String> = expected.iter().chain(got).map(|(kind, _)| kind).collect();
     kinds.sort();
     kinds.dedup();
+
     for kind in kinds {
         let expected = text(expected, kind);
         let got = text(got, kind);

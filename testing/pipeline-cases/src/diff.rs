@@ -9,12 +9,14 @@ pub fn diff(expected: &str, got: &str) -> String {
     let mut out = String::new();
     let mut l = 0;
     let mut r = 0;
+
     while l < left.len() || r < right.len() {
         if l < left.len() && r < right.len() && left[l] == right[r] {
             push(&mut out, ' ', left[l]);
             (l, r) = (l + 1, r + 1);
             continue;
         }
+
         let from_l = l;
         let from_r = r;
         while l < left.len()
@@ -23,12 +25,14 @@ pub fn diff(expected: &str, got: &str) -> String {
         {
             l += 1;
         }
+
         while r < right.len()
             && (l == left.len() || table[l][r + 1] > table[l + 1][r])
             && !same(&left, l, &right, r)
         {
             r += 1;
         }
+
         replaced(&mut out, &left[from_l..l], &right[from_r..r]);
     }
     out
@@ -61,6 +65,7 @@ fn replaced(out: &mut String, old: &[&str], new: &[&str]) {
         if let Some(line) = new.get(at) {
             push(out, '+', line);
         }
+
         if let (Some(old), Some(new)) = (old.get(at), new.get(at)) {
             let same = old.chars().zip(new.chars()).take_while(|(a, b)| a == b).count();
             push(out, ' ', &format!("{}^", " ".repeat(same)));

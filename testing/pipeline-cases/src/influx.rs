@@ -69,6 +69,7 @@ fn part(answered: Answered) -> Part {
     if let Some(first) = series.first_mut() {
         first.continues = answered.continues;
     }
+
     let end = match answered.error {
         Some(why) => End::Failed(why),
         None if answered.partial => End::More,
@@ -86,12 +87,14 @@ fn of_table(table: Table) -> Series {
             times = cells.map(|cell| cell.as_i64().unwrap_or_default()).collect();
             continue;
         }
+
         let mut column = Column::default();
         for cell in cells {
             column.push_option(value(cell));
         }
         fields.push((Name::from(name.as_str()), column));
     }
+
     fields.sort_by(|(one, _), (other, _)| one.cmp(other));
     Series { continues: false, name: table.name, tags: TagSet::new(table.tags), times, fields }
 }

@@ -73,9 +73,11 @@ impl Observed {
         for error in self.errors.iter_mut() {
             error.first.clear();
         }
+
         if self.alert_nodes > 1 {
             self.events.sort();
         }
+
         self.moments.clear();
         self
     }
@@ -117,6 +119,7 @@ pub fn endpoint_json(rows: &[Option<Arc<Row>>]) -> String {
         }
         out.push(b']');
     }
+
     out.push(b'}');
     String::from_utf8(out).expect("the JSON writer writes text")
 }
@@ -135,6 +138,7 @@ mod tests {
             ..Observed::default()
         };
         let other = Observed { logs: lines("bbca"), ..observed.clone() };
+
         let plain = observed.clone().without_order_in_moments();
         assert_eq!(plain, other.without_order_in_moments());
         assert_eq!((plain.logs, plain.events), (lines("babc"), lines("ba")));

@@ -66,9 +66,11 @@ impl line::Router for Routes {
             readers.map(|task| task.placement.shard(tags, self.directories.len() as u32)).collect();
         let mut lanes =
             lanes.into_iter().map(|lane| (lane, self.directories[lane as usize].number(&origin, tags)));
+
         if let Some(first) = lanes.next() {
             (slot.lane, slot.series) = first;
         }
+
         if lanes.len() > 0 {
             slot.more = self.more.len() as u32;
             self.more.push(lanes.collect());

@@ -57,6 +57,7 @@ impl Way {
             Ok(server) => server,
             Err(why) => return Ok(Observed::refused(why)),
         };
+
         for step in steps(input, self.whole)? {
             self.interrupt(&mut server)?;
             match step {
@@ -68,6 +69,7 @@ impl Way {
                 Step::Stop => server.stop()?,
             }
         }
+
         self.interrupt(&mut server)?;
         Ok(server.observe())
     }

@@ -110,6 +110,7 @@ fn build_with(id: &str, script: &str, shards: u32, locality: Option<&Name>) -> R
         endpoints: endpoints(),
         ..pipeline::Server::default()
     };
+
     let dbrps = vec![(DBRP.0.into(), DBRP.1.into())];
     let mut task = Task::build(id.into(), dbrps, compiled.graph, &facts, shards as usize)?;
     task.set_locality(locality.cloned());
@@ -195,6 +196,7 @@ impl Server {
             shard.start(task.clone(), script.as_bytes().into(), Restored::default());
             OneShard { shard, decoder: Decoder::new(), store: Store::default() }
         };
+
         Server {
             script: script.to_owned(),
             shards: (0..shards).map(one).collect(),
@@ -221,12 +223,14 @@ impl Server {
         self.run_due(self.clock)?;
         let clock = self.clock;
         self.writes += 1;
+
         let mut parser = Parser::new(Precision::Nano, clock, Limits::default());
         parser.feed(text, &mut self.index, &mut self.routes, &mut self.builder);
         parser
             .finish(&mut self.index, &mut self.routes, &mut self.builder)
             .map_err(|error| Error::Input { write: self.writes, why: error.to_string() })?;
         self.entry += 1;
+
         let first = self.ordinal;
         for (lane, mut runs) in self.builder.take() {
             for ordinal in runs.iter_mut().flat_map(|run| &mut run.ordinals) {
@@ -243,6 +247,7 @@ impl Server {
         let new_series = std::mem::take(&mut directory.unlogged);
         let first_series = directory.logged;
         directory.logged += new_series.len() as u32;
+
         let mut bytes = Vec::new();
         codec::encode(&Entry { clock, first_series, new_series, runs, named: Vec::new() }, &mut bytes);
         let one = &mut self.shards[at];
@@ -276,6 +281,7 @@ impl Server {
             if due > to {
                 return Ok(());
             }
+
             self.clock = self.clock.max(due);
             let clock = self.clock;
             self.moment(|shard, entry, effects| {
@@ -284,6 +290,7 @@ impl Server {
                 }
             })?;
         }
+
         Err(Error::Ticks { after: to - CLOCK })
     }
 
@@ -301,6 +308,7 @@ impl Server {
         let call = call.ok_or_else(|| Error::NoCall { node: node.to_owned() })?;
         let asked = &self.seen.unanswered[call];
         let unreadable = |why| Error::Answer { node: node.to_owned(), why };
+
         let (last, bytes) = match &asked.request {
             Request::Post { .. } => (true, answer_bytes(status, body)),
             Request::Influx { what, .. } => influx::answer(what, status, body).map_err(unreadable)?,
@@ -313,6 +321,7 @@ impl Server {
         let call = if last { self.seen.unanswered.remove(call) } else { asked.clone() };
         let id = (call.identity.index, call.identity.sequence);
         let answer = Answer { task: call.task, node: call.node, call: id, last, bytes };
+
         self.entry += 1;
         let at = call.identity.shard as usize;
         let mut effects = Effects::default();
@@ -343,6 +352,7 @@ impl Server {
             run(&mut self.shards[at].shard, self.entry, &mut effects);
             self.take(at, effects)?;
         }
+
         let after = self.seen.lens();
         if after != before {
             let range = |list: usize| before[list]..after[list];
@@ -359,13 +369,16 @@ impl Server {
         if let Some((_, failure)) = self.shards[at].shard.failures().next() {
             return Err(Error::Failed { entry: self.entry, why: failure.why.clone() });
         }
+
         effects.events.retain(|event| *event.task == *TASK);
         effects.logs.retain(|log| *log.task == *TASK);
         effects.calls.retain(|call| *call.task == *TASK);
         effects.writes.retain(|write| *write.task == *TASK);
+
         for event in &effects.events {
             self.seen.events.extend(event_json(&mut self.topics, event, self.clock));
         }
+
         for Log { level, node, message, pairs, points, .. } in effects.logs {
             let message = message + &pairs;
             if points > 0 {
@@ -374,12 +387,14 @@ impl Server {
                 self.seen.logs.push(format!("{node} {level:?} {message}"));
             }
         }
+
         for call in effects.calls {
             self.seen.calls.extend(call_lines(&call));
             if call.answered {
                 self.seen.unanswered.push(call);
             }
         }
+
         for write in effects.writes {
             let lines = String::from_utf8_lossy(&write.lines).into_owned();
             let named = |line| format!("{} {} {} {line}", write.node, write.db, write.rp);
@@ -398,6 +413,7 @@ impl Server {
             None => format!("{name} is new"),
         };
         self.seen.kept.extend(task.names.iter().zip(&kept).map(line));
+
         let before = |from: &Option<usize>| from.map_or([0; 3], |from| self.seen.before[from]);
         self.seen.before = kept.iter().map(before).collect();
         self.script = script.to_owned();
@@ -419,6 +435,7 @@ impl Server {
         };
         let task = built.map_err(Error::Script)?;
         let clock = self.clock;
+
         self.index.clear();
         self.routes.neighbors.insert(id.into(), task.clone());
         self.moment(|shard, entry, effects| {
@@ -473,10 +490,12 @@ impl Server {
         if !self.seen.unanswered.is_empty() || self.script.contains(".buffer(") {
             return Ok(());
         }
+
         let mut moved: Vec<Shard> = (0..count).map(|number| empty(number, count)).collect();
         for one in self.shards.drain(..) {
             assert!(one.shard.move_into(&mut moved, self.clock).is_empty(), "all shards have the same run");
         }
+
         let one = |shard| OneShard { shard, decoder: Decoder::new(), store: Store::default() };
         self.shards.extend(moved.into_iter().map(one));
         self.routes.directories.resize_with(count as usize, Default::default);
@@ -528,6 +547,7 @@ impl Server {
                 count: *errors,
                 first: self.seen.first_errors.get(name).cloned().unwrap_or_default(),
             });
+
         Observed {
             error: None,
             outputs: self.seen.last_shown.clone().unwrap_or_else(|| self.endpoints()),
@@ -586,6 +606,7 @@ fn call_lines(call: &Call) -> Vec<String> {
     };
     let mut with: Vec<String> = headers.iter().map(|(name, value)| format!("{name}: {value}")).collect();
     with.extend(basic.iter().map(|(user, password)| format!("Basic {user}:{password}")));
+
     let with = if with.is_empty() { String::new() } else { format!(" [{}]", with.join(", ")) };
     let body = String::from_utf8_lossy(body);
     vec![format!("{} POST {url}{with} {}", call.node, body.trim_end()).trim_end().to_owned()]
@@ -604,16 +625,19 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
             ))],
         );
     }
+
     let mut published = topics.publish(
         alerting::Order::Shard,
         &[Arc::new(event.clone())],
         alerting::Terms { now, limits: Default::default() },
     );
     topics.delivered(&Vec::from_iter(published.deliveries.iter().map(|delivery| delivery.id)), 0, now);
+
     let decision = published.decisions.remove(0);
     if !matches!(decision.reason, alerting::Reason::Taken | alerting::Reason::NoTopic) {
         return None;
     }
+
     // The observer gets no change to the level that it already has.
     let undelivered = if decision.topics.is_empty() { event.previous_level } else { event.state.level };
     let previous = published.deliveries.first().map_or(undelivered, |delivery| delivery.previous_level);

@@ -48,6 +48,7 @@ pub fn steps(input: &str, whole: bool) -> Result<Vec<Step<'_>>, Misread> {
         if steps.last() == Some(&Step::Stop) && !line.trim().is_empty() {
             return Err(Misread { line: line.to_owned(), why: "nothing can follow \"# stop\"" });
         }
+
         match directive(line)? {
             Some(step) => steps.push(step),
             None => match steps.last_mut() {
@@ -127,6 +128,7 @@ mod tests {
                 Step::Stop
             ]
         );
+
         assert_eq!(
             steps(input, false).expect("well formed"),
             [

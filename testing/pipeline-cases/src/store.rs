@@ -47,6 +47,7 @@ mod tests {
         for key in ["b2", "a", "b1", "c"] {
             store.put(key.into(), key.to_uppercase().into());
         }
+
         let mut seen = Vec::new();
         let mut each = |key: &[u8], value: &[u8]| {
             seen.push((key.to_vec(), value.to_vec()));
@@ -54,6 +55,7 @@ mod tests {
         };
         store.scan(b"b", &mut each).expect("no value is refused");
         assert_eq!(seen, [(b"b1".to_vec(), b"B1".to_vec()), (b"b2".to_vec(), b"B2".to_vec())]);
+
         store.delete_prefix(b"b".to_vec());
         assert_eq!(store.len(), 2);
     }

@@ -8,6 +8,7 @@ fn what_waits_for_an_agent_is_limited() {
     let text = "x".repeat(1 << 20);
     let mut write = |at: i64| server.write(format!("m s=\"{text}\" {at}\n").as_bytes()).expect("it is taken");
     (0..40).for_each(&mut write);
+
     let errors = server.observe().errors;
     assert_eq!((errors.len(), errors[0].count), (1, 9));
     assert!(
@@ -15,6 +16,7 @@ fn what_waits_for_an_agent_is_limited() {
         "{}",
         errors[0].first
     );
+
     // An answer makes room.
     server.answer("mirror2", 200, br#"{"taken":31}"#).expect("it is read");
     server.write(b"m v=1 41\n").expect("it is taken");

@@ -43,6 +43,7 @@ fn the_idle_timeout_changes_nothing_while_the_source_is_live() {
             };
             let waiting_forever = log(".idleTimeout(0s)");
             assert!(waiting_forever.len() > 5, "{node}");
+
             if node.starts_with("join") {
                 assert_eq!(log(""), waiting_forever, "{node}");
             } else {

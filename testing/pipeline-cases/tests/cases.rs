@@ -18,6 +18,7 @@ fn main() -> ExitCode {
         }
         return ExitCode::SUCCESS;
     }
+
     let update = std::env::var_os("UPDATE").is_some_and(|value| value == "1");
     let mut cases = 0;
     let mut failed = 0;
@@ -28,12 +29,15 @@ fn main() -> ExitCode {
             (true, false) => "ok",
         };
         println!("test {} ({} cases) ... {verdict}", name(file), checked.cases);
+
         for failure in checked.failures.iter() {
             println!("{failure}");
         }
+
         cases += checked.cases;
         failed += checked.failures.len();
     }
+
     println!("{cases} cases in {} files, {failed} failed", files.len());
     // Finding nothing must not look like success, but for a filter meant for other tests.
     let found = cases > 0 || !wanted.is_empty();
@@ -75,6 +79,7 @@ fn check_all(files: &[PathBuf], update: bool) -> Vec<Checked> {
         }
         done
     };
+
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut checked: Vec<(usize, Checked)> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();

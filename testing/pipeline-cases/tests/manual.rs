@@ -23,6 +23,7 @@ fn the_examples_of_the_nodes_are_true() {
         .filter(|name| !page.contains(&format!("|{name}(")) && !page.contains(&format!("\n| `{name}(")))
         .collect();
     assert!(missing.is_empty(), "{PAGE} has no example of {missing:?}");
+
     let true_page = with_results(&page);
     if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
         std::fs::write(PAGE, &true_page).expect("the page is written");
@@ -41,11 +42,13 @@ fn the_examples_of_the_releases_are_still_true() {
         if archive.ends_with("dcc9e947.tar.gz") {
             continue;
         }
+
         // The page's directory differs between releases.
         let pattern = ["--wildcards", "*/manual/*nodes.md"];
         let tar = Command::new("tar").arg("-xOf").arg(&archive).args(pattern).output();
         let page = String::from_utf8(tar.expect("tar starts").stdout).expect("UTF-8");
         assert!(page.contains("\n=> "), "{} has no examples of nodes", archive.display());
+
         let actual = with_results(&page);
         assert!(actual == page, "{}:\n{}", archive.display(), pipeline_cases::diff::diff(&page, &actual));
     }
@@ -78,6 +81,7 @@ fn with_results(page: &str) -> String {
             }
             _ => (),
         }
+
         result += &row(line).unwrap_or_else(|| line.to_owned());
         result.push('\n');
     }
@@ -112,6 +116,7 @@ fn run(script: &str, points: &str) -> String {
     let mut server = Server::start(script, 1).unwrap_or_else(|why| panic!("{why}\n{script}"));
     let mut shown = String::new();
     let mut seen = Observed::default();
+
     for line in points.lines() {
         shown = shown + line + "\n";
         take(&mut server, line).unwrap_or_else(|why| panic!("{why}: {line}\n{script}"));
@@ -121,6 +126,7 @@ fn run(script: &str, points: &str) -> String {
         }
         seen = now;
     }
+
     shown.replace(ours, theirs)
 }
 
@@ -161,6 +167,7 @@ fn news(before: &Observed, now: &Observed) -> Vec<String> {
         let event: Value = serde_json::from_str(event).expect("JSON");
         format!("alert: {}", event["message"].as_str().expect("a message"))
     });
+
     let outputs =
         now.outputs.iter().filter(|output| !output.1.contains("null") && !before.outputs.contains(output));
     let outputs = outputs.map(|(name, body)| format!("{name}: {body}"));
@@ -176,12 +183,14 @@ fn logged(line: &str) -> Option<String> {
     };
     let time: Timestamp = values("time=")[0].parse().expect("a time");
     let seconds = time.as_second() - if time.as_second() < START { 0 } else { START };
+
     if line.contains(" begin batch ") {
         return Some(format!("batch, {seconds}:"));
     }
     if line.contains(" end batch ") {
         return None;
     }
+
     let series: Vec<String> = values("name=").into_iter().chain(values("tag_")).collect();
     let indent = if line.contains(" batch point ") { "  " } else { "" };
     Some(format!("{indent}{} {} {seconds}", series.join(","), values("field_").join(",")))

@@ -110,6 +110,7 @@ fn a_node_that_makes_much_of_little_does_not_end_before_the_task_fails() {
     let write = lines(5000, |at| format!("m,h=h{at} v=1"));
     let long = "x".repeat(100_000);
     let text = format!("strReplace(string(\"v\") + '{}', 'a', '{}', -1)", "a".repeat(100), "b".repeat(1000));
+
     let message = r#"alert().crit(lambda: TRUE).message('{{ printf "%0100000d" 1 }}')"#;
     for node in [
         message.to_owned(),
@@ -126,6 +127,7 @@ fn a_node_that_makes_much_of_little_does_not_end_before_the_task_fails() {
         let why = failed.err().unwrap_or_else(|| panic!("{node:.60} is too much"));
         assert!(why.contains("task-memory-max") && peak < 64, "{node:.60}: {peak} MiB, {why}");
     }
+
     let (peak, failed) = run(&format!("stream|from().where(lambda: {text} == 'x')"), 16, &[write]);
     assert!(failed.is_err() && peak < 64, "{peak} MiB");
 }
@@ -183,6 +185,7 @@ fn pieces_change_no_result() {
     let script = "var w = stream|from().measurement('m').groupBy('h')|window().period(90s).every(20s)\n\
                   w|where(lambda: \"v\" > 1.0)|mean('v')|log()|httpOut('o')\n\
                   w|max('v')|join(w|min('v')).as('a','b')|log()|httpOut('p')";
+
     let [plain, whole] = [WAYS[0], WAYS[2]].map(|way| {
         let observed = way.run(script, &input).expect("the script runs");
         assert!(observed.logs.len() > 100, "{:?}", observed.error);

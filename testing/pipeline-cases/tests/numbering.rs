@@ -39,5 +39,6 @@ fn graphs_are_kapacitors() {
             wrong.push(format!("{script}\n- {expected}\n+ {got}"));
         }
     }
+
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }

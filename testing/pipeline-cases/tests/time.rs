@@ -22,6 +22,7 @@ fn acts(disorder: i64) -> impl Strategy<Value = Vec<Act>> {
         5 => point.prop_map(|(group, step, value, off)| (Some((group, value, off)), step)),
         2 => (0..9i64).prop_map(|seconds| (None, seconds)),
     ];
+
     prop::collection::vec(act, 1..60).prop_map(|acts| {
         let mut time = 100;
         let act = |(point, step)| match point {
@@ -110,6 +111,7 @@ impl Model {
         if !self.known.contains(&group) {
             self.known.push(group);
         }
+
         let clock = self.clock;
         let fresh = Group { last: 0, barrier: i64::MIN, deadline: clock + wait, window: time };
         let known = self.groups.entry(group).or_insert(fresh);
@@ -136,6 +138,7 @@ impl Model {
         let Some(known) = self.groups.get_mut(&group).filter(|known| known.deadline == self.clock) else {
             return;
         };
+
         match (self.idle, self.period) {
             (Some(idle), _) => {
                 known.last += idle;
@@ -144,6 +147,7 @@ impl Model {
             (_, Some(period)) => (known.barrier, known.deadline) = (start + self.clock, self.clock + period),
             _ => unreachable!("one of them"),
         }
+
         let time = known.barrier;
         self.batch(group, time);
         if self.delete {
@@ -168,6 +172,7 @@ fn sorted(acts: &[Act], lateness: i64) -> Vec<Act> {
         })
         .copied()
         .collect();
+
     kept.sort_by_key(|act| match *act {
         Act::Point(_, time, _) => time,
         Act::Pass(_) => 0,
@@ -269,6 +274,7 @@ fn thousands_of_groups_get_their_barriers() {
         }
         text
     };
+
     let script = "stream|from().groupBy('h')|barrier().idle(2s).delete(TRUE)|window().period(1s).every(1s)\
                   |count('v')|log()";
     let way = pipeline_cases::Way { whole: true, ..WAYS[0] };

@@ -149,6 +149,7 @@ fn text(lines: &[Line]) -> String {
         if host > 0 {
             let _ = write!(out, ",host={}", ["a", "b", "c"][usize::from(host) - 1]);
         }
+
         let field = match (value, kind) {
             (7, 0) => "v=\"text\"".to_owned(),
             (7, 1) => "w=1".to_owned(),
@@ -157,12 +158,14 @@ fn text(lines: &[Line]) -> String {
             _ => format!("v={}", value / 2),
         };
         let _ = writeln!(out, " {field} {}", time * 1_000_000_000);
+
         // Now and then the wall clock moves on, too.
         if kind == 5 {
             clock += i64::from(value) * 700;
             let _ = writeln!(out, "# tick {clock}ms");
         }
     }
+
     if time % 2 == 0 {
         out.push_str("# stop\n");
     }
@@ -216,6 +219,7 @@ fn the_pipelines_do_something() {
         })
         .collect();
     let input = text(&lines);
+
     for (name, script) in PIPELINES {
         let outcome = run(script, &input);
         let plain = outcome.unwrap_or_else(|(way, error)| panic!("{name}, {}: {error}", way.name)).plain;

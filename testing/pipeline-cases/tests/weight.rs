@@ -8,6 +8,7 @@ fn unions_with_themselves_and_forecasts_are_not_light() {
         let union = |n: usize| format!("var a{} = a{n}|union(a{n})\n", n + 1);
         format!("var a0 = stream|from().measurement('m')\n{}", (0..count).map(union).collect::<String>())
     };
+
     let window = "stream|from().measurement('m')|window().period(1m).every(1m)";
     for (script, light) in [
         (unions(3), true),

@@ -48,9 +48,11 @@ unsafe extern "C" fn clock_nanosleep(
     left: *mut timespec,
 ) -> c_int {
     type Sleep = unsafe extern "C" fn(clockid_t, c_int, *const timespec, *mut timespec) -> c_int;
+
     if !is_simulated() {
         return real!(clock_nanosleep(clock, flags, time, left): Sleep);
     }
+
     let time = duration(&*time);
     block(
         Wait::Deadline,

@@ -40,14 +40,17 @@ unsafe extern "C" fn epoll_wait(
     millis: c_int,
 ) -> c_int {
     type EpollWait = unsafe extern "C" fn(c_int, *mut epoll_event, c_int, c_int) -> c_int;
+
     let wait = |millis| real!(epoll_wait(epoll, events, capacity, millis): EpollWait);
     if !is_simulated() {
         return wait(millis);
     }
+
     block(
         Wait::Readable(epoll),
         u64::try_from(millis).ok().map(|millis| now() + Duration::from_millis(millis)),
     );
+
     let count = if with(|scheduler| scheduler.readiness.is_quiet(epoll)) == Some(true) { 0 } else { wait(0) };
     if (0..capacity).contains(&count)
         && let Some(token) = with(|scheduler| scheduler.readiness.take_wake_up(epoll)).flatten()

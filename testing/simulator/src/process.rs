@@ -52,12 +52,14 @@ impl Test {
             tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a directory");
         let input_file = directory.path().join("input");
         std::fs::write(&input_file, input).expect("the input is written");
+
         let mut child = Command::new(std::env::current_exe().expect("the test binary"));
         child.args(["--exact", &self.name, "--nocapture", "--include-ignored"]);
         child
             .env(SEED_VARIABLE, seed.to_string())
             .env(INPUT_VARIABLE, input_file)
             .env("TMPDIR", directory.path());
+
         // Each HTTP client would otherwise parse the machine's certificate authorities.
         child.env("SSL_CERT_FILE", "/dev/null").env_remove("SSL_CERT_DIR");
         let begun = Instant::now();
@@ -66,6 +68,7 @@ impl Test {
         let summary = output.rfind(SUMMARY).map(|start| output.split_off(start));
         let numbers =
             summary.iter().flat_map(|line| line.split_whitespace().filter_map(|word| word.parse().ok()));
+
         let (trace, millis) = match numbers.collect::<Vec<u64>>()[..] {
             [trace, millis] => (trace, millis),
             _ => {
@@ -73,6 +76,7 @@ impl Test {
                 (0, 0)
             }
         };
+
         let has_passed = ended.status.success() && summary.is_some();
         let virtual_time = Duration::from_millis(millis);
         Outcome { has_passed, output, trace, virtual_time, real_time: begun.elapsed() }
@@ -88,6 +92,7 @@ fn simulate(seed: u64, body: impl FnOnce(u64, String) + Send + 'static) -> ! {
         libc::sched_setaffinity(0, size_of_val(&cores), &raw const cores);
         libc::alarm(REAL_SECONDS_MAX);
     }
+
     scheduler::start(seed);
     // On a new thread, because this one has already drawn the keys of its hash tables.
     let has_passed = std::thread::Builder::new()
@@ -96,8 +101,10 @@ fn simulate(seed: u64, body: impl FnOnce(u64, String) + Send + 'static) -> ! {
         .expect("a thread")
         .join()
         .is_ok();
+
     let (trace, now) = scheduler::with(|scheduler| (scheduler.trace(), scheduler.now)).expect("a simulation");
     writeln!(std::io::stderr(), "{SUMMARY}{trace} {}", now.as_millis()).expect("the parent reads");
+
     // SAFETY: it does not return. Destructors of C++ must not run beside RocksDB's threads.
     unsafe { libc::_exit(i32::from(!has_passed)) }
 }
@@ -123,9 +130,11 @@ mod tests {
                     }
                 })
             };
+
             for thread in ['a', 'b', 'c'].map(write) {
                 thread.join().unwrap();
             }
+
             let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 1);
             writeln!(std::io::stderr(), "{} {random}", order.lock()).unwrap();
         });
@@ -143,6 +152,7 @@ mod tests {
             let address = server.address();
             let begun = Instant::now();
             pause_group(1, Duration::from_secs(3600));
+
             let response = runtime.spawn(async move {
                 use tokio::io::{AsyncReadExt, AsyncWriteExt};
                 tokio::time::sleep(Duration::from_secs(3600)).await;

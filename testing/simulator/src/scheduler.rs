@@ -134,6 +134,7 @@ pub fn exit() {
         let next = scheduler.choose();
         (own.turn, scheduler.run(next))
     });
+
     SCHEDULER.set(std::ptr::null_mut());
     turns.inspect(|(own, next)| own.leave_to(next));
 }
@@ -213,6 +214,7 @@ impl Scheduler {
         if let Some(index) = self.draw() {
             return index;
         }
+
         self.poll();
         loop {
             if let Some(index) = self.draw() {
@@ -244,6 +246,7 @@ impl Scheduler {
             _ => None,
         };
         self.readiness.poll(self.threads.iter().filter_map(watched));
+
         for thread in &mut self.threads {
             if watched(thread).is_some_and(|descriptor| self.readiness.is_readable(descriptor)) {
                 (thread.wait, thread.deadline) = (Wait::Nothing, None);

@@ -28,12 +28,14 @@ unsafe fn with_unix(
         }),
         port => Some(port),
     };
+
     let name =
         [&[0][..], &std::process::id().to_be_bytes(), &port.unwrap_or_default().to_be_bytes()].concat();
     let mut unix = sockaddr_un { sun_family: libc::AF_UNIX as _, sun_path: [0; 108] };
     for (to, byte) in unix.sun_path.iter_mut().zip(name) {
         *to = byte as _;
     }
+
     action((&raw const unix).cast(), size_of::<sockaddr_un>() as socklen_t)
 }
 
@@ -46,6 +48,7 @@ unsafe fn as_loopback(
     if !is_simulated() || address.is_null() {
         return get(address, length);
     }
+
     let mut unix = std::mem::zeroed::<sockaddr_un>();
     let mut size = size_of::<sockaddr_un>() as socklen_t;
     let result = get((&raw mut unix).cast(), &raw mut size);
@@ -55,6 +58,7 @@ unsafe fn as_loopback(
         sin_addr: libc::in_addr { s_addr: libc::INADDR_LOOPBACK.to_be() },
         sin_zero: [0; 8],
     });
+
     *length = size_of::<sockaddr_in>() as socklen_t;
     result
 }

@@ -55,6 +55,7 @@ unsafe fn futex(
         libc::FUTEX_WAIT_BITSET => timeout().map(crate::clock::from_monotonic),
         other => panic!("the futex operation {other} is not simulated"),
     };
+
     if (*word).load(Relaxed) != value {
         return fail(libc::EAGAIN);
     }
@@ -104,10 +105,12 @@ unsafe extern "C" fn pthread_create(
         // SAFETY: it is the box from below, and this is its only use.
         unsafe { Box::from_raw(body.cast::<Body>())() }
     }
+
     let create = |routine, argument| real!(pthread_create(handle, attributes, routine, argument): Create);
     if !is_simulated() || !is_in_executable(routine) {
         return create(routine, argument);
     }
+
     let turn = Turn::new();
     let key = *EXIT_KEY;
     let admit = scheduler::admission(turn);
@@ -117,6 +120,7 @@ unsafe extern "C" fn pthread_create(
         routine(argument)
     });
     let error = create(run, Box::into_raw(Box::new(body)).cast());
+
     if error == 0 {
         with(|scheduler| scheduler.add(*handle, turn));
     }

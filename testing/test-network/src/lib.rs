@@ -180,6 +180,7 @@ impl Net {
         if self.has_left(from) {
             return Err(unreachable(to));
         }
+
         let mut changed = self.inner.changed.subscribe();
         let slow = self.inner.state.lock().slow.get(&(from, to)).copied().unwrap_or_default();
         let micros = self.inner.chance.below((self.inner.delay_max + slow).as_micros() as u64 + 1);
@@ -187,6 +188,7 @@ impl Net {
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
+
         let pair = if token == self.token(from, to) { (from, to) } else { return Err(unreachable(to)) };
         while self.inner.state.lock().cut.contains(&pair) {
             if changed.changed().await.is_err() || token != self.token(from, to) {
@@ -220,6 +222,7 @@ impl Net {
             frame
         };
         let frames = if latency.is_zero() { frames } else { frames.map(travel).buffered(WINDOW).boxed() };
+
         futures::stream::unfold(Some(frames), move |frames| {
             let net = net.clone();
             async move {
@@ -232,10 +235,12 @@ impl Net {
                         None => Ok(None),
                     }
                 };
+
                 let passed = tokio::select! {
                     passed = passed => passed,
                     () = net.clone().broken(from, to, token) => Err(unreachable(to)),
                 };
+
                 match passed {
                     Ok(frame) => Some((Ok(frame?), Some(frames))),
                     Err(error) => Some((Err(error), None)),
@@ -273,6 +278,7 @@ impl Carrier for SimCarrier {
             net.pass(to, me, net.token(to, me)).await?;
             answer.map_err(CarryError::Refused)
         };
+
         Box::pin(async move {
             let late = CarryError::Timeout { member: to.to_string(), limit };
             tokio::time::timeout(limit, called).await.unwrap_or(Err(late))
@@ -294,12 +300,14 @@ impl Carrier for SimCarrier {
             if net.inner.state.lock().blocked.contains(&(to, topic.group)) {
                 return Err(unreachable(to));
             }
+
             let received = net.carry((me, to), token, sent);
             let answers = net.receiver(to)?.stream(me, topic, received).await;
             let back = net.token(to, me);
             net.pass(to, me, back).await?;
             Ok(net.carry((to, me), back, answers.map_err(CarryError::Refused)?))
         };
+
         Box::pin(async move {
             let late = CarryError::Timeout { member: to.to_string(), limit };
             tokio::time::timeout(limit, opened).await.unwrap_or(Err(late))

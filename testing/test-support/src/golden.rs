@@ -58,6 +58,7 @@ fn check_file(path: &Path, update: bool, declare: impl FnOnce(&mut Samples)) -> 
     };
     let mut samples = Samples::new(file::parse(&text).map_err(failed)?);
     declare(&mut samples);
+
     let (mut problems, mut missing) = samples.finish();
     // While there are problems, the new samples may be those of a broken format.
     if update && problems.is_empty() && !missing.is_empty() {
@@ -67,10 +68,12 @@ fn check_file(path: &Path, update: bool, declare: impl FnOnce(&mut Samples)) -> 
         file.and_then(|mut file| write!(file, "{header}{added}"))
             .map_err(|error| failed(error.to_string()))?;
     }
+
     problems.extend(missing.iter().map(|sample| format!("`{}` has no golden sample yet", sample.name)));
     if problems.is_empty() {
         return Ok(());
     }
+
     let shown: String = problems.iter().take(SHOWN_MAX).flat_map(|problem| ["  ", problem, "\n"]).collect();
     Err(failed(format!("{} problem(s)\n\n{shown}\n{HOW_TO_EVOLVE}", problems.len())))
 }

@@ -26,6 +26,7 @@ impl Request {
                 line => request.head.push(line),
             }
         }
+
         if request.header("transfer-encoding") == Some("chunked") {
             loop {
                 let length = usize::from_str_radix(&read_line(reader)?, 16).ok()?;
@@ -99,6 +100,7 @@ impl Request {
             parts.push(Request { head, body: part.to_vec() });
             rest = &after[delimiter.len()..];
         }
+
         let wanted = format!("name=\"{name}\"");
         parts.into_iter().find(|part| {
             part.header("content-disposition").is_some_and(|text| text.split("; ").any(|one| one == wanted))

@@ -79,6 +79,7 @@ impl Influxd {
             Ok(answer)
         };
         let answer = exchange().map_err(|error| error.to_string())?;
+
         match answer.split_once("\r\n\r\n") {
             Some((head, body)) if head.starts_with("HTTP/1.0 20") => Ok(body.to_owned()),
             _ => Err(answer),
@@ -96,6 +97,7 @@ impl Influxd {
         let answer = self.post(&format!("/query?epoch=ns&q={escaped}"), "");
         let mut answer: Value = serde_json::from_str(&answer).expect("JSON");
         assert_eq!(answer["results"][0]["error"], Value::Null, "{query}");
+
         let Value::Array(series) = answer["results"][0]["series"].take() else { return Vec::new() };
         let of_series = |series: &Value| -> Vec<(Value, Vec<Value>)> {
             let rows = series["values"].as_array().expect("rows");
@@ -114,6 +116,7 @@ fn launch(folder: &Path, address: &str, http: &str) -> std::io::Result<Child> {
          [monitor]\nstore-enabled = false\n[http]\nbind-address = \"{address}\"\nlog-enabled = false\n{http}\n"
     );
     fs::write(&config, text)?;
+
     let output = File::create(folder.join("log"))?;
     let program = std::env::var_os("FARAD_INFLUXD").unwrap_or_else(|| "influxd".into());
     Command::new(program).arg("-config").arg(&config).stdout(output.try_clone()?).stderr(output).spawn()

@@ -34,6 +34,7 @@ pub fn database(buckets: Items, leaf_max: usize) -> Vec<u8> {
         for number in [root, 0, 2, (pages.bytes.len() / PAGE_BYTES) as u64, transaction] {
             meta.extend(number.to_le_bytes());
         }
+
         let checksum = meta.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
         });
@@ -55,6 +56,7 @@ impl Pages {
             leaves.push((first, self.put(2, &entries)));
             items = rest;
         }
+
         match leaves.as_slice() {
             [(_, only)] => *only,
             leaves => {
@@ -105,9 +107,11 @@ fn page(number: u64, kind: u16, entries: &[(u64, Vec<u8>, Vec<u8>)]) -> Vec<u8> 
             1 => [position, key.len() as u32, *first as u32, (*first >> 32) as u32],
             _ => [*first as u32, position, key.len() as u32, value.len() as u32],
         };
+
         for number in numbers.iter() {
             head.extend(number.to_le_bytes());
         }
+
         data.extend(key);
         data.extend(value);
     }
@@ -212,6 +216,7 @@ pub fn task(task: &Task<'_>) -> Vec<u8> {
         ("Error", TEXT),
         ("Status", INT),
     ];
+
     let var = [
         ("BoolValue", 1),
         ("IntValue", INT),
@@ -224,6 +229,7 @@ pub fn task(task: &Task<'_>) -> Vec<u8> {
         ("Type", INT),
         ("Description", TEXT),
     ];
+
     let types = [
         gob::of_struct(65, "rawTask", &members),
         gob::of_list(66, 67),
@@ -232,6 +238,7 @@ pub fn task(task: &Task<'_>) -> Vec<u8> {
         gob::of_struct(69, "Var", &var),
         gob::of_list(70, 69),
     ];
+
     let vars = task.vars.iter().map(|(name, kind, value)| {
         let value = match kind {
             6 => vec![(6, gob::int(value.parse().expect("nanoseconds")))],
@@ -241,11 +248,13 @@ pub fn task(task: &Task<'_>) -> Vec<u8> {
         };
         [gob::text(name), gob::fields(&[value, vec![(9, gob::int(*kind))]].concat())].concat()
     });
+
     let dbrp = gob::fields(&[(1, gob::text("d")), (2, gob::text("r"))]);
     let mut fields = vec![(1, gob::text(task.id)), (3, gob::list(vec![dbrp])), (4, gob::text(task.script))];
     if !task.template.is_empty() {
         fields.push((5, gob::text(task.template)));
     }
+
     fields.push((6, gob::list(vars.collect())));
     if task.enabled {
         fields.push((8, gob::int(1)));
@@ -271,6 +280,7 @@ pub fn example(new: bool, leaf_max: usize, log: &str) -> Vec<u8> {
         let task = Task { id, script, template, enabled, vars };
         (format!("/tasks/data/{id}"), value(self::task(&task)))
     };
+
     let tasks = vec![
         task("from-template", script, "generic", false, &vars[..2]),
         task("named", with_dbrp, "", false, &vars[2..]),
@@ -279,9 +289,11 @@ pub fn example(new: bool, leaf_max: usize, log: &str) -> Vec<u8> {
         ("/tasks/indexes/id/plain".to_owned(), value("plain")),
         ("/templates/data/generic".to_owned(), value(template("generic", script))),
     ];
+
     let handler = json!({"id": "log", "topic": "cpu", "kind": "log", "options": {"path": log}, "match": ""});
     let mut alerts = vec![("/handlers/data/cpu/log".to_owned(), versioned(2, &handler))];
     let critical: serde_json::Value = serde_json::from_str(CRITICAL).expect("JSON");
+
     let mut buckets = Vec::new();
     if new {
         let events = vec![("host=a".to_owned(), value(CRITICAL))];
@@ -291,10 +303,12 @@ pub fn example(new: bool, leaf_max: usize, log: &str) -> Vec<u8> {
         let topic = json!({"topic": "cpu", "event-states": {"host=a": critical}});
         alerts.push(("/topics/data/cpu".to_owned(), versioned(1, &topic)));
     }
+
     let setting =
         json!({"id": "smtp/", "options": {"host": "mail.example", "password": "secret"}, "create": false});
     let flux =
         json!({"id": "0796a2e4b3fd8000", "name": "hourly", "status": "active", "flux": FLUX, "every": "1h"});
+
     buckets.extend([
         (
             "fluxtasks".to_owned(),

@@ -187,13 +187,16 @@ impl Model {
         {
             self.alerts.entry(id).and_modify(|alert| (alert.since, alert.held_at) = (now, Some(now)));
         }
+
         for alert in self.alerts.values_mut().filter(|alert| alert.is_replicating) {
             alert.since = now;
         }
+
         for (name, endpoint) in &mut self.endpoints {
             if endpoint.is_failing {
                 endpoint.disturbed = now;
             }
+
             // One retry, and the end of a hold or of a failure is noticed one check late.
             let deadline = endpoint.delay + 2 * RETRY;
             let mut has_all = true;
@@ -202,20 +205,24 @@ impl Model {
                     has_all = false;
                     continue;
                 }
+
                 let mut open = endpoint
                     .incidents
                     .values()
                     .filter(|incident| alert.level > 0 || !incident.excused.contains(id))
                     .filter_map(|incident| incident.open.get(id));
+
                 let broken = match alert.level {
                     0 => open.next().map(|_| Property::Orphan),
                     level => (!open.any(|(has, _)| *has == level || endpoint.is_summary && *has > level))
                         .then_some(Property::MissedPage),
                 };
+
                 if let Some(property) = broken {
                     self.violations.entry(property).or_insert(format!("{name} at {now}: {id:?} {alert:?}"));
                 }
             }
+
             endpoint.is_in_doubt &= !has_all || endpoint.is_failing;
         }
     }

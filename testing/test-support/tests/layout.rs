@@ -24,6 +24,7 @@ fn unused_files(package: &Path) -> Vec<PathBuf> {
     if !manifest.contains("autotests = false") {
         roots.extend(entries(&tests).into_iter().map(|p| if p.is_dir() { p.join("main.rs") } else { p }));
     }
+
     // Each file comes with the directory of its submodules.
     let mut pending: Vec<_> = roots.into_iter().map(|root| (root.with_file_name(""), root)).collect();
     while let Some((dir, file)) = pending.pop() {
@@ -63,5 +64,6 @@ fn a_file_without_a_mod_line_is_reported() {
         fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
         fs::write(path, text).expect("a file");
     }
+
     assert_eq!(unused_files(package.path()), [package.path().join("tests/forgotten.rs")]);
 }

@@ -25,6 +25,7 @@ impl Alerts {
         if file.seek(SeekFrom::Start(self.read)).is_err() {
             return;
         }
+
         self.read += file.read_to_end(&mut self.partial).unwrap_or(0) as u64;
         while let Some(end) = self.partial.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = self.partial.drain(..=end).collect();

@@ -30,6 +30,7 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
     let cannot = |error: std::io::Error| format!("cannot listen on {address}: {error}");
     let listener = TcpListener::bind(&address).map_err(cannot)?;
     say(&format!("Serving on {}.", listener.local_addr().map_err(cannot)?));
+
     let requests = Arc::new(AtomicU64::new(0));
     let counted = requests.clone();
     std::thread::spawn(move || {
@@ -39,6 +40,7 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
             std::thread::spawn(move || serve(&stream, &counted).is_ok());
         }
     });
+
     let mut written = true;
     while !stop::asked() {
         let time = wait_for_next_second();
@@ -66,14 +68,17 @@ fn serve(mut stream: &TcpStream, requests: &AtomicU64) -> std::io::Result<()> {
     stream.set_write_timeout(Some(LIMIT))?;
     let mut head = BufReader::new(stream).take(HEAD_MAX);
     let mut line = String::new();
+
     // A probe connects and says nothing.
     if head.read_line(&mut line)? == 0 {
         return Ok(());
     }
+
     while !line.trim_end().is_empty() {
         line.clear();
         head.read_line(&mut line)?;
     }
+
     let text = format!("Current request count {}\n", requests.fetch_add(1, Relaxed) + 1);
     let length = text.len();
     write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{text}")

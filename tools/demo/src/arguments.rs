@@ -14,9 +14,11 @@ impl Arguments {
                 Some((name, value)) => (name, Some(value.to_owned())),
                 None => (flag, None),
             };
+
             if name.is_empty() {
                 return Err(format!("unexpected argument {arg:?}: a flag is -name value"));
             }
+
             let value = value.or_else(|| args.next().cloned());
             let value = value.ok_or_else(|| format!("the flag -{name} needs a value"))?;
             flags.push((name.to_owned(), value));

@@ -34,6 +34,7 @@ pub fn define(flags: &Arguments) -> Result<(), String> {
     stop::on_signals();
     let mut members = Members::of(flags.values("url"))?;
     let task = task(&script(flags.value("post").unwrap_or("http://localhost:8080/"))?);
+
     let begun = Instant::now();
     loop {
         match once(&mut members, &task) {
@@ -46,6 +47,7 @@ pub fn define(flags: &Arguments) -> Result<(), String> {
             }
             Err(_) => stop::pause_until(Instant::now() + PAUSE),
         }
+
         if stop::asked() {
             return Err("stopped before the task was defined".to_owned());
         }

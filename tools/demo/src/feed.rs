@@ -28,6 +28,7 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
     let mut waiting = Waiting { name: format!("{host}-{}", now()), number: 0, samples: VecDeque::new() };
     let mut cpu = sample::Cpu::default();
     let mut burst = burst::Burst::new();
+
     say(&format!("Writing CPU and memory of {host} once a second, to each member in turn."));
     while !stop::asked() {
         let begun = Instant::now();
@@ -38,6 +39,7 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
         waiting.write(&mut members);
         stop::pause_until(begun + sample::EVERY);
     }
+
     burst.stop();
     Ok(())
 }

@@ -68,11 +68,13 @@ fn exchange(
     let mut stream = connect(address)?;
     stream.set_read_timeout(Some(ANSWER_LIMIT))?;
     stream.set_write_timeout(Some(ANSWER_LIMIT))?;
+
     let length = body.len();
     let mut text = format!("{method} {path} HTTP/1.1\r\nHost: {address}\r\n");
     for (name, value) in headers {
         text.push_str(&format!("{name}: {value}\r\n"));
     }
+
     text.push_str(&format!("Connection: close\r\nContent-Length: {length}\r\n\r\n{body}"));
     stream.write_all(text.as_bytes())?;
     let mut answer = Vec::new();

@@ -70,10 +70,12 @@ fn part(args: &[String]) -> Result<(), String> {
         say(&usage());
         return Ok(());
     }
+
     let (name, rest) = match args.split_first() {
         Some((name, rest)) => (name.as_str(), rest),
         None => ("run", args),
     };
+
     match PARTS.iter().find(|part| part.name == name) {
         Some(part) => (part.main)(&Arguments::parse(rest)?),
         None => Err(format!("there is no part {name:?}\n{}", usage())),

@@ -92,6 +92,7 @@ fn address(url: &str) -> Result<String, String> {
     let rest = url.strip_prefix("http://").ok_or_else(|| format!("{url:?} must begin with http://"))?;
     let rest = rest.trim_end_matches('/');
     let plain = !rest.is_empty() && !rest.contains(['/', '@', '?', '#', ' ']);
+
     let host_end = rest.rfind(']').map_or(0, |end| end + 1);
     match rest.get(host_end..).and_then(|tail| tail.split_once(':')) {
         _ if !plain => Err(format!("{url:?} must be http://HOST:PORT")),
@@ -177,6 +178,7 @@ mod tests {
             ("http://a/b", None),
             ("http://u@a", None),
         ];
+
         for (url, expected) in cases {
             assert_eq!(address(url).ok().as_deref(), expected, "{url}");
         }

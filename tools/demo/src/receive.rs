@@ -37,6 +37,7 @@ pub fn receive(flags: &Arguments) -> Result<(), String> {
     let listener = TcpListener::bind(&address).map_err(cannot)?;
     listener.set_nonblocking(true).map_err(cannot)?;
     say(&format!("Receiving alerts on {}.", listener.local_addr().map_err(cannot)?));
+
     let seen = Arc::new(Mutex::new(Seen::default()));
     let open = Arc::new(AtomicUsize::new(0));
     while !stop::asked() {
@@ -55,6 +56,7 @@ fn start(stream: TcpStream, seen: &Arc<Mutex<Seen>>, open: &Arc<AtomicUsize>) {
         open.fetch_sub(1, Ordering::Relaxed);
         return;
     }
+
     let seen = seen.clone();
     let open = open.clone();
     std::thread::spawn(move || {
@@ -68,6 +70,7 @@ fn serve(mut stream: &TcpStream, seen: &Mutex<Seen>) -> std::io::Result<()> {
     stream.set_nonblocking(false)?;
     stream.set_read_timeout(Some(LIMIT))?;
     stream.set_write_timeout(Some(LIMIT))?;
+
     let (status, reason) = match read(&mut BufReader::new(stream))? {
         Ok(request) => {
             let new = request.key.as_deref().is_none_or(|key| {
@@ -88,6 +91,7 @@ fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
     let mut head = stream.by_ref().take(HEAD_MAX);
     let mut first = String::new();
     head.read_line(&mut first)?;
+
     let mut key = None;
     let mut length = None;
     loop {
@@ -95,6 +99,7 @@ fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
         if head.read_line(&mut line)? == 0 {
             return Ok(Err((431, "Request Header Fields Too Large")));
         }
+
         match line.trim_end().split_once(':') {
             None if line.trim_end().is_empty() => break,
             None => return Ok(Err((400, "Bad Request"))),
@@ -107,9 +112,11 @@ fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
             Some(_) => {}
         }
     }
+
     if !first.starts_with("POST ") {
         return Ok(Err((405, "Method Not Allowed")));
     }
+
     match length {
         None => Ok(Err((411, "Length Required"))),
         Some(length) if length > BODY_MAX => Ok(Err((413, "Content Too Large"))),
@@ -127,6 +134,7 @@ fn line(request: &Request, new: bool) -> String {
         Ok(alert) if alert["level"].is_string() => alerts::text(&alert),
         _ => format!("{} bytes that are no alert", request.body.len()),
     };
+
     // The sender's text must stay one line, and must not steer a terminal.
     let clean = |text: &str| text.replace(|c: char| c.is_control(), " ");
     let key = request
@@ -149,6 +157,7 @@ mod tests {
     fn requests_are_read_or_refused() {
         let good = status("POST / HTTP/1.1\r\nidempotency-key: 1-2\r\nContent-Length: 3\r\n\r\nabcd");
         assert_eq!(good, Ok(Request { key: Some("1-2".to_owned()), body: b"abc".to_vec() }));
+
         let long = format!("POST / HTTP/1.1\r\nx: {}\r\n\r\n", "y".repeat(20_000));
         let cases = [
             ("GET / HTTP/1.1\r\n\r\n", 405),
@@ -160,6 +169,7 @@ mod tests {
             ("POST / HTTP/1.1\r\n", 431),
             (&long, 431),
         ];
+
         for (text, expected) in cases {
             assert_eq!(status(text).expect_err("refused").0, expected, "{text:.60}");
         }

@@ -17,6 +17,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
     flags.only(&[])?;
     stop::on_signals();
     std::fs::create_dir_all(FOLDER).map_err(|error| format!("cannot make {FOLDER}: {error}"))?;
+
     let folder =
         Path::new(FOLDER).canonicalize().map_err(|error| format!("cannot find {FOLDER}: {error}"))?;
     let mut server = server::Server::start(&folder)?;
@@ -25,6 +26,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
     define_here(&log.display().to_string())?;
     say("kapacitord runs on http://127.0.0.1:9092, the task `demo` watches this machine.");
     say("Open that address for the console. Ctrl-C stops the demo.");
+
     let host = sample::host()?;
     let mut cpu = sample::Cpu::default();
     let mut burst = burst::Burst::new();
@@ -39,6 +41,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
         alerts.show();
         stop::pause_until(begun + sample::EVERY);
     }
+
     burst.stop();
     say("Stopping. The next `make run` goes on where this one stopped.");
     server.stop();

@@ -17,6 +17,7 @@ impl Seen {
         if !self.keys.insert(key.to_owned()) {
             return false;
         }
+
         self.order.push_back(key.to_owned());
         if self.order.len() > KEYS_MAX
             && let Some(oldest) = self.order.pop_front()

@@ -19,12 +19,14 @@ impl Server {
         TcpListener::bind(http::LOCAL).map_err(|error| {
             format!("{} is taken ({error}): stop what listens there and try again", http::LOCAL)
         })?;
+
         let program =
             std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
         let kapacitord = program.with_file_name("kapacitord");
         let config = folder.join("kapacitor.conf");
         std::fs::write(&config, settings(folder))
             .map_err(|error| format!("cannot write {}: {error}", config.display()))?;
+
         let child = Command::new(&kapacitord)
             .arg("-config")
             .arg(&config)
@@ -32,6 +34,7 @@ impl Server {
             .map_err(|error| format!("cannot start {}: {error}", kapacitord.display()))?;
         let mut server = Server(child);
         let begun = Instant::now();
+
         while http::request(http::LOCAL, "GET", "/kapacitor/v1/ping", &[], "").is_err() {
             server.check()?;
             if begun.elapsed() > LIMIT {

@@ -55,6 +55,7 @@ fn the_receiver_shows_alerts_and_marks_repeats() {
     let mut part = Part::start(&["receive", "-listen", "127.0.0.1:0"]);
     let first = part.line();
     let address = first.trim_start_matches("Receiving alerts on ").trim_end_matches('.');
+
     let alert = r#"{"time":"2026-01-02T03:04:05Z","level":"OK","message":"m","previousLevel":"INFO"}"#;
     for expected in ["ALERT 03:04:05 UTC  OK        m  (was INFO)  key k", "REPEAT of ALERT 03:04:05"] {
         assert!(post(address, "k", alert).starts_with("HTTP/1.1 200 "));
@@ -69,16 +70,19 @@ fn the_feeder_writes_a_sample_again_with_the_same_key_until_it_is_taken() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
     let part = Part::start(&["feed", "-url", &url, "-host", "a b"]);
+
     let mut requests = Vec::new();
     for status in [503, 204] {
         let (stream, _) = listener.accept().expect("a connection");
         requests.push(request(&stream));
         write!(&stream, "HTTP/1.1 {status} so\r\nContent-Length: 0\r\n\r\n").expect("an answer");
     }
+
     assert!(requests[0].starts_with("POST /write?db=demo&rp=autogen HTTP/1.1\r\n"), "{}", requests[0]);
     assert!(requests[0].contains("\r\nIdempotency-Key: a_b-"), "{}", requests[0]);
     assert!(requests[0].contains("\r\n\r\ncpu,host=a_b usage="), "{}", requests[0]);
     assert_eq!(requests[0], requests[1]);
+
     // Nobody listens any more: the feeder must not wait for an answer when it is asked to stop.
     drop(listener);
     part.stop();
@@ -95,6 +99,7 @@ fn the_application_counts_requests_and_writes_their_number() {
         let answer = post(address, "k", "");
         assert!(answer.ends_with(&format!("\r\n\r\nCurrent request count {count}\n")), "{answer}");
     }
+
     let written = loop {
         let (stream, _) = listener.accept().expect("a connection");
         let text = request(&stream);
@@ -105,6 +110,7 @@ fn the_application_counts_requests_and_writes_their_number() {
     };
     assert!(written.starts_with("POST /write?db=autoscale&rp=autogen&precision=s HTTP/1.1\r\n"), "{written}");
     assert!(written.contains(",replicaset=a_b value=2i "), "{written}");
+
     drop(listener);
     part.stop();
 }
@@ -121,6 +127,7 @@ fn request(stream: &TcpStream) -> String {
             length = value.trim().parse().expect("a length");
         }
     }
+
     let mut body = String::new();
     stream.take(length).read_to_string(&mut body).expect("a body");
     text + &body

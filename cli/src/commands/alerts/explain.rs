@@ -13,12 +13,14 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
         let explanation = session.client.json(&format!("{BASE}/alerts/explain"), &[("id", id)])?;
         return session.print(&explanation);
     }
+
     let explanation = session.client.explain_alert(id)?;
     let handlers = || explanation.topics.iter().flat_map(receivers);
     let names: Vec<String> = handlers().map(full_name).collect();
     let name = 1 + widest(7, names.iter().map(String::as_str));
     let kind = 1 + widest(4, handlers().map(|handler| handler.kind.as_str()));
     let out = &mut session.out;
+
     let zone = &session.surroundings.zone;
     for topic in &explanation.topics {
         let held = topic.hold.as_ref().map(|hold| format!(", {}", describe_hold(hold, zone)));
@@ -30,17 +32,20 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
             String::new()
         };
         writeln!(out, "Topic {}{task}: {}{}", topic.topic, topic.level, held.unwrap_or_default())?;
+
         if receivers(topic).next().is_none() {
             writeln!(out, "  no handlers")?;
         } else {
             writeln!(out, "  {:<name$}{:<kind$}{:<10}{:<23}Status", "Handler", "Kind", "Last sent", "Date")?;
         }
+
         for handler in receivers(topic) {
             let (level, date) = handler.sent.as_ref().map_or(("-", "-".to_owned()), |sent| {
                 let date = sent.delivered.as_ref().map(|time| go::rfc822_in(time, zone));
                 (sent.level.as_str(), date.unwrap_or_else(|| "unknown".to_owned()))
             });
             let status = status(topic, handler, zone);
+
             writeln!(
                 out,
                 "  {:<name$}{:<kind$}{level:<10}{date:<23}{status}",
@@ -48,6 +53,7 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
                 handler.kind
             )?;
         }
+
         for dropped in &topic.dropped {
             writeln!(out, "  {}", not_sent(dropped))?;
         }
@@ -118,13 +124,16 @@ fn describe_progress(topic: &ExplainedTopic, handler: &ExplainedHandler, zone: &
         format!("{} {why}", topic.level)
     });
     let outstanding: Vec<String> = pending.into_iter().chain(withheld).collect();
+
     let condition =
         if handler.matching.is_empty() { String::new() } else { format!(" (match: {})", handler.matching) };
+
     // The level of a group's notification is that of its worst alert.
     let has_level = handler
         .sent
         .as_ref()
         .map_or(topic.level == "OK", |sent| sent.level == topic.level || !handler.group.is_empty());
+
     if !outstanding.is_empty() {
         outstanding.join("; ")
     } else if !handler.targets.is_empty() {

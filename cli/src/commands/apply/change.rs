@@ -39,9 +39,11 @@ impl Change {
             Change::Update(old, new) => (new, old.request.get("status")),
             Change::Delete(_) => return None,
         };
+
         if matches!(new.kind, Kind::Flux | Kind::Routes | Kind::Table | Kind::Silence) {
             return None;
         }
+
         let mut request = new.request.clone();
         if new.kind != Kind::Handler {
             request.insert("id".to_owned(), json!(new.id));
@@ -49,6 +51,7 @@ impl Change {
         if new.kind == Kind::Task {
             request.insert("status".to_owned(), status.cloned().unwrap_or(json!(ENABLED)));
         }
+
         Some((new, Value::Object(request)))
     }
 
@@ -62,11 +65,13 @@ impl Change {
             Change::Update(old, new) => (on_server(old), in_file(new)),
             Change::Delete(old) => (on_server(old), nothing()),
         };
+
         let difference = if old == new {
             format!("Secrets in {old_path} and {new_path} differ")
         } else {
             TextDiff::from_lines(&old, &new).unified_diff().header(&old_path, &new_path).to_string()
         };
+
         let color = |line: &str| match line.as_bytes().first() {
             Some(b'+') if colored => format!("\x1b[32m{line}\x1b[0m\n"),
             Some(b'-') if colored => format!("\x1b[31m{line}\x1b[0m\n"),
@@ -102,9 +107,11 @@ impl Change {
             Change::Create(new) | Change::Update(_, new) => new,
             Change::Delete(old) => return server::delete(client, old).map(|()| Reloaded::new()),
         };
+
         if new.kind == Kind::Flux {
             return flux::put(client, new).map(|()| Reloaded::new());
         }
+
         let request = Value::Object(new.request.clone());
         if new.kind == Kind::Routes {
             return client.set_routes(&request, false).map(|_| Reloaded::new());
@@ -118,6 +125,7 @@ impl Change {
         if let Some((topic, id)) = new.id.split_once('/') {
             return client.define_topic_handler(topic, id, &request).map(|_| Reloaded::new());
         }
+
         // An earlier attempt may have created it although it was refused.
         match (new.kind, server::find(client, new.kind, &new.id)?) {
             (Kind::Template, Some(_)) => {
@@ -159,6 +167,7 @@ fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Ve
     let path = task_path(&new.id);
     let status = old.request.get("status");
     let loses = |name| old.request.contains_key(name) && !new.request.contains_key(name);
+
     let of_template = new.request.contains_key("template-id");
     if loses("template-id") || loses("vars") || (of_template && loses("dbrps")) {
         // The API can change these, but not take them away.
@@ -171,6 +180,7 @@ fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Ve
         }
         return Ok(Vec::new());
     }
+
     client.update_task(&path, &Value::Object(new.request.clone()))?;
     if status == Some(&json!(DISABLED)) { Ok(Vec::new()) } else { client.reload_task(&path, false) }
 }

@@ -26,9 +26,11 @@ pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         "" => find(session, given, task, &limit(given, "limit", 100)?)?,
         run => vec![session.client.json(&run_path(task, run), &[])?],
     };
+
     if session.json {
         return session.print(&Value::Array(runs));
     }
+
     let heads = ["ID", "TaskID", "Status", "ScheduledFor", "StartedAt", "FinishedAt", "RequestedAt"];
     let members = ["id", "taskID", "status", "scheduledFor", "startedAt", "finishedAt", "requestedAt"];
     print_table(session, heads, runs.iter().map(|run| members.map(|member| text(run, member))))
@@ -42,6 +44,7 @@ pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     if session.json {
         return session.print(&Value::Array(events));
     }
+
     let members = ["runID", "time", "message"];
     let rows = events.iter().map(|event| members.map(|member| text(event, member)));
     print_table(session, ["RunID", "Time", "Message"], rows)
@@ -68,6 +71,7 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
         }
         task => vec![task.to_owned()],
     };
+
     let limit = limit(given, "run-limit", 100)?;
     let is_dry = given.on("dry-run");
     let mut failed = Vec::new();
@@ -76,6 +80,7 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
         let runs = runs.iter().filter(|run| run["status"] == "failed");
         failed.extend(runs.map(|run| (task, text(run, "id"))));
     }
+
     for (task, run) in &failed {
         if is_dry {
             writeln!(session.out, "Would retry for {run} run for Task {task}.")?;
@@ -83,6 +88,7 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
             again(session, task, run)?;
         }
     }
+
     if is_dry {
         let tasks = tasks.len();
         let runs = failed.len();

@@ -15,9 +15,11 @@ pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<
         "" => None,
         dbrp => Some(json!([crate::dbrp::parse(dbrp).map_err(|why| Failure::Arguments(why.to_string()))?])),
     };
+
     // Agents name no retention policy unless they are told to.
     let usual = json!([{"db": set.database, "rp": "autogen"}, {"db": set.database, "rp": ""}]);
     let of_set = installed.iter().flatten().find_map(|task| task.get("dbrps")).unwrap_or(&usual);
+
     let mut files = Vec::new();
     for ((id, text), installed) in set.tasks.iter().zip(&installed) {
         let Some(file) = File::new(&format!("tasks/{id}.yaml"), (*text).to_owned()) else { continue };
@@ -30,6 +32,7 @@ pub(super) fn tasks(session: &mut Session<'_>, set: &Set, dbrp: &str) -> Result<
             }
             keep_overrides(id, &mut task, installed);
         }
+
         let own = installed.as_ref().and_then(|installed| installed.get("dbrps"));
         task.insert("dbrps".to_owned(), given.as_ref().or(own).unwrap_or(of_set).clone());
         files.push(File { text: write_yaml(&task.into()), ..file });

@@ -29,10 +29,12 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let is_handler = has("topic") && has("kind");
     let table_or_silence = crate::definition::files::by_directory(path, text)
         .filter(|file| matches!(file.kind, Kind::Table | Kind::Silence) && !is_handler);
+
     // Without an ID, `topic` and `kind` may be the keys of another program.
     let mut is_certain = is_named || has("template-id") || has("id");
     let mut warnings = Vec::new();
     let mut of_template = Vec::new();
+
     let checked = if has("template-id") {
         let script = Script::of_task(path, text, |file| files::read_given(file));
         of_template = script.map(|script| script.var_warnings()).unwrap_or_else(|why| vec![why]);
@@ -48,6 +50,7 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     } else {
         Ok(())
     };
+
     let severity = if is_certain { Severity::Error } else { Severity::Warning };
     let errors = checked.err().into_iter().map(|error| finding(severity, error));
     let warnings = warnings.into_iter().map(|warning| finding(Severity::Warning, warning));

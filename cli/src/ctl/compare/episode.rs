@@ -74,6 +74,7 @@ impl Episode {
         self.highest = [0, 1].map(|side| self.highest[side].max(self.current[side]));
         self.task = seen[1].and_then(|seen| seen.task.clone()).or(self.task.take());
         self.is_warm = now >= self.allowance.warm_at;
+
         if self.current[0] == self.current[1] {
             self.differs_since = None;
         } else if self.is_warm {
@@ -113,6 +114,7 @@ impl Episode {
             let other = if side == Side::Old { Side::New } else { Side::Old };
             return if is_decided { Outcome::OnlyOn(other) } else { Outcome::Undecided };
         }
+
         if !is_tolerated {
             let differ_now = old != new && old.min(new) != Level::Ok;
             return if differ_now || self.highest[0] != self.highest[1] {
@@ -121,6 +123,7 @@ impl Episode {
                 Outcome::Timing
             };
         }
+
         // Until its task is warm, an imported alert only keeps its level.
         let is_evaluated = self.task.is_some() && self.is_warm || self.is_over();
         if old == new && is_evaluated { Outcome::Same } else { Outcome::Undecided }
@@ -143,6 +146,7 @@ mod tests {
                     b'W' => Level::Warning,
                     _ => Level::Critical,
                 };
+
                 Some(Seen {
                     level,
                     time: Timestamp::UNIX_EPOCH,

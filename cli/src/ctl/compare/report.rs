@@ -52,6 +52,7 @@ pub fn print(session: &mut Session<'_>, tally: &Tally) -> Result<(), Failure> {
     } else {
         (Verdict::Agrees, Ok(()))
     };
+
     if session.json {
         let tasks: Vec<Value> = results.iter().map(|(id, result)| task_json(id, result)).collect();
         session
@@ -60,6 +61,7 @@ pub fn print(session: &mut Session<'_>, tally: &Tally) -> Result<(), Failure> {
         write!(session.out, "{}", text(&results))?;
         writeln!(session.out, "\nAfter {}; {}", seconds(tally.watched), summary(&results))?;
     }
+
     session.out.flush()?;
     ended
 }
@@ -76,6 +78,7 @@ fn text(results: &Results) -> String {
         "Undecided",
         "Lag",
     ])];
+
     let mut details = String::new();
     for (id, result) in results {
         let TaskResult { same, only_old, only_new, level, timing, undecided, .. } = result;
@@ -83,6 +86,7 @@ fn text(results: &Results) -> String {
         cells.extend([same, only_old, only_new, level, timing, undecided].map(ToString::to_string));
         cells.push(seconds(result.lag));
         rows.push(cells);
+
         for (key, episode) in result.differences.iter().take(PRINTED_MAX) {
             details.push('\n');
             details.push_str(&escape(
@@ -91,6 +95,7 @@ fn text(results: &Results) -> String {
             ));
         }
     }
+
     columns(&rows) + &details + if details.is_empty() { "" } else { "\n" }
 }
 
@@ -113,11 +118,13 @@ fn task_json(id: &str, result: &TaskResult) -> Value {
             Outcome::Level => "level",
             _ => "timing",
         };
+
         json!({
             "topic": key.topic, "id": key.id, "kind": kind, "time": episode.time.to_string(),
             "kapacitor": episode.highest[0].name(), "farad": episode.highest[1].name(), "seconds": episode.lag.as_secs(),
         })
     };
+
     json!({
         "id": id, "result": name(result.verdict), "same": result.same, "only-kapacitor": result.only_old,
         "only-farad": result.only_new, "level": result.level, "timing": result.timing, "undecided": result.undecided,

@@ -73,6 +73,7 @@ impl TaskResult {
             Outcome::Level => &mut self.level,
             Outcome::Timing => &mut self.timing,
         } += 1;
+
         if episode.missing_on().is_none() {
             self.lag = self.lag.max(episode.lag);
         }
@@ -106,6 +107,7 @@ impl Tally {
             }
             ended.insert(id, result(Verdict::NotCompared));
         }
+
         Tally { by_topic, open: BTreeMap::new(), ended, watched: Duration::ZERO }
     }
 
@@ -128,6 +130,7 @@ impl Tally {
                 episode.allowance = allowance;
             }
         }
+
         self.open
             .iter_mut()
             .for_each(|(key, episode)| episode.observe(now, firing.map(|side| side.get(key))));
@@ -179,6 +182,7 @@ impl Tally {
                 results.entry(task).or_default().add(key, episode);
             }
         }
+
         for (task, allowance) in self.by_topic.values().flatten() {
             let result = results.entry(task.clone()).or_default();
             result.verdict = result.judge(self.watched >= allowance.warm_at);
@@ -208,6 +212,7 @@ mod tests {
             topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
             allowance: Allowance { tolerance: Duration::ZERO, warm_at: Duration::from_secs(warm_at) },
         };
+
         let tasks = vec![
             task("a", &["shared"], 0),
             task("b", &["shared"], 0),
@@ -217,16 +222,19 @@ mod tests {
             task("new", &["shared"], 0),
             task("rollup", &[], 0),
         ];
+
         let on_old = ["a", "b", "brief", "cold", "gone", "lost", "rollup"].map(str::to_owned);
         let mut tally = Tally::new(tasks, on_old.into());
         let old =
             firing(&[("shared", "1", None), ("cold", "1", None), ("brief", "1", None), ("lost", "1", None)]);
         let new = firing(&[("shared", "1", Some("a")), ("shared", "2", Some("new"))]);
         tally.observe(Duration::ZERO, [&old, &new], |_, _| None);
+
         let old = firing(&[("shared", "1", None), ("cold", "1", None)]);
         let last_event =
             |side, key: &Key| (side == Side::New && key.topic == "brief").then_some(Timestamp::MAX);
         tally.observe(Duration::from_secs(5), [&old, &new], last_event);
+
         let verdicts: Vec<String> =
             tally.results().iter().map(|(id, result)| format!("{id} {:?}", result.verdict)).collect();
         assert_eq!(

@@ -29,6 +29,7 @@ pub fn summary_event(
     through.extend(deliveries.iter().flat_map(|delivery| delivery.event.via.iter().cloned()));
     through.sort();
     through.dedup();
+
     let group = tags.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(",");
     let listed = if handler.follows_alerts() { states.len().min(LISTED_MAX) } else { states.len() };
     let mut messages: Vec<&str> = states.iter().take(listed).map(|state| state.message.as_str()).collect();
@@ -36,11 +37,13 @@ pub fn summary_event(
     if listed < states.len() {
         messages.push(&more);
     }
+
     let id = if handler.id.is_empty() {
         deliveries.first().map_or("", |first| &*first.topic)
     } else {
         &handler.id
     };
+
     let mut state = EventState {
         id: format!("{id} {group}").trim().to_owned(),
         message: String::new(),
@@ -50,6 +53,7 @@ pub fn summary_event(
         level: states.iter().map(|state| state.level).max().unwrap_or(Level::Ok),
     };
     state.message = handler.message(&Summary::new((handler.interval, &group), &state, &tags, &states));
+
     Event {
         identity: Identity::default(),
         topics: vec![handler.topic.clone()],

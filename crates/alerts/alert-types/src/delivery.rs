@@ -110,10 +110,12 @@ impl Delivery {
         encode(&mut key, &self.topic);
         key.push('/');
         encode(&mut key, &self.handler.id);
+
         // Alerts of several nodes may have the same id, and messages of aggregates the same time.
         let text = if event.via.is_empty() { "" } else { &*state.details };
         let who = [&*event.task, &*event.node, &*state.id].join("\0") + text;
         let hash = xxhash_rust::xxh3::xxh3_64(who.as_bytes());
+
         // The time of a planned group is that of its owner's clock, which another member would not reproduce.
         let starts = self.group.iter().filter(|_| self.variant != 0).flat_map(|group| &group.alerts);
         let time = starts.map(|(_, alert)| alert.starts).max().unwrap_or(state.time);
@@ -172,6 +174,7 @@ pub fn without_data(event: &Event) -> Event {
         details: String::new(),
         ..event.state
     };
+
     Event {
         state,
         topics: event.topics.clone(),

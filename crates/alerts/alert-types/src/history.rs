@@ -101,9 +101,11 @@ impl Cause {
                 json.truncate(before);
             }
         }
+
         if json.len() > 1 {
             json.pop();
         }
+
         json.push(b'}');
         Cause { fields: String::from_utf8_lossy(&json).into_owned(), notified, is_acknowledged: false }
     }
@@ -195,6 +197,7 @@ impl History {
         if handlers.iter().all(|handler| known.contains(&(topic.clone(), handler.clone()))) {
             return None;
         }
+
         let notified = &mut self.causes.get_mut(&number)?.notified;
         let before = notified.len();
         for handler in handlers {
@@ -203,6 +206,7 @@ impl History {
                 notified.push(told);
             }
         }
+
         let added = &notified[before..];
         self.bytes += size_of_val(added);
         Some(number)
@@ -250,9 +254,11 @@ impl History {
         let of_alert = self.of_alert.get(&change.id).filter(|numbers| numbers.len() >= CHANGES_OF_ALERT_MAX);
         let mut touched: Vec<u64> =
             of_alert.and_then(|numbers| numbers.first().copied()).into_iter().collect();
+
         for old in touched.iter() {
             self.remove(*old);
         }
+
         self.put(number, change);
         touched.push(number);
         while self.changes.len() > 1 && (self.changes.len() > CHANGES_MAX || self.bytes > BYTES_MAX) {
@@ -309,6 +315,7 @@ mod tests {
         for time in [10, 20] {
             history.push(Change { time, ..change("a", 1) });
         }
+
         let lost = |topic: &str, handler: &str| Lost {
             topic: topic.into(),
             handler: handler.into(),
@@ -316,6 +323,7 @@ mod tests {
             reason: DropReason::Refused,
             error: "x".repeat(1000),
         };
+
         for (id, time, topic, expected) in [
             ("a", 19, "t", Some(0)),
             ("a", 25, "t", Some(1)),
@@ -326,11 +334,14 @@ mod tests {
         ] {
             assert_eq!(history.lose(id, topic, time, lost(topic, "h")), expected, "{id} {time} {topic}");
         }
+
         assert_eq!((history.lost(0).len(), history.lost(1)[0].count), (1, 2));
         assert_eq!(history.lost(1)[0].error.len(), ERROR_BYTES_MAX);
+
         let noted =
             (0..100).filter(|n| history.lose("a", "t", 30, lost("t", &n.to_string())).is_some()).count();
         assert_eq!(noted, LOST_MAX - 1);
+
         for _ in 0..CHANGES_OF_ALERT_MAX {
             drop(history.push(change("a", 1)));
         }
@@ -354,8 +365,10 @@ mod tests {
         for number in 0..CHANGES_MAX + 5 {
             history.push(change(&number.to_string(), 0));
         }
+
         assert_eq!((history.iter().count(), history.of_alert.len()), (CHANGES_MAX, CHANGES_MAX));
         assert_eq!(history.iter().next().map(|(number, _)| number), Some(CHANGES_MAX as u64 + 4));
+
         history.push(change("large", BYTES_MAX));
         assert_eq!(history.iter().count(), 1);
         assert_eq!(history.push(change("next", 1)), [CHANGES_MAX as u64 + 6, CHANGES_MAX as u64 + 5]);

@@ -94,9 +94,11 @@ impl Inhibitors {
         let by_values = by_tags.entry(names.clone()).or_default();
         let count = by_values.entry(values.clone()).or_default();
         *count = if up { *count + 1 } else { count.saturating_sub(1) };
+
         if *count > 0 {
             return true;
         }
+
         by_values.remove(&values);
         if by_values.is_empty() {
             by_tags.remove(&names);
@@ -151,6 +153,7 @@ mod tests {
                 "{category} {tags:?}"
             );
         }
+
         inhibitors.set(source("a", ""), vec![inhibitor("host", &[])]);
         assert!(
             inhibitors.holding("host", &TagSet::empty()).is_some(),
@@ -165,6 +168,7 @@ mod tests {
         for (task, group) in [("a", "h=x,s=1"), ("a", "h=x,s=2"), ("b", "h=x")] {
             inhibitors.set(source(task, group), vec![inhibitor("svc", &[("h", "x")])]);
         }
+
         inhibitors.set(source("b", "h=x"), Vec::new());
         assert_eq!(inhibitors.of_task("a").count(), 2);
         assert_eq!(inhibitors.set(source("a", "h=x,s=1"), Vec::new()), []);

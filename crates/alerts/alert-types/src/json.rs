@@ -20,6 +20,7 @@ pub fn string(out: &mut Vec<u8>, text: &str) {
         at += len;
         plain = at;
     }
+
     out.extend_from_slice(&bytes[plain..]);
     out.push(b'"');
 }

@@ -75,10 +75,12 @@ impl Matcher {
                 "a matcher is longer than {MATCHER_BYTES_MAX} bytes: use a shorter one"
             )));
         }
+
         let operator = text
             .find(['=', '!'])
             .ok_or_else(|| wrong("write it as host=db1, host!=db1, host=~db.* or host!~db.*"))?;
         let (name, rest) = text.split_at(operator);
+
         let operators = [
             ("=~", false, true),
             ("!~", true, true),
@@ -86,11 +88,13 @@ impl Matcher {
             ("==", false, false),
             ("=", false, false),
         ];
+
         let found = operators
             .iter()
             .find_map(|(sign, negated, is_pattern)| Some((rest.strip_prefix(sign)?, *negated, *is_pattern)));
         let (value, negated, is_pattern) = found.ok_or_else(|| wrong("the operators are = != =~ !~"))?;
         let name = name.trim();
+
         let is_long = text.len() > VERSION_3_MATCHER_BYTES_MAX;
         if let Some(reserved) = name.strip_prefix(LABEL_PREFIX).filter(|name| RESERVED.contains(name)) {
             let of_tag = Matcher::parse(&format!("tag:{reserved}{rest}"))?;
@@ -102,6 +106,7 @@ impl Matcher {
             let exceeds_version_3 = is_long || of_tag.exceeds_version_3;
             return Ok(Matcher { fallback: Some(Box::new(fallback)), exceeds_version_3, ..of_tag });
         }
+
         let label = match name {
             "" => return Err(wrong("the name is missing")),
             "topic" => Label::Topic,
@@ -109,6 +114,7 @@ impl Matcher {
             "level" => Label::Level,
             tag => Label::Tag(tag.strip_prefix("tag:").unwrap_or(tag).to_owned()),
         };
+
         let value = value.trim();
         let quoted = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));
         let value = &*quoted.map_or(Cow::Borrowed(value), |quoted| Cow::Owned(unescape(quoted)));
@@ -121,6 +127,7 @@ impl Matcher {
         } else {
             Test::Equal(value.to_owned())
         };
+
         let exceeds_version_3 =
             is_long || matches!(&test, Test::Pattern(pattern) if pattern.exceeds_version_3());
         Ok(Matcher { label, negated, test, fallback: None, exceeds_version_3 })
@@ -136,6 +143,7 @@ impl Matcher {
             Label::Tag(name) if RESERVED.contains(&name.as_str()) => format!("tag:{name}").into(),
             Label::Tag(name) => name.into(),
         };
+
         let (value, is_pattern) = match &self.test {
             Test::Equal(value) => (value.as_str(), false),
             Test::Pattern(pattern) => (pattern.text(), true),
@@ -176,6 +184,7 @@ impl Matcher {
         {
             return fallback.matches(labels);
         }
+
         self.matches_value(match &self.label {
             Label::Topic => labels.topic,
             Label::Id => labels.id,

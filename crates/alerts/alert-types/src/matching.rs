@@ -26,6 +26,7 @@ impl Matcher {
             let reason = "it calls a function that remembers earlier events (count, sigma, spread), use one that does not";
             return Err(Error::Match(reason.to_owned()));
         }
+
         let mut required_tags = lambda.references().to_vec();
         lint::walk(&expression, &mut |expr| {
             if let ExprKind::Call(call) = &expr.kind
@@ -157,6 +158,7 @@ mod tests {
                     continue;
                 }
             };
+
             match (matcher.matches(&event, Level::Ok, 0), expected) {
                 (Ok(given), Ok(expected)) => assert_eq!(given, expected, "{text}"),
                 (Err(error), Err(part)) => assert!(error.contains(part), "{text}: {error}"),
@@ -188,6 +190,7 @@ mod tests {
             assert!(matches!(&found[..], [only] if only.contains(advice)), "{text}: {found:?}");
             assert!(Matcher::compile(text).expect(text).matches(&event, Level::Ok, 0).is_err(), "{text}");
         }
+
         for text in ["", "level() >= WARNING AND level() != 3", r#""cpu" == '1' OR alertDuration() > 5m"#] {
             assert_eq!(Matcher::warnings(text), [""; 0], "{text}");
         }

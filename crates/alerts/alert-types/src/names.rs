@@ -63,11 +63,13 @@ mod tests {
             assert_eq!(check_task_id(name).is_ok(), id, "{name:?} as task");
             assert_eq!(check_topic_name(name).is_ok(), topic, "{name:?} as topic");
         }
+
         for (name, part) in [(".", "part of a URL"), ("..", "part of a URL"), (&"x".repeat(513), "513 bytes")]
         {
             let error = check_new_name(name).expect_err(part).to_string();
             assert!(error.contains(part), "{error}");
         }
+
         assert!(["...", ".a", &"x".repeat(512)].into_iter().all(|name| check_new_name(name).is_ok()));
         assert_eq!(
             check_task_id("a b").unwrap_err().to_string(),

@@ -87,6 +87,7 @@ fn dfa(pattern: &str, syntax: syntax::Config) -> Option<Engine> {
         .start_kind(StartKind::Anchored)
         .dfa_size_limit(Some(DENSE_BYTES_MAX))
         .determinize_size_limit(Some(DETERMINIZE_BYTES_MAX));
+
     let dense = dense::Builder::new()
         .configure(limits)
         .syntax(syntax)
@@ -129,6 +130,7 @@ mod tests {
                 }
             }
         }
+
         for pattern in ["info|ok", "inf[o]"] {
             assert!(Pattern::compile(pattern, true).expect("valid").matches("INFO"));
         }

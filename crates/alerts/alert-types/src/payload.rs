@@ -25,12 +25,14 @@ pub fn event_json(event: &Event, previous_level: Level) -> Vec<u8> {
     level(&mut out, "previousLevel", previous_level);
     out.extend_from_slice(b",\"recoverable\":");
     out.extend_from_slice(if event.recoverable { b"true" } else { b"false" });
+
     let mut annotations = event.annotations().peekable();
     if annotations.peek().is_some() {
         out.extend_from_slice(b",\"annotations\":");
         let pairs = annotations.map(|(name, text)| (name.to_owned(), text.into()));
         out.extend_from_slice(serde_json::Value::Object(pairs.collect()).to_string().as_bytes());
     }
+
     out.push(b'}');
     out
 }
@@ -61,14 +63,17 @@ pub fn row_json(row: &Row, out: &mut Vec<u8>) {
         key(out, "name");
         json::string(out, &row.name);
     }
+
     if !row.tags.is_empty() {
         key(out, "tags");
         tags_json(row, out);
     }
+
     if !row.columns.is_empty() {
         key(out, "columns");
         list(out, &row.columns, |out, column| json::string(out, column));
     }
+
     if !row.values.is_empty() {
         key(out, "values");
         list(out, &row.values, |out, cells| {
@@ -183,6 +188,7 @@ mod tests {
             inhibits: None,
             via: vec![],
         };
+
         assert_eq!(
             String::from_utf8_lossy(&event_json(&event, Level::Warning)),
             concat!(
@@ -191,6 +197,7 @@ mod tests {
                 r#""values":[["1970-01-01T00:00:00Z",3]]}]},"previousLevel":"WARNING","recoverable":true}"#
             )
         );
+
         event.data.clear();
         event.recoverable = false;
         let text = String::from_utf8(event_json(&event, Level::Ok)).expect("UTF-8");

@@ -45,11 +45,13 @@ pub fn catches_up(spec: &HandlerSpec) -> Result<bool, Error> {
 /// The time between a handler's reminders, in nanoseconds.
 pub fn repeat_interval(spec: &HandlerSpec) -> Result<Option<i64>, Error> {
     const MIN: i64 = 1_000_000_000;
+
     let wrong = || {
         Error::Options(format!(
             "option {REPEAT_INTERVAL:?} must be a duration of at least 1s, such as \"4h\""
         ))
     };
+
     match duration(&spec.options, "", REPEAT_INTERVAL) {
         Ok(interval) if interval.is_none_or(|interval| interval >= MIN) => Ok(interval),
         _ => Err(wrong()),
@@ -117,10 +119,12 @@ impl Aggregate {
         let interval = duration(options, AGGREGATE, "interval")?.filter(|interval| *interval > 0);
         let interval = interval.ok_or_else(|| wrong(AGGREGATE, "interval", "a duration above zero"))?;
         let topic = target(options, AGGREGATE)?;
+
         let wait = duration(options, AGGREGATE, "wait")?;
         if wait.is_some_and(|wait| wait < 0) {
             return Err(wrong(AGGREGATE, "wait", "a duration of zero or more"));
         }
+
         let by = names(options, AGGREGATE, "by", "a list of tags")?;
         let source = text(options, AGGREGATE, "message")?.unwrap_or_else(|| MESSAGE.to_owned());
         let message =
@@ -128,11 +132,13 @@ impl Aggregate {
         let event = no_event();
         let tags = TagSet::empty();
         let nothing = Summary::new((0, ""), &event, &tags, &[]);
+
         message.render(&nothing, &mut String::new()).map_err(|error| {
             Error::Options(format!(
                 "failed to evaluate message template with aggregate message data: {error}"
             ))
         })?;
+
         let id = text(options, AGGREGATE, "id")?.unwrap_or_default();
         Ok(Aggregate { id, interval, wait, by, topic, message })
     }
@@ -213,6 +219,7 @@ fn names(
             list.map(Value::as_str).collect::<Option<Vec<&str>>>().ok_or_else(wrong)?
         }
     };
+
     if given.iter().any(|one| one.is_empty()) {
         return Err(wrong());
     }
@@ -259,10 +266,12 @@ mod tests {
     #[test]
     fn messages() {
         use Level::{Critical, Ok as Fine, Warning};
+
         let state =
             |(id, level): &(&str, Level)| EventState { id: (*id).to_owned(), level: *level, ..no_event() };
         let many: Vec<String> = (0..9).map(|n| format!("web{n}")).collect();
         let many: Vec<_> = many.iter().map(|id| (id.as_str(), Critical)).collect();
+
         let mixed = [("a", Critical), ("c", Fine), ("b", Warning), ("a", Warning), ("b", Critical)];
         for (options, group, alerts, expected) in [
             (json!({}), "", &mixed[..], "CRITICAL: 2 firing (b, a), 1 recovered (c)"),
@@ -328,6 +337,7 @@ mod tests {
             let error = role(kind, options.clone()).err().unwrap_or_default();
             assert!(error.contains(part), "{options}: {error}");
         }
+
         assert!(matches!(role("log", json!({"topics": 1})), Ok(Role::Deliver)));
     }
 }

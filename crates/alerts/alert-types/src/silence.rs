@@ -111,6 +111,7 @@ impl SilenceSpec {
         };
         let start = advance(self.start);
         let end = advance(self.end);
+
         // A window that clocks skip follows the gap.
         let end = if end > start { end } else { start.saturating_add(self.end.saturating_sub(self.start)) };
         (start, end.min(self.until))
@@ -121,12 +122,14 @@ impl SilenceSpec {
         if self.every <= 0 {
             return 0;
         }
+
         // The last window starts before `until`.
         let now = now.min(self.until.saturating_sub(1));
         let number = now.saturating_sub(self.start).max(0) / self.every;
         if self.zone.is_none() {
             return number;
         }
+
         // Changes of the zone's offset move a window by at most a day.
         let begun = [number + 1, number].into_iter().find(|number| self.nth_window(*number).0 <= now);
         begun.unwrap_or((number - 1).max(0))
@@ -162,11 +165,13 @@ impl Silence {
             Error::Silence("a silence ID must contain only letters, digits, '-', '.' and '_'".into())
         })?;
         crate::check_new_name(&spec.id)?;
+
         if spec.matchers.len() > MATCHERS_MAX {
             return wrong(
                 "a silence has at most 100 matchers: use a pattern such as host=~a|b, or several silences",
             );
         }
+
         if spec.author.len() > AUTHOR_BYTES_MAX || spec.comment.len() > COMMENT_BYTES_MAX {
             return wrong("the author is limited to 200 bytes and the comment to 10000");
         }
@@ -179,14 +184,17 @@ impl Silence {
         if spec.zone.is_some() && (spec.every <= 0 || spec.every % DAY != 0) {
             return wrong("a silence with a time zone must repeat after whole days, such as 1d or 1w");
         }
+
         let matchers = spec.matchers.iter().map(|text| Matcher::parse(text));
         let matchers = matchers.collect::<Result<Vec<Matcher>, Error>>()?;
+
         // Otherwise a mistyped tag would silence everything.
         if matchers.iter().all(Matcher::matches_empty) {
             return wrong(
                 "the silence would match every alert: specify a topic, id, level or tag; id=~.+ if you mean all",
             );
         }
+
         Ok(Silence { spec, matchers, sees_derived_labels: true })
     }
 
@@ -257,6 +265,7 @@ impl Matched {
                 .hash(&mut hasher);
             hasher.finish()
         });
+
         let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let known = lock().get(&key).cloned();
         known.unwrap_or_else(|| {
@@ -302,6 +311,7 @@ impl Silences {
         if self.unreadable >= UNREADABLE_MAX {
             return self.put(inert);
         }
+
         match Silence::new(inert.spec.clone()) {
             Ok(silence)
                 if (sees_derived_labels || silence.has_version_3_matchers())
@@ -362,6 +372,7 @@ impl Silences {
         let expired = expired.filter(|spec| spec.state(now) == SilenceState::Expired);
         let mut expired: Vec<(Time, Name)> = expired.map(|spec| (spec.over_at(), spec.id.clone())).collect();
         expired.sort();
+
         let mut pruned = Vec::new();
         for (end, id) in expired {
             if now.saturating_sub(end) <= EXPIRED_KEPT && self.has_room(another).is_ok() {
@@ -379,6 +390,7 @@ impl Silences {
         if replaced.is_none() && self.by_id.len() >= SILENCES_MAX {
             return Err(Error::Silence(format!("there are {SILENCES_MAX} silences: end some of them")));
         }
+
         let others = self.matcher_bytes - replaced.map_or(0, |silence| silence.matcher_bytes());
         if others + another.matcher_bytes() > MATCHER_BYTES_MAX {
             return Err(Error::Silence(
@@ -427,12 +439,14 @@ pub(crate) mod tests {
         ] {
             assert_eq!((silence.active_until(now), silence.state(now).name()), (end, state), "{now}");
         }
+
         for (now, start) in [(0, 10), (19, 10), (20, 110), (220, 310), (1000, 310)] {
             assert_eq!(again.window(now).0, start, "{now}");
         }
         for (now, last) in [(9, None), (10, Some(10)), (15, Some(15)), (109, Some(20)), (1000, Some(315))] {
             assert_eq!(again.last_active(now), last, "{now}");
         }
+
         assert_eq!(SilenceSpec { until: 5, ..once.clone() }.last_active(30), None, "it never began");
         let ended = SilenceSpec { until: 15, ..once };
         assert_eq!((ended.state(14), ended.state(15)), (SilenceState::Active, SilenceState::Expired));
@@ -468,10 +482,12 @@ pub(crate) mod tests {
             let error = Silence::new(spec).expect_err(part).to_string();
             assert!(error.contains(part), "{error}");
         }
+
         for matchers in [&many[..21], &["a=~.*dev.*|.*test.*|.*staging.*|.*qa.*"]] {
             let spec = spec("s", matchers, 1, 2);
             assert!(Silence::new(spec.clone()).is_ok() && Silence::of_version_3(spec).is_err());
         }
+
         let mut silences = Silences::default();
         silences.load(spec("s", &["a"], 1, 3), true);
         let no_tags = TagSet::empty();
@@ -487,6 +503,7 @@ pub(crate) mod tests {
         for at in 0..SILENCES_MAX as i64 {
             silences.put(silence(&format!("s{at:04}"), at + 1));
         }
+
         let another = silence("another", 1);
         assert!(silences.has_room(&another).is_err() && silences.prune(0, &another).is_empty());
         assert!(silences.has_room(&silence("s0000", 1)).is_ok(), "it is replaced");
@@ -504,6 +521,7 @@ pub(crate) mod tests {
             let matchers: Vec<&str> = matchers.iter().map(String::as_str).collect();
             Silence::new(spec(&format!("s{number:04}"), &matchers, 0, 10)).expect("valid")
         };
+
         let mut number = 0;
         let mut next = large(0);
         while silences.has_room(&next).is_ok() {
@@ -511,13 +529,17 @@ pub(crate) mod tests {
             number += 1;
             next = large(number);
         }
+
         assert!((10..SILENCES_MAX).contains(&number), "{number}");
         assert!(silences.matcher_bytes <= MATCHER_BYTES_MAX);
         assert!(silences.has_room(&large(0)).is_ok(), "it is replaced");
+
         silences.load(next.spec.clone(), true);
         assert_eq!(silences.get(&format!("s{number:04}")).map(|one| one.matchers.len()), Some(0));
+
         silences.remove(&format!("s{number:04}"));
         assert_eq!(silences.prune(10, &next), ["s0000".into()], "expired ones make room");
+
         for number in 0..number {
             silences.remove(&format!("s{number:04}"));
         }

@@ -62,14 +62,17 @@ pub fn json_bytes(value: &serde_json::Value) -> usize {
 
 fn weigh(value: &serde_json::Value, depth: usize, left: &mut usize) -> Result<(), String> {
     use serde_json::Value::{Array, Object, String};
+
     if depth > NESTING_MAX {
         return Err(format!("the JSON nests more than {NESTING_MAX} levels deep"));
     }
+
     let mut take = |bytes: usize| {
         *left =
             left.checked_sub(bytes).ok_or_else(|| format!("the JSON is longer than {BYTES_MAX} bytes"))?;
         Ok(())
     };
+
     match value {
         String(text) => take(text.len() + 2),
         Array(items) => {

@@ -40,6 +40,7 @@ impl<'a> Summary<'a> {
         let mut alerts: Vec<(Reverse<Level>, &str)> =
             latest.into_iter().map(|(id, level)| (Reverse(level), id)).collect();
         alerts.sort_unstable();
+
         let (firing, recovered) = alerts.split_at(alerts.partition_point(|(level, _)| level.0 != Level::Ok));
         let ids = |alerts: &[(Reverse<Level>, &'a str)]| alerts.iter().map(|(_, id)| *id).collect();
         let firing = ids(firing);

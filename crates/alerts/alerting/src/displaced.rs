@@ -27,6 +27,7 @@ impl Displaced {
                 self.0.push_back((topic.clone(), Alert { sample: None, ..old.clone() }));
             }
         }
+
         while self.0.len() > RECORDS_MAX || self.0.front().is_some_and(|(_, oldest)| !is_recent(oldest)) {
             self.0.pop_front();
         }

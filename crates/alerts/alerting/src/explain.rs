@@ -54,6 +54,7 @@ impl Alerting {
             .topics
             .iter()
             .flat_map(|(name, topic)| topic.with_id(&id).iter().map(move |alert| (name, alert)));
+
         let explained = alerts.map(|(topic, alert)| {
             let handlers = self.topics.handlers(topic).iter();
             let mut receivers: Vec<_> =
@@ -86,9 +87,11 @@ impl Alerting {
         let member = member_key(topic, id, alert);
         let hold = plan::group::hold(self, &member, alert, now).filter(|_| alert.is_firing());
         let current = self.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
+
         // These may still need a recovery.
         let mut former = alert.previously_routed().map(|before| tree.groups_of(&before)).unwrap_or_default();
         former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
+
         let mut receivers = Vec::new();
         for (at, ((name, group), definition)) in current.iter().chain(&former).enumerate() {
             for handler in self.handlers(name) {
@@ -99,17 +102,20 @@ impl Alerting {
                     .listed()
                     .iter()
                     .filter(|(_, listed)| listed.key.id == *id && listed.key.task == member.task);
+
                 let has = listed
                     .max_by_key(|(_, listed)| listed.is_confirmed)
                     .map(|(_, listed)| listed.alert.level);
                 if at >= current.len() && has.is_none() {
                     continue;
                 }
+
                 let mut receiver = self.explain_group(name, handler, group, alert, now);
                 receiver.hold = hold.clone().or_else(|| tree.muted(&definition.timing, now));
                 if receiver.hold.is_some() {
                     (receiver.reason, receiver.due) = (Reason::Held, None);
                 }
+
                 let sent = receiver.sent.zip(has).map(|(sent, level)| Sent { level, ..sent });
                 receivers.push(Receiver {
                     group: Some(group.clone()),
@@ -143,11 +149,13 @@ impl Alerting {
         };
         let Some(key) = self.log.key(topic, &handler.spec.id, group) else { return idle };
         let mut plan = plan(self, &key, Context { now, released: None, latest: &Latest::new() });
+
         let due = match plan.action {
             Action::WaitUntil(due) => Some(due),
             Action::Send(_) => Some(now),
             Action::Record(_) | Action::Nothing => None,
         };
+
         Receiver {
             sent: self.log.get(&key).sent,
             reason: plan.reason,
@@ -171,10 +179,12 @@ impl Alerting {
                 error,
             });
         }
+
         let entry = self.log.get(key);
         if matches!(handler.role, Role::Escalate(_)) && entry.has != Has::Current {
             return Some(Pending { count: 1, level, since: entry.since?, attempts: 0, error: String::new() });
         }
+
         let Failure { since, attempts, error, .. } = *entry.failure.clone()?;
         Some(Pending { count: 1, level, since, attempts, error })
     }

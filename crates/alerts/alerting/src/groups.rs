@@ -74,12 +74,14 @@ impl Tree {
         if timing.muted_in.is_empty() && timing.active_in.is_empty() {
             return None;
         }
+
         let current = self.routes.intervals_at(now);
         let mut names: Vec<Name> =
             timing.muted_in.iter().filter(|name| current.contains(name)).cloned().collect();
         if !timing.active_in.iter().any(|name| current.contains(name)) {
             names.extend(timing.active_in.iter().filter(|name| self.routes.has_interval(name)).cloned());
         }
+
         (!names.is_empty()).then_some(Hold::Muted(names))
     }
 
@@ -87,6 +89,7 @@ impl Tree {
         if self.routes.inhibit_rules.is_empty() {
             return Vec::new();
         }
+
         let labels = self.matched_labels(alert);
         let rules =
             self.routes.inhibit_rules.iter().enumerate().filter(|(_, rule)| rule.source.matches(&labels));
@@ -115,6 +118,7 @@ impl Groups {
             self.changed.insert(name.clone());
             self.groups.entry(name).or_insert(group).members.insert(key.clone());
         }
+
         for scope in tree.scopes_of_source(alert) {
             if !self.sources.contains_key(&scope) {
                 self.changed_holds.insert(scope.hold());
@@ -131,6 +135,7 @@ impl Groups {
             }
             self.changed.insert(name);
         }
+
         for scope in tree.scopes_of_source(alert) {
             if self.sources.get_mut(&scope).is_some_and(empties) {
                 self.sources.remove(&scope);
@@ -145,6 +150,7 @@ impl Groups {
         if self.sources.is_empty() {
             return None;
         }
+
         let labels = tree.matched_labels(alert);
         let mut rules =
             tree.routes.inhibit_rules.iter().enumerate().filter(|(_, rule)| rule.target.matches(&labels));

@@ -49,6 +49,7 @@ impl Alerting {
             };
             all.insert((topic, handler), health);
         }
+
         for (key, failure) in self.log.failures() {
             let Some(receiver) = self.log.receivers().get(&key.receiver) else { continue };
             let health = all.entry((&receiver.topic, &receiver.handler)).or_default();
@@ -56,6 +57,7 @@ impl Alerting {
             health.since = health.since.into_iter().chain([failure.since]).min();
             health.retrying.get_or_insert(&failure.error);
         }
+
         // A receiver that loses the alert about itself would otherwise raise that alert again forever.
         let changes =
             self.history.with_losses().filter(|(_, change, _)| !change.id.starts_with(RECEIVER_FAILING));
@@ -70,6 +72,7 @@ impl Alerting {
                 if lost.reason == DropReason::Refused && (is_made_up || is_forgotten()) {
                     continue;
                 }
+
                 let health = all.entry((&lost.topic, &lost.handler)).or_default();
                 health.lost += lost.count;
                 health.loss.get_or_insert(lost.why());
@@ -92,6 +95,7 @@ impl Alerting {
             .last(id, topic, Time::MAX)
             .map(|number| self.history.lost(number))
             .unwrap_or_default();
+
         let time = self.topics.latest(topic, id).map_or(Time::MAX, |alert| alert.state.time);
         let id = Name::from(id);
         let own =

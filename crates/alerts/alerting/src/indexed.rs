@@ -110,6 +110,7 @@ mod tests {
             assert!(map.iter().eq(&tree));
             assert!((0..100).all(|key| map.get(&key) == tree.get(&key)));
         }
+
         assert!(map.values.capacity() < 100);
     }
 }

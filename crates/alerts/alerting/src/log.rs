@@ -294,6 +294,7 @@ impl Log {
         } else {
             self.failing.remove(key);
         }
+
         let is_kept = entry != EMPTY;
         if self.entries.set(key, is_kept.then_some(entry)).is_some() || is_kept {
             self.changed.insert(key.clone());

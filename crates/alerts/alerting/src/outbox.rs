@@ -136,10 +136,12 @@ impl Outbox {
         if new.is_empty() {
             return Vec::new();
         }
+
         let number = self.next_event;
         self.next_event += 1;
         self.hold(number, event);
         self.changed.insert(Row::Event(number));
+
         let mut ids = Vec::with_capacity(new.len());
         for New { topic, handler, previous_level } in new {
             let id = self.next_delivery;
@@ -147,6 +149,7 @@ impl Outbox {
             let attempts = 0;
             let next_at = 0;
             let error = String::new();
+
             let stored = Stored {
                 event: number,
                 topic,
@@ -184,6 +187,7 @@ impl Outbox {
             return false;
         };
         held.pending += 1;
+
         let lane = self.lanes.entry((stored.topic.clone(), stored.handler.id.clone())).or_default();
         lane.bytes += held.bytes;
         lane.pending.insert(id);
@@ -192,6 +196,7 @@ impl Outbox {
             self.changed_windows.insert(window.clone());
             self.windows.entry(window).or_default().insert((stored.created, id));
         }
+
         self.by_pair.insert((pair_hash(&stored.topic, &stored.handler.id, &held.event.state.id), id));
         self.deliveries.insert(id, stored);
         true
@@ -202,6 +207,7 @@ impl Outbox {
         let stored = self.deliveries.remove(&id.0)?;
         self.changed.insert(Row::Delivery(id.0));
         self.variants.remove(&id.0);
+
         let mut bytes = 0;
         if let Some(held) = self.events.get_mut(&stored.event) {
             bytes = held.bytes;
@@ -213,6 +219,7 @@ impl Outbox {
                 self.changed.insert(Row::Event(stored.event));
             }
         }
+
         let name = (stored.topic.clone(), stored.handler.id.clone());
         if let Some(lane) = self.lanes.get_mut(&name) {
             lane.pending.remove(&id.0);
@@ -221,6 +228,7 @@ impl Outbox {
                 self.lanes.remove(&name);
             }
         }
+
         if let Some(window) = self.windows.get_mut(&name) {
             window.remove(&(stored.created, id.0));
             self.changed_windows.insert(name.clone());
@@ -287,6 +295,7 @@ impl Outbox {
                 self.variants.insert(delivery.id.0, delivery.variant);
             }
         }
+
         self.withdrawn.extend(deliveries.iter().map(|delivery| (from.clone(), handler.clone(), delivery.id)));
     }
 
@@ -312,11 +321,13 @@ impl Outbox {
         if lane.pending.len() < 2 {
             return None;
         }
+
         let &oldest = lane.pending.first()?;
         let stored = self.deliveries.get(&oldest)?;
         if lane.pending.len() > limits.entries_max as usize || lane.bytes > limits.bytes_max {
             return Some((DeliveryId(oldest), DropReason::Overflow));
         }
+
         // Users choose how long an aggregate waits.
         let too_old =
             now.saturating_sub(stored.created) > limits.age_max && !alert_types::waits(&stored.handler.kind);
@@ -359,6 +370,7 @@ impl Outbox {
                 empty.push(name.clone());
             }
         }
+
         for name in empty {
             self.lanes.remove(&name);
         }

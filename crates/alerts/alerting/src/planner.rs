@@ -83,6 +83,7 @@ impl Planner {
         for key in self.owned.iter().flat_map(|id| takeover::groups_of(state, *id)) {
             self.agenda.wake(&key, IMMEDIATELY).is_inherited |= gained.contains(&key.receiver);
         }
+
         self.gained.extend(gained);
         self.withdraw_misdirected(state, now, sender);
     }
@@ -98,15 +99,18 @@ impl Planner {
                 self.owned.remove(id);
             }
         }
+
         if !receivers.is_empty() {
             self.withdraw_misdirected(state, now, sender);
         }
         if !holds.is_empty() {
             groups.extend(self.pending.keys().cloned());
         }
+
         for trigger in holds.into_iter().map(Trigger::Hold).chain(alerts.into_iter().map(Trigger::Alert)) {
             groups.extend(self.agenda.waiting_for(&trigger));
         }
+
         for key in groups {
             if self.owned.contains(&key.receiver) || self.agenda.get(&key).is_some() {
                 self.agenda.wake(&key, self.replan_at(state, &key, now));
@@ -172,16 +176,19 @@ impl Planner {
         for PlanResult { key, outcome, .. } in takeover::doubts(state, &gained, now) {
             self.record(&key, outcome, now);
         }
+
         for key in self.agenda.due(now).take(PLANNED_MAX).cloned().collect::<Vec<_>>() {
             let before = self.agenda.take(&key);
             if !self.owned.contains(&key.receiver) {
                 self.withdraw(&key, now, sender);
                 continue;
             }
+
             if self.committing.contains_key(&key) && !self.pending.contains_key(&key) {
                 self.agenda.put(&key, Watch { due: None, ..before });
                 continue;
             }
+
             let (action, watch) =
                 decide(state, &key, &before, Context { now, released: before.released, latest });
             self.act(state, &key, action, now, sender);
@@ -202,12 +209,14 @@ impl Planner {
             if is_unchanged && self.is_addressed(state, key, &pending.delivery) {
                 return;
             }
+
             replaced = self.withdraw(key, now, sender);
             // The end of the attempt, or the commit of its result, wakes the group again.
             if replaced.is_none() || self.committing.contains_key(key) {
                 return;
             }
         }
+
         match action {
             Action::Send(planned) => self.submit(state, key, *planned, replaced, now, sender),
             Action::Record(outcome) => self.record(key, outcome, now),
@@ -237,12 +246,14 @@ impl Planner {
             .as_ref()
             .filter(|failure| failure.is_of_event)
             .map_or(0, |failure| failure.attempts);
+
         let (created, attempts, next_at) =
             replaced.map_or((now, refusals, 0), |old| (old.created, old.attempts, old.next_at));
         let topic = subscription.topic.clone();
         let handler = subscription.handler.spec.clone();
         let id = DeliveryId(DeliveryId::FIRST_PLANNED.0 + self.submitted);
         self.submitted += 1;
+
         let delivery = Delivery {
             id,
             event,
@@ -278,6 +289,7 @@ impl Planner {
         else {
             return;
         };
+
         match attempt {
             Attempt::Delivered => self.record(&key, Outcome::Delivered(pending.content), now),
             Attempt::Dropped(reason, error) => {
@@ -297,6 +309,7 @@ impl Planner {
                         now,
                     );
                 }
+
                 pending.delivery = Delivery { attempts, next_at, ..pending.delivery };
                 pending.may_have_arrived |= may_have_arrived;
                 self.agenda.wake(&key, IMMEDIATELY);
@@ -346,17 +359,20 @@ impl Planner {
 fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context<'_>) -> (Action, Watch) {
     let now = context.now;
     let mut planned = plan(state, key, context);
+
     // Nobody attends to an alert just because it is unconfirmed, so that hold restarts no delay.
     let count = |holds: &[Hold]| holds.iter().filter(|hold| **hold != Hold::Unconfirmed).count();
     if count(&planned.holds) < before.held && !before.reason.is_change() {
         context.released = Some(before.held_until.map_or(now, |until| until.min(now)));
         planned = plan(state, key, context);
     }
+
     let Plan { mut action, reason, holds, awaited } = planned;
     if reason == Reason::Reminder && before.reason != reason && matches!(action, Action::Send(_)) {
         // The next run has the latest values.
         action = Action::WaitUntil(now);
     }
+
     let held = count(&holds);
     let holds = BTreeSet::from_iter(holds);
     let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };

@@ -70,6 +70,7 @@ pub fn event(
         columns.push(name.clone());
         values.push(Some(value.clone()));
     }
+
     Event {
         identity: Identity::default(),
         topics: vec![RECEIVED.into()],

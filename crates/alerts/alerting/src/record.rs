@@ -124,6 +124,7 @@ impl Source {
             Value::Int(seconds) if **name == *UTC_OFFSET => i32::try_from(*seconds).ok(),
             _ => None,
         });
+
         Source {
             task: event.task.clone(),
             node: event.node.clone(),
@@ -206,6 +207,7 @@ impl Alert {
         if before.is_firing() && before.origin != Origin::Imported {
             self.continue_incident(before);
         }
+
         if before.level() == self.level() {
             self.phase = before.phase.clone();
             self.previous.clone_from(&before.previous);
@@ -251,6 +253,7 @@ impl Alert {
         let message = format!("{} is OK", self.state.id);
         let state = EventState { id, message, details: String::new(), level: Level::Ok, ..*self.state };
         let phase = Phase { level: Level::Ok, routed: None, ..self.phase };
+
         Alert {
             state: Arc::new(state),
             phase,
@@ -299,6 +302,7 @@ impl Alert {
                 seconds => self.annotations.with(UTC_OFFSET, &seconds.to_string()),
             };
         }
+
         filled(
             [("summary", &self.state.message), ("description", self.state.description())],
             &self.annotations,
@@ -319,16 +323,19 @@ impl Alert {
             let field = |(name, text): (&str, &str)| (format!("{prefix}{name}").into(), Value::str(text));
             self.annotations.iter().map(field).collect()
         };
+
         if source.is_received() {
             return Event {
                 topics,
                 ..received::event(state, self.previous_level(), self.tags.clone(), as_fields(""))
             };
         }
+
         let (fields, data) = match &self.sample {
             Some(sample) => (sample.fields.clone(), sample.data.clone()),
             None => (as_fields(Event::ANNOTATION_PREFIX), Vec::new()),
         };
+
         Event {
             identity: Identity::default(),
             topics,

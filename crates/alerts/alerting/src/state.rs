@@ -75,6 +75,7 @@ impl Alerting {
         for lane in take(&mut self.outbox.changed_windows) {
             changes.groups.extend(self.window_key(&lane));
         }
+
         changes.holds.extend(take(&mut self.holds.changed));
         changes.holds.extend(take(&mut self.groups.changed_holds));
         changes
@@ -100,11 +101,13 @@ impl Alerting {
         if let Some((silence, _)) = self.holds.silences.covering(&self.labels(topic, alert), now) {
             return Some(Hold::Silenced(silence.clone()));
         }
+
         if let Some(fading @ Hold::Inhibited(_)) = alert.withheld.as_deref()
             && self.holds.end_of(fading, now).is_some()
         {
             return Some(fading.clone());
         }
+
         let is_closed = self.topics.get(topic).is_some_and(|topic| !topic.is_open());
         let task = &alert.source.task;
         (is_closed || self.scripts.is_stopped(task)).then(|| Hold::Stopped(task.clone()))
@@ -187,6 +190,7 @@ impl Alerting {
                 self.log.unregister(*id);
             }
         }
+
         let subscriptions =
             self.handlers(topic).iter().filter_map(|handler| Subscription::of_handler(topic, handler));
         for handler in
@@ -194,6 +198,7 @@ impl Alerting {
         {
             self.log.register(topic, &handler);
         }
+
         affected.extend(self.log.ids_of(topic));
         self.changes.receivers.extend(affected);
     }
@@ -208,6 +213,7 @@ impl Alerting {
                 }
             }
         }
+
         self.groups = groups;
         let topics = self.tree.iter().flat_map(|tree| tree.handlers.keys());
         self.changes.receivers.extend(topics.flat_map(|topic| self.log.ids_of(topic)));
@@ -221,17 +227,21 @@ impl Alerting {
             let key = key.filter(|key| handler.repeat.is_some() || self.log.get(key).has != Has::Current);
             self.log.touched.extend(key);
         }
+
         if self.rejoins.fork.is_some() {
             self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
+
         let Some(tree) = &self.tree else { return };
         let after = self.topics.with_id(topic, id);
         let is_routed = self.is_routed(topic);
         self.displaced.note(topic, &before, after, self.clock);
+
         for alert in routed_changes(&before, after) {
             self.groups.remove(tree, &member_key(topic, id, alert), alert);
             self.changes.alerts.insert((topic.clone(), id.clone()));
         }
+
         for alert in routed_changes(after, &before).filter(|_| is_routed) {
             self.groups.add(tree, &member_key(topic, id, alert), alert);
         }

@@ -167,6 +167,7 @@ impl Topic {
             self.text_bytes -= before.iter().map(Alert::text_bytes).sum::<usize>();
             self.other_bytes -= before.len() * (ALERT_BYTES + 2 * id.len());
         }
+
         if let Some(alerts) = self.alerts.get(id)
             && let Some(latest) = alerts.last()
         {

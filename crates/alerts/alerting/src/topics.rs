@@ -146,6 +146,7 @@ impl Topics {
             self.sample_bytes += alert.sample_bytes();
             self.acks += usize::from(alert.ack.is_some());
         }
+
         let before = self.entry(name).replace(id, alerts);
         for alert in &before {
             self.sample_bytes -= alert.sample_bytes();
@@ -159,6 +160,7 @@ impl Topics {
                 }
             }
         }
+
         self.changed_alerts.insert((name.clone(), id.clone()));
         before
     }

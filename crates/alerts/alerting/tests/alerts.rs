@@ -148,20 +148,25 @@ fn events_are_published_once_to_each_topic() {
     member.define("a", publish_to("p", &["b", "c", "b"])).expect("valid");
     member.define("b", publish_to("p", &["c"])).expect("valid");
     member.define("c", publish_to("p", &["a"])).expect("valid");
+
     for topic in ["a", "b", "c"] {
         member.define(topic, handler("h")).expect("valid");
     }
+
     let state = at(0, &[], Level::Warning).state;
     member.apply(Command::SetEventState { topic: "c".into(), state }).expect("never refused");
     let made = member.publish(at(1, &["a"], Level::Critical));
     assert_eq!(keys(&made.deliveries), ["0-1-0/a/h", "0-1-0/b/h", "0-1-0/c/h"]);
+
     let levels: Vec<Level> = made.deliveries.iter().map(|delivery| delivery.previous_level).collect();
     assert_eq!(levels, [Level::Ok, Level::Ok, Level::Warning], "each topic has its own level before");
+
     let again = made.decisions[0].topics.iter().map(|topic| {
         let publish = topic.handlers.iter().find(|(spec, _)| &*spec.id == "p").map(|(_, verdict)| verdict);
         matches!(publish, Some(Verdict::Published { again, .. }) if !again.is_empty())
     });
     assert_eq!(again.collect::<Vec<_>>(), [true, true, true], "it would have gone round");
+
     let collected: Vec<u64> = ["a", "b", "c"]
         .iter()
         .filter_map(|topic| member.catalog().topic(topic))
@@ -178,6 +183,7 @@ fn a_publisher_publishes_what_matches() {
     member.define("pager", handler("h")).expect("valid");
     assert_eq!(member.publish(at(1, &["a"], Level::Warning)).deliveries.len(), 0);
     assert_eq!(keys(&member.publish(at(2, &["a"], Level::Critical)).deliveries), ["0-2-0/pager/h"]);
+
     let broken = HandlerSpec { matching: "\"rack\" == 'r'".into(), ..publish_to("q", &["pager"]) };
     member.define("b", broken).expect("valid");
     let made = member.publish(at(3, &["b"], Level::Critical));
@@ -234,6 +240,7 @@ fn an_aggregate_does_not_take_its_own_events() {
     member.define("c", publish_to("p", &["a"])).expect("valid");
     member.publish(at(1, &["a"], Level::Critical));
     published(member.apply(member.closing(1000)));
+
     let last = published(member.apply(member.closing(2000)));
     let circle = last.decisions[0].topics.iter().flat_map(|topic| &topic.handlers);
     assert!(circle.into_iter().any(|(spec, verdict)| &*spec.id == "g" && *verdict == Verdict::Circle));
@@ -258,9 +265,11 @@ fn what_waits_for_an_aggregate_is_not_lost_with_it() {
         assert_eq!(made.deliveries.len(), 1);
         assert_eq!(member.catalog().alerting().outbox.windows.len(), 0);
     }
+
     let mut member = Restarting::default();
     member.define("a", aggregate_into("g", "sum")).expect("valid");
     member.publish(at(1, &["a"], Level::Critical));
+
     let longer = with("g", "aggregate", serde_json::json!({"interval": 900, "topic": "sum"}));
     let replace = Command::ReplaceHandler { topic: "a".into(), id: "g".into(), handler: longer, now, limits };
     assert!(published(member.apply(replace)).decisions.is_empty());
@@ -276,6 +285,7 @@ fn handlers_have_their_rules() {
         member.define("t", handler("h")).unwrap_err(),
         Rejection::Alerting(Error::HandlerExists("h".into()))
     );
+
     let replace = |id: &str, new: &str| Command::ReplaceHandler {
         topic: "t".into(),
         id: id.into(),
@@ -283,34 +293,41 @@ fn handlers_have_their_rules() {
         now: 1,
         limits,
     };
+
     assert_eq!(
         member.apply(replace("x", "x")).unwrap_err(),
         Rejection::Alerting(Error::NoHandler("x".into()))
     );
+
     member.apply(replace("h", "h2")).expect("it is there");
     member.define("t", handler("a")).expect("valid");
     assert_eq!(
         member.apply(replace("a", "h2")).unwrap_err(),
         Rejection::Alerting(Error::HandlerExists("h2".into()))
     );
+
     for (topic, spec) in
         [("a b", handler("h")), ("t", handler("a b")), ("t", with("x", "", serde_json::json!({})))]
     {
         assert!(matches!(member.define(topic, spec), Err(Rejection::Alerting(Error::Invalid(_)))));
     }
+
     let ids = |member: &Restarting, topic: &str| -> Vec<String> {
         let handlers = member.catalog().topic(topic).map(|topic| topic.handlers()).unwrap_or_default();
         handlers.iter().map(|handler| handler.spec.id.to_string()).collect()
     };
     assert_eq!(ids(&member, "t"), ["a", "h2"]);
+
     // Deleting a topic forgets its events, not its handlers; it is not listed until the next event.
     member.apply(Command::DeleteTopic { topic: "t".into() }).expect("never refused");
     assert_eq!((ids(&member, "t").len(), member.catalog().topics().count()), (2, 0));
     assert_eq!(member.publish(at(1, &["t"], Level::Info)).deliveries.len(), 2);
+
     for id in ["a", "h2", "none"] {
         let delete = Command::DeleteHandler { topic: "t".into(), id: id.into(), now: 1, limits };
         member.apply(delete).expect("a missing one is no error");
     }
+
     assert_eq!(ids(&member, "t").len(), 0);
     assert_eq!(member.catalog().deliveries().count(), 2, "what waits is still delivered");
 }
@@ -327,18 +344,22 @@ fn handlers_beside_those_of_a_script() {
         member.define(ANON, handler("log0")).unwrap_err(),
         Rejection::Alerting(Error::HandlerExists("log0".into()))
     );
+
     member.define(ANON, handler("extra")).expect("valid");
     assert_eq!(
         member.apply(set(&["extra"])).unwrap_err(),
         Rejection::Alerting(Error::HandlerExists("extra".into()))
     );
+
     let to = |member: &mut Restarting, index| -> BTreeSet<String> {
         let made = member.publish(at(index, &[ANON], Level::Info));
         made.deliveries.iter().map(|delivery| delivery.handler.id.to_string()).collect()
     };
     assert_eq!(to(&mut member, 1), ["extra".into(), "log0".into()].into());
+
     member.apply(Command::CloseTopic { topic: ANON.into() }).expect("never refused");
     assert_eq!(to(&mut member, 2), ["extra".into(), "log0".into()].into(), "both stay when the task stops");
+
     member.publish(at(3, &[ANON], Level::Ok));
     member.notify(100);
     member.apply(Command::DeleteTask { id: "a".into() }).expect("never refused");
@@ -354,6 +375,7 @@ fn the_topics_of_an_alert_are_brought_to_one_level() {
     let level_of = |member: &Restarting, topic: &str| {
         member.catalog().topic(topic).and_then(|topic| topic.event("e")).map(|state| state.level)
     };
+
     let both = |index| Event { purpose: Purpose::Restore, ..at(index, &[ANON, "named"], Level::Ok) };
     for (anonymous, named, expected) in [
         (Some(Level::Warning), Some(Level::Critical), (Some(Level::Warning), Some(Level::Warning))),
@@ -419,17 +441,21 @@ fn an_acknowledgement_lasts_until_the_level_changes() {
         comment: String::new(),
         now: 1,
     };
+
     let is_acknowledged =
         |member: &Restarting| member.catalog().topic("t").is_some_and(|t| t.ack("e").is_some());
     member.publish(at(1, &["t"], Level::Critical));
     member.apply(ack(Level::Warning)).expect("valid");
     assert!(!is_acknowledged(&member), "it has another level by now");
+
     member.apply(ack(Level::Critical)).expect("valid");
     assert_eq!(member.publish(at(2, &["t"], Level::Critical)).deliveries.len(), 0);
+
     let recovery = Event { purpose: Purpose::Recover, ..at(3, &["t"], Level::Ok) };
     member.publish(recovery);
     assert!(!is_acknowledged(&member), "a recovery that is not told ends it too");
     assert_eq!(member.publish(at(4, &["t"], Level::Critical)).deliveries.len(), 1);
+
     member.apply(ack(Level::Critical)).expect("valid");
     member.apply(Command::Unacknowledge { alerts: vec![("t".into(), "e".into())] }).expect("never refused");
     assert_eq!(member.publish(at(5, &["t"], Level::Critical)).deliveries.len(), 1);
@@ -565,6 +591,7 @@ fn the_time_of_an_escalation_begins_anew_after_a_silence() {
         member.define("a", with("e", "escalate", options.clone())).expect("valid");
         member.define("boss", handler("h")).expect("valid");
         member.publish(at(1, &["a"], Level::Critical));
+
         let silence = SilenceSpec { start, ..common::silence("topic=a", 0, end) };
         member.apply(Command::PutSilence { silence, now: start }).expect("valid");
         let escalated = |member: &mut Restarting, now| member.notify(now).len();
@@ -574,6 +601,7 @@ fn the_time_of_an_escalation_begins_anew_after_a_silence() {
                 member.apply(Command::EndSilence { id: "s".into(), now }).expect("never refused");
             }
         }
+
         assert_eq!(escalated(&mut member, expected), 1, "{start} {end}");
     }
 }
@@ -584,10 +612,12 @@ fn changes_of_levels_are_remembered() {
     for (index, level) in [(1, Level::Critical), (2, Level::Critical), (3, Level::Warning)] {
         member.publish(at(index, &["a", "b"], level));
     }
+
     member.publish(Event { purpose: Purpose::Recover, ..at(4, &["a", "b"], Level::Ok) });
     let changes = member.catalog().history().iter();
     let changes: Vec<_> =
         changes.map(|(_, change)| (change.previous_level, change.level, change.topics.len())).collect();
+
     let expected = [
         (Level::Warning, Level::Ok, 2),
         (Level::Critical, Level::Warning, 2),
@@ -612,6 +642,7 @@ fn received_alerts_end_when_nobody_renews_them() {
     };
     assert_eq!(receive(&mut member, Level::Critical, 10).deliveries.len(), 1);
     assert_eq!(receive(&mut member, Level::Critical, 20).deliveries.len(), 0, "it is renewed");
+
     let end = |member: &mut Restarting, now| {
         let ended = published(member.apply(Command::EndReceived { now, limits })).deliveries;
         ended
@@ -622,6 +653,7 @@ fn received_alerts_end_when_nobody_renews_them() {
     assert_eq!((end(&mut member, 19), member.catalog().deadline("e")), (vec![], Some(20)));
     assert_eq!(end(&mut member, 20), [(Level::Critical, Level::Ok, 1)]);
     assert_eq!((end(&mut member, 30), member.catalog().deadline("e")), (vec![], None));
+
     receive(&mut member, Level::Warning, 40);
     assert_eq!(receive(&mut member, Level::Ok, 40).deliveries.len(), 1, "its sender ends it");
     assert_eq!(member.catalog().deadline("e"), None);
@@ -636,15 +668,18 @@ fn a_lost_delivery_is_kept_with_its_alert() {
     let lost = |member: &Restarting| member.catalog().alerting().lost(&topic, "e").count();
     let error = "timeout".to_owned();
     member.apply(Command::DeliveryFailed { id, attempts: 1, next_at: 5, error }).expect("never refused");
+
     let failing = |member: &Restarting| {
         member.catalog().alerting().retrying("t", &"e".into()).first().map(|(.., error)| error.to_string())
     };
     assert_eq!((failing(&member).as_deref(), lost(&member)), (Some("timeout"), 0));
+
     // It is given up when the alert is over.
     member.publish(at(2, &["t"], Level::Ok));
     let error = "connection refused".to_owned();
     member.apply(Command::GiveUp { id, reason: alert_types::DropReason::Age, error }).expect("never refused");
     assert_eq!((failing(&member), lost(&member)), (None, 0), "the recovery is not lost");
+
     let (_, change, kept) = member.catalog().history().with_losses().next().expect("it stays in the history");
     assert_eq!((change.level, &*kept[0].handler, kept[0].count), (Level::Critical, "h", 1));
     assert_eq!((&kept[0].topic, kept[0].error.as_str()), (&topic, "connection refused"));

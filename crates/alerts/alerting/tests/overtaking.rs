@@ -19,12 +19,14 @@ fn publish(member: &mut Member, order: Order, events: &[(u64, &str)]) -> Vec<u64
         )
     };
     let events = events.iter().map(of_task).collect();
+
     let now = 100;
     let limits = OutboxLimits::default();
     let outcome = member.apply(&match order {
         Order::Task => Command::PublishEventsAhead { events, now, limits },
         Order::Shard => Command::PublishEventsOfRuns { events, now, limits },
     });
+
     member.restart();
     let Ok(Outcome::Published(published)) = outcome else { panic!("{outcome:?}") };
     let new = published.decisions.iter().filter(|decision| decision.reason == Reason::Taken);
@@ -40,9 +42,11 @@ fn each_event_counts_once() {
             member.store.contains_key(&Key::Ahead(0).encode()),
         )
     };
+
     assert_eq!(publish(member, Order::Shard, &[(1, "other"), (2, "storm")]), [1, 2]);
     assert_eq!(publish(member, Order::Task, &[(1, "other"), (4, "other")]), [4]);
     assert_eq!(publish(member, Order::Task, &[(4, "other"), (9, "third")]), [9]);
+
     // The next leader of the shard replays all of them.
     assert_eq!(
         publish(member, Order::Shard, &[(2, "storm"), (3, "storm"), (4, "other"), (5, "other")]),

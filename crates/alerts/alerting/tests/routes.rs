@@ -133,6 +133,7 @@ impl Story {
                 self.got.push(format!("{} {} {}", now / SECOND, delivery.handler.id, alerts.join(" ")));
                 self.owner.delivered(&mut self.member, delivery.id, now);
             }
+
             self.owner.plan(&mut self.member, now);
         }
         self
@@ -144,6 +145,7 @@ fn a_group_waits_then_notifies_of_changes_and_reminds() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(20).level("b", Critical).until(40).level("c", Warning).until(400);
     story.level("a", Ok).until(460).level("b", Ok).level("c", Ok).until(1000);
+
     let expected = [
         "30 webhook0 +a +b",
         "90 webhook0 +a +b +c",
@@ -152,6 +154,7 @@ fn a_group_waits_then_notifies_of_changes_and_reminds() {
         "510 webhook0 -b -c",
     ];
     assert_eq!(story.got, expected);
+
     let state = story.member.catalog.alerting();
     assert!(state.log.entries().is_empty() && state.groups.all().is_empty());
 }
@@ -278,6 +281,7 @@ fn reminders_end_when_the_match_expression_no_longer_holds() {
         json!({ "path": "/a", "repeat-interval": "1m" }).as_object().unwrap().clone(),
     );
     handler.matching = "level() == CRITICAL".into();
+
     story
         .apply(Command::ReplaceHandler {
             topic: "cpu".into(),
@@ -364,6 +368,7 @@ fn a_reload_of_the_inhibiting_task_releases_nothing() {
     };
     let mut story = Story::with("post", json!({}));
     let stop = || Command::StopTask { id: "up".into() };
+
     story
         .report("gateway", Critical, inhibit)
         .report("a", Critical, |event| event.category = "service".into());
@@ -396,6 +401,7 @@ fn an_alert_escalates_although_another_with_its_id_is_acknowledged() {
         task: Some("other".into()),
         level: Critical,
     };
+
     story.apply(Command::AcknowledgeSelected {
         alerts: vec![seen],
         author: String::new(),

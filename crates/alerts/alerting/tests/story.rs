@@ -25,14 +25,18 @@ fn a_renamed_task_keeps_its_levels_and_a_deleted_one_does_not() {
     member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("new");
     member.apply(&Command::CreateTask { task: task("c", Status::Enabled), now: 0 }).expect("new");
     member.publish(vec![critical(1)], OutboxLimits::default());
+
     let patch = |id: &str| TaskPatch { id: Some(id.into()), ..TaskPatch::default() };
     let taken = member.apply(&Command::UpdateTask { id: "a".into(), patch: patch("c"), now: 0 });
     assert_eq!(taken.unwrap_err(), Rejection::TaskExists("c".into()));
+
     member.apply(&Command::UpdateTask { id: "a".into(), patch: patch("b"), now: 0 }).expect("free");
     assert!(member.catalog.topic(ANON).is_none());
     assert_eq!(member.catalog.topic("main:b:alert2").expect("moved").level(), Level::Critical);
+
     member.restart();
     assert_eq!(member.catalog.topic("main:b:alert2").expect("stored").level(), Level::Critical);
+
     member.apply(&Command::DeleteTask { id: "b".into() }).expect("deleted");
     member.apply(&Command::CreateTask { task: task("b", Status::Enabled), now: 0 }).expect("free");
     assert!(member.catalog.topic("main:b:alert2").is_none());
@@ -48,6 +52,7 @@ fn each_event_is_taken_once() {
         [Level::Ok, Level::Critical]
     );
     assert_eq!(first.deliveries[0].key(), "main:a:alert2/log0/bc4cd919e5f91640-CRITICAL-1000000000");
+
     member.restart();
     let again = member.publish(vec![critical(1), critical(2), critical(3)], OutboxLimits::default());
     let reasons: Vec<Reason> = again.decisions.iter().map(|decision| decision.reason).collect();
@@ -64,6 +69,7 @@ fn deliveries_survive_until_they_arrive() {
         .apply(&Command::DeliveryFailed { id: made[0].id, attempts: 3, next_at: 99, error })
         .expect("never refused");
     member.restart();
+
     let waiting: Vec<_> = member.catalog.deliveries().collect();
     assert_eq!(
         waiting.iter().map(|d| (d.id, d.attempts, d.next_at)).collect::<Vec<_>>(),
@@ -71,6 +77,7 @@ fn deliveries_survive_until_they_arrive() {
     );
     assert_eq!(waiting[0].payload(), made[0].payload());
     assert_eq!(*waiting[0].handler, handler("log0"));
+
     let mut mended = handler("log0");
     mended.options.insert("path".into(), "/elsewhere".into());
     let command = Command::SetTopicHandlers { topic: ANON.into(), handlers: vec![mended.clone()] };
@@ -79,15 +86,19 @@ fn deliveries_survive_until_they_arrive() {
         member.catalog.deliveries().all(|delivery| *delivery.handler == mended),
         "who mends it wants it used"
     );
+
     member.apply(&Command::CloseTopic { topic: ANON.into() }).expect("never refused");
     assert!(member.catalog.deliveries().all(|delivery| *delivery.handler == mended));
+
     for _ in 0..2 {
         member
             .apply(&Command::Delivered { ids: vec![made[0].id, made[1].id, DeliveryId(77)] })
             .expect("never refused");
     }
+
     assert_eq!(member.catalog.deliveries().count(), 0);
     assert_eq!(member.catalog.alerting().outbox.lanes.len(), 0);
+
     let left = member.store.keys().filter(|key| matches!(key[0], b'o' | b'd' | b'l')).count();
     assert_eq!(left, 0, "nothing of them stays in the store");
 }
@@ -166,6 +177,7 @@ fn handlers_are_checked() {
             .to_string();
         assert!(error.contains(text), "{error}");
     }
+
     assert!(member.catalog.topic("t").is_none(), "a refused command changes nothing");
 }
 
@@ -174,6 +186,7 @@ fn newer_and_damaged_records_are_named() {
     let mut bytes = Command::DeleteTask { id: "a".into() }.encode();
     bytes[0] = 9;
     assert!(matches!(Command::decode(&bytes), Err(Error::Version { found: 9, .. })));
+
     let mut member = with_handler();
     member.publish(vec![critical(1)], OutboxLimits::default());
     for key in member.store.keys().filter(|key| key[0] != b'm').cloned().collect::<Vec<_>>() {
@@ -182,6 +195,7 @@ fn newer_and_damaged_records_are_named() {
         let error = catalog::Catalog::load(&store).unwrap_err();
         assert!(matches!(error, Error::Damaged { .. }), "{error}");
     }
+
     let mut store = member.store.clone();
     store.retain(|key, _| key[0] != b'o');
     let error = catalog::Catalog::load(&store).unwrap_err().to_string();
@@ -197,8 +211,10 @@ fn the_last_events_of_a_deleted_task_reach_its_handlers() {
     member.apply(&start).expect("it is defined");
     member.apply(&Command::RetireTask { id: "a".into() }).expect("a missing task is no error");
     assert_eq!(member.catalog.tasks().count(), 0);
+
     member.restart();
     assert_eq!(member.publish(vec![critical(1)], OutboxLimits::default()).deliveries.len(), 1);
+
     let end = Command::EndTask { id: "a".into(), topics: vec![ANON.into()] };
     member.apply(&end).expect("never refused");
     member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("free");
@@ -216,9 +232,11 @@ fn the_end_of_a_task_leaves_its_next_run_alone() {
     member.apply(&start).expect("it is defined");
     member.apply(&end).expect("never refused");
     assert!(member.catalog.topic(ANON).is_some_and(alerting::Topic::is_open));
+
     member.apply(&Command::StopTask { id: "a".into() }).expect("never refused");
     member.publish(vec![critical(1)], OutboxLimits::default());
     member.apply(&end).expect("never refused");
+
     let topic = member.catalog.topic(ANON).expect("the task finds its levels again");
     assert_eq!((topic.is_open(), topic.level()), (false, Level::Critical));
 }
@@ -228,13 +246,16 @@ fn what_waits_is_counted_once_however_many_handlers_it_waits_for() {
     let mut member = with_handler();
     let handlers = vec![handler("log0"), handler("log1")];
     member.apply(&Command::SetTopicHandlers { topic: ANON.into(), handlers }).expect("valid");
+
     let made = member.publish(vec![critical(1), critical(2)], OutboxLimits::default()).deliveries;
     assert_eq!(
         (made.len(), member.catalog.alerting().outbox.bytes),
         (4, 2 * alert_types::event_bytes(&critical(1)))
     );
+
     member.restart();
     assert_eq!(member.catalog.alerting().outbox.bytes, 2 * alert_types::event_bytes(&critical(1)));
+
     for (delivery, left) in made.iter().zip([2, 1, 1, 0]) {
         member.apply(&Command::Delivered { ids: vec![delivery.id] }).expect("never refused");
         assert_eq!(member.catalog.alerting().outbox.bytes, left * alert_types::event_bytes(&critical(1)));

@@ -55,6 +55,7 @@ fn handlers_get_what_they_match() {
     for (id, matching) in [("a", "changed()"), ("b", "level() == WARNING"), ("c", r#""rack" == 'r'"#)] {
         state.define_handler(&"t".into(), &HandlerSpec { matching: matching.into(), ..handler(id) }).unwrap();
     }
+
     let handlers = report(&mut state, "e", Critical, |_| ()).decisions.remove(0).topics.remove(0).handlers;
     assert!(matches!(
         handlers[..],
@@ -95,6 +96,7 @@ fn a_receiver_that_refuses_everything_keeps_only_the_recoveries_that_it_needs() 
             state.drop_delivery(refused, DropReason::Refused, Some("404"));
         }
     }
+
     assert_eq!(state.topics.ids("t").len(), RECOVERED_MAX);
     assert!(state.log.entries().len() <= RECOVERED_MAX + 1);
     assert_eq!(Vec::from_iter(state.unsettled(100).iter().map(|key| &*key.group)), ["0"]);
@@ -124,6 +126,7 @@ fn renewals_and_recoveries_are_accepted_at_the_limit() {
     for id in 2..RECEIVED_MAX {
         state.deadlines.set(&id.to_string().into(), Some(i64::MAX));
     }
+
     assert!(state.receive(&[received("new", 1, None)], terms()).is_err());
     state
         .receive(&[received("a", 1, None), received("b", 1, Some(2)), received("gone", 1, Some(2))], terms())
@@ -138,11 +141,13 @@ fn upgraded(version: u32, command: &Command) -> Member {
         topic: "t".into(),
         handler: HandlerSpec::new("tree", "route", Default::default()),
     };
+
     let raise = |version| Command::RaiseVersion { version };
     // Applying it again, as the load directory does, changes nothing.
     for command in [&raise(version), command, &raise(4), command, &route] {
         member.apply(command).unwrap();
     }
+
     member.restart();
     member.publish(vec![event(0, 1, &["t"], "e", Critical)], OutboxLimits::default());
     member
@@ -174,6 +179,7 @@ fn new_routes_match_the_task_which_enters_no_notification() {
         "route": {"receiver": "all", "group_by": ["..."], "group_wait": "0s", "routes": [{"matchers": ["task=a"], "receiver": "own"}]},
         "receivers": [{"name": "all", "webhook_configs": [{}]}, {"name": "own", "webhook_configs": [{}]}],
     });
+
     for (version, receiver) in [(3, "all"), (4, "own")] {
         let mut member = upgraded(version, &Command::SetRoutes { json: Some(tree.to_string()), now: 0 });
         let mut owner = Owner::new(1);

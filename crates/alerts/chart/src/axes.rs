@@ -20,6 +20,7 @@ pub fn unit_of(field: &str) -> Unit {
     if field.contains(['"', ' ']) {
         return Unit::None;
     }
+
     let has = |words: &[&str]| field.split(['_', '.']).any(|word| words.contains(&word));
     let units = [
         (&["percent", "pct"][..], Unit::Percent),
@@ -27,6 +28,7 @@ pub fn unit_of(field: &str) -> Unit {
         (&["seconds"], Unit::Seconds),
         (&["ms", "milliseconds"], Unit::Milliseconds),
     ];
+
     let is_cpu =
         ["usage_idle", "usage_user", "usage_system", "usage_iowait", "usage_active"].contains(&field);
     let named = units.into_iter().find(|(words, _)| has(words)).map(|(_, unit)| unit);
@@ -42,6 +44,7 @@ pub fn number(value: f64, unit: Unit) -> String {
         Unit::Seconds => (1.0, &[" s"], f64::INFINITY),
         Unit::Milliseconds => (1.0, &[" ms"], f64::INFINITY),
     };
+
     let power =
         if value.abs() < first { 0 } else { (value.abs().log(base) as usize).min(prefixes.len() - 1) };
     let scaled = value / base.powi(power as i32);
@@ -72,6 +75,7 @@ impl Axes {
         let values = values.filter(|value| value.is_finite()).map(drawable);
         let (low, high) =
             values.fold((f64::MAX, f64::MIN), |(low, high), value| (low.min(value), high.max(value)));
+
         let margin = ((high - low) * 0.12).max(high.abs().max(low.abs()) * 0.01).max(if high == low {
             0.5
         } else {

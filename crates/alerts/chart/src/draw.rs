@@ -167,6 +167,7 @@ mod tests {
         ] {
             assert!(svg.contains(part), "{part} in {svg}");
         }
+
         assert!(!svg.contains("<a>") && !svg.contains("#B3261E"));
         let image = png(&chart).expect("an image");
         let mut reader = ::png::Decoder::new(std::io::Cursor::new(image)).read_info().expect("a PNG");
@@ -204,6 +205,7 @@ mod tests {
                 );
             }
         }
+
         assert_eq!(svg(&chart(vec![(0, f64::INFINITY)]), (380, 220)), None);
     }
 }

@@ -69,10 +69,12 @@ impl Charts {
             None => (delivery.topic.clone(), delivery.event.state.id.as_str().into()),
         };
         let is_late = span(delivery.created, wall_clock()) > QUEUED_MAX.saturating_add(self.timeout);
+
         let is_first = delivery.attempts == 0 && !retry.is_plain();
         if !is_first || is_late || is_summary(&delivery.event) || !allowance.lock().take(Instant::now()) {
             return None;
         }
+
         let rendered = tokio::time::timeout(self.timeout, render(alert)).await;
         rendered.unwrap_or_else(|_| {
             allowance.lock().pause(Instant::now());

@@ -26,6 +26,7 @@ pub fn read(mut file: Document) -> Document {
             }
         }
     }
+
     let mut checked = file.values.clone();
     checked.shift_remove(SECRETS);
     file.warnings.extend(ignored_keys(&checked));
@@ -40,6 +41,7 @@ pub fn resolve_secrets(file: &mut Document, secrets: Secrets<'_>) -> Result<bool
         Some(Value::Object(references)) => references,
         Some(_) => return Err(format!("{SECRETS} must map options to {REFERENCE}")),
     };
+
     let declared = declared_options(text(&file.values, "kind"));
     let key = file.values.keys().find(|key| key.eq_ignore_ascii_case("options"));
     let options = file.values.entry(key.map_or("options", String::as_str).to_owned()).or_insert(Value::Null);
@@ -64,6 +66,7 @@ fn resolve(parent: &mut Value, name: &str, reference: &Value, secrets: Secrets<'
     if !parent.is_null() && !parent.is_object() {
         return Err("it cannot be merged with the options".to_owned());
     }
+
     let place = &mut parent[name];
     let value = match members.iter().next().filter(|_| members.len() == 1) {
         Some((source, Value::String(name))) if source == "env" => secrets.environment(name)?,
@@ -72,12 +75,14 @@ fn resolve(parent: &mut Value, name: &str, reference: &Value, secrets: Secrets<'
             return members.iter().try_for_each(|(name, reference)| resolve(place, name, reference, secrets));
         }
     };
+
     if value.is_empty() {
         return Err("its file is empty".to_owned());
     }
     if !place.is_null() {
         return Err("it is also set under options: remove one of the two".to_owned());
     }
+
     *place = value.into();
     Ok(())
 }
@@ -88,11 +93,13 @@ pub fn spec(file: &Document) -> Result<(&str, HandlerSpec), String> {
         "" => Err(format!("it has no {name}; it needs topic, id and kind as strings")),
         text => Ok(text),
     };
+
     let options = match member(&file.values, "options") {
         Value::Null => Map::new(),
         Value::Object(options) => options.clone(),
         _ => return Err("options must be a mapping of keys to values".to_owned()),
     };
+
     let kind = required("kind")?;
     let topic = required("topic")?;
     let id = required("id")?;
@@ -126,6 +133,7 @@ pub fn warnings(spec: &HandlerSpec) -> Vec<String> {
         )),
         _ => None,
     };
+
     let retired = (&*spec.kind == "opsgenie")
         .then(|| "opsgenie uses version 1 of the API, which was shut down in 2018: use opsgenie2".to_owned());
     spec.options

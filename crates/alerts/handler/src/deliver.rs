@@ -181,6 +181,7 @@ impl Deliverer {
         if self.shared.gate.withholds_delivery(&delivery) {
             return Ok(());
         }
+
         let mut retry = Retry::default();
         runner::attempt(&delivery, &*handler, &mut retry).await.map_err(|error| error.to_string())?;
         if let Some(refusal) = &retry.refusal {
@@ -209,9 +210,11 @@ impl Deliverer {
             Ok(handler) => handler,
             Err(error) => return Some(Err(error.to_string())),
         };
+
         if let Err(why) = self.shared.gate.require_open() {
             return Some(Err(why));
         }
+
         // Without the fallback, which would hide a refusal.
         Some(runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
     }
@@ -223,10 +226,12 @@ impl Deliverer {
         if self.shared.closing.load(Ordering::Acquire) {
             return false;
         }
+
         let name = (delivery.topic.clone(), delivery.handler.id.clone());
         let mut lanes = self.shared.lanes.lock();
         let new = || Arc::new(Lane::new(&delivery.topic, &delivery.handler, &self.shared.handlers.load()));
         let lane = lanes.entry(name).or_insert_with(new).clone();
+
         // Under the lock, so that a lane that is being removed does not get what belongs in a new one.
         let start = lane.push(delivery, &self.shared);
         drop(lanes);
@@ -366,6 +371,7 @@ impl Deliverer {
         for lane in lanes.iter() {
             lane.wake();
         }
+
         let mut runners = std::mem::take(&mut *self.shared.runners.lock());
         let all = async { while runners.join_next().await.is_some() {} };
         if tokio::time::timeout(limit, all).await.is_err() {

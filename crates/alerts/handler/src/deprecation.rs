@@ -32,9 +32,11 @@ mod tests {
         };
         let mut config = Config::default();
         assert_eq!(warned(&config), [false; 3]);
+
         (config.opsgenie2.enabled, config.sensu.enabled) = (true, true);
         config.sensu.addr = "sensu.example:3030".into();
         assert_eq!(warned(&config), [true, true, false]);
+
         config.opsgenie2.url = "https://jsm.example/v2/alerts".into();
         config.sensu.addr = "http://sensu.example:3031".into();
         assert_eq!(warned(&config), [false; 3]);

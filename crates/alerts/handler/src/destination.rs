@@ -107,13 +107,16 @@ impl Destination {
             limit.pauses = 0;
             return None;
         };
+
         if error.cause != Cause::RateLimit && error.retry_after.is_none() {
             return None;
         }
+
         // Concurrent requests that hit the same limit count once.
         if limit.paused_until.is_none_or(|until| until <= now) {
             limit.pauses = limit.pauses.saturating_add(1);
         }
+
         let pause = match error.retry_after {
             Some(asked) => asked.max(settings.backoff_min),
             None => Backoff::new(settings.backoff_min, settings.backoff_max).jittered(limit.pauses, 0),

@@ -118,6 +118,7 @@ pub(crate) fn os_text(error: &std::io::Error) -> String {
     let Some(number) = error.raw_os_error() else {
         return text;
     };
+
     let text = text.strip_suffix(&format!(" (os error {number})")).unwrap_or(&text);
     let mut chars = text.chars();
     match chars.next() {

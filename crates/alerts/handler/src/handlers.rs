@@ -248,6 +248,7 @@ impl Handlers {
         services.messages = before.messages.clone();
         services.charts = before.charts.clone();
         services.routes = before.routes.clone();
+
         if before.config.smtp == now.smtp {
             services.mailer = before.mailer.clone();
         }
@@ -270,6 +271,7 @@ impl Handlers {
         if config.mqtt != old.mqtt {
             mqtt::check(&self.services)?;
         }
+
         let mut worked = KINDS.iter().filter(|kind| build_test(before, kind).is_ok());
         worked.try_for_each(|kind| build_test(self, kind))
     }
@@ -289,6 +291,7 @@ impl Handlers {
         let kind = find(&spec.kind)?;
         let invalid = |error: alert_types::Error| Error::Invalid(error.to_string());
         let mut own = spec.options.clone();
+
         // These concern the planner.
         if kind.method.is_some() {
             own.retain(|name, _| {
@@ -297,10 +300,12 @@ impl Handlers {
                     .any(|own| name.eq_ignore_ascii_case(own))
             });
         }
+
         let options = Options::check(kind.name, kind.config, kind.options, &own)?;
         alert_types::Role::of(spec).map_err(invalid)?;
         alert_types::role::repeat_interval(spec).map_err(invalid)?;
         alert_types::catches_up(spec).map_err(invalid)?;
+
         let handler = (kind.build)(&options, &self.services)?;
         if self.is_disabled(kind.name) {
             return Err(Error::Disabled(kind.name.to_owned()));
@@ -333,6 +338,7 @@ pub fn global(config: &Config) -> GlobalHandlers {
         settings::is_on(config, kind.table, "enabled") && settings::is_on(config, kind.table, "global")
     });
     let kinds: Vec<&Kind> = tables.copied().collect();
+
     GlobalHandlers {
         state_changes_only: kinds
             .iter()

@@ -102,6 +102,7 @@ pub async fn check(answer: Response, show_body: bool) -> Result<(), DeliveryErro
     if status.is_success() {
         return Ok(());
     }
+
     let asked = retry_after(&answer);
     let body = if show_body {
         String::from_utf8_lossy(&beginning(answer, ANSWER_BYTES_MAX).await).into_owned()
@@ -143,10 +144,12 @@ pub async fn post(clients: &Clients, post: Post<'_>) -> Result<Posted, String> {
         let name = header::HeaderName::from_bytes(name.as_bytes()).map_err(|_| wrong())?;
         headers.insert(name, header::HeaderValue::from_bytes(value.as_bytes()).map_err(|_| wrong())?);
     }
+
     let mut request = client.post(post.url).timeout(post.timeout);
     if let Some((user, password)) = post.basic {
         request = request.basic_auth(user, Some(password));
     }
+
     let answer =
         http_client::send(request.headers(headers).body(post.body)).await.map_err(without_secrets)?;
     let status = answer.status();

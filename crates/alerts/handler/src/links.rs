@@ -42,6 +42,7 @@ impl Links {
         if !is_summary(event) {
             return self.alert(&delivery.topic, &event.state.id);
         }
+
         // The alerts of nested aggregates may be in any of their topics.
         let topic = match &event.via[..] {
             [only] => only.rsplit_once('/').map(|(topic, _)| topic),
@@ -78,6 +79,7 @@ impl Links {
             let prefix = if ["topic", "id", "level"].contains(&name) { "tag:" } else { "" };
             format!("{prefix}{name}={}", alert_types::labels::quoted(value))
         });
+
         let topic = topic.map(|topic| format!("topic={}", alert_types::labels::quoted(topic)));
         match topic.into_iter().chain(tags).collect::<Vec<_>>().join(" ") {
             query if query.is_empty() => self.console(""),

@@ -124,6 +124,7 @@ impl Session<'_> {
             idle.push((self.connection, Instant::now()));
             (idle.len() > IDLE_CONNECTIONS_MAX).then(|| idle.remove(0))
         };
+
         if let Some((mut connection, _)) = surplus {
             tokio::spawn(async move { timeout(PROBE_TIMEOUT, connection.abort()).await });
         }
@@ -144,10 +145,12 @@ impl Session<'_> {
         if offers(Extension::EightBitMime) && !message.is_ascii() {
             parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
         }
+
         self.connection
             .command(Mail::new(Some(from.clone()), parameters))
             .await
             .map_err(|error| failed(&error))?;
+
         let mut refused = Vec::new();
         for address in to {
             match self.connection.command(Rcpt::new(address.clone(), Vec::new())).await {
@@ -156,6 +159,7 @@ impl Session<'_> {
                 Err(error) => refused.push((address.clone(), failed(&error))),
             }
         }
+
         if refused.len() < to.len() {
             self.connection.command(Data).await.map_err(|error| failed(&error))?;
             // One write: a terminator that is written separately waits 40 ms for the server's delayed ACK.

@@ -112,10 +112,12 @@ fn section(page: &mut String, kind: &Kind) -> std::fmt::Result {
         Some(method) => write!(page, " In a script: `.{}()`.", method.name)?,
         None => write!(page, " Only for topics.")?,
     }
+
     writeln!(page)?;
     if !kind.options.is_empty() {
         writeln!(page, "\n| Option | In a script | Description |\n|---|---|---|")?;
     }
+
     for option in kind.options {
         let properties: Vec<String> = option.properties.iter().map(|name| format!("`.{name}()`")).collect();
         writeln!(page, "| `{}` | {} | {} |", option.name, properties.join(" "), option.about)?;

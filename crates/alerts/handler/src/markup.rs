@@ -184,12 +184,14 @@ fn shortened(message: &Marked, chars_max: usize) -> Marked {
     if excess == 0 {
         return message.clone();
     }
+
     let parts = message.parts();
     let values = parts.iter().enumerate().filter(|(_, (origin, _))| *origin != Origin::Author);
     let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
     let longest = longest.filter(|(chars, _)| *chars > excess);
     let mut marked = Marked::default();
     let mut room = chars_max - 1;
+
     for (index, (origin, text)) in parts.into_iter().enumerate() {
         match longest {
             Some((chars, at)) if at == index => marked.push(origin, &clip(text, chars - excess)),
@@ -201,6 +203,7 @@ fn shortened(message: &Marked, chars_max: usize) -> Marked {
             }
         }
     }
+
     if longest.is_none() {
         marked.push(Origin::Author, "…");
     }
@@ -214,6 +217,7 @@ fn entities(text: &str) -> String {
         ["amp;", "lt;", "gt;", "quot;"].iter().any(|name| rest.starts_with(name))
             || number.is_some_and(|end| end.starts_with(';') && end.len() + 1 < rest.len())
     };
+
     let mut out = String::with_capacity(text.len());
     for (at, c) in text.char_indices() {
         match c {
@@ -236,6 +240,7 @@ fn backslashes(text: &str, special: &str) -> String {
             c => !special.contains(c),
         };
     }
+
     let backslash = |c| (!is_escaped && special.contains(c)).then_some('\\');
     text.chars().flat_map(|c| backslash(c).into_iter().chain([c])).collect()
 }
@@ -277,6 +282,7 @@ mod tests {
     #[test]
     fn values_stay_text_and_markup_stays_markup() {
         use Markup::{AdaptiveCard, Discord, Html, MessageCard, Slack, TelegramMarkdown, TelegramMarkdownV2};
+
         for (markup, template, value, expected) in [
             (Slack, "<!here> *§*", "<!channel> & co", "<!here> *&lt;!channel&gt; &amp; co*"),
             (Slack, "§", "&lt;a&gt; &amp; &#34; &#;", "&lt;a&gt; &amp; &#34; &amp;#;"),
@@ -313,6 +319,7 @@ mod tests {
     #[test]
     fn trusted_text_is_escaped_unless_it_has_markup() {
         use Markup::{AdaptiveCard, Discord, Html, TelegramMarkdown, TelegramMarkdownV2};
+
         for (markup, template, value, expected) in [
             (TelegramMarkdown, "*disk* §", "db_1", r"*disk* db\_1"),
             (TelegramMarkdown, "*§*", "db", "*db*"),

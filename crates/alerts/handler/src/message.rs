@@ -130,6 +130,7 @@ fn searched(event: &Event) -> Marked {
     let tag_sets = event.data.iter().map(|row| &row.tags).chain([&event.tags]);
     let mut values: BTreeSet<&str> = tag_sets.flat_map(|tags| tags.iter().map(|(_, value)| value)).collect();
     values.extend([event.state.id.as_str(), &event.name, &event.group]);
+
     // The fields of a received alert are its annotations, which the author of its rule wrote.
     if !has_no_task(event) {
         values.extend(event.fields.iter().filter_map(|(_, value)| match value {
@@ -137,6 +138,7 @@ fn searched(event: &Event) -> Marked {
             _ => None,
         }));
     }
+
     let mut is_value = vec![false; message.len()];
     // A single character is more likely the author's markup.
     for value in values.into_iter().filter(|value| value.len() > 1) {
@@ -144,6 +146,7 @@ fn searched(event: &Event) -> Marked {
             is_value[at..at + value.len()].fill(true);
         }
     }
+
     // The summary of an aggregate lists the IDs of alerts whose data the event does not have.
     let list = [" firing (", " recovered ("].into_iter().filter_map(|word| message.find(word)).min();
     if let Some(start) = list.filter(|_| !event.via.is_empty())
@@ -151,6 +154,7 @@ fn searched(event: &Event) -> Marked {
     {
         is_value[start..=start + length].fill(true);
     }
+
     let mut marked = Marked::default();
     let mut start = 0;
     for run in is_value.chunk_by(|one, next| one == next) {

@@ -65,6 +65,7 @@ impl Tokens {
         {
             return Ok(token.clone());
         }
+
         let (status, body) = match self.request(grant.in_form).await? {
             (status, _) if status.is_client_error() && !grant.in_form && grant.assertion.is_none() => {
                 self.request(true).await?
@@ -72,6 +73,7 @@ impl Tokens {
             response => response,
         };
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+
         let Some(token) = json["access_token"].as_str().filter(|_| status.is_success()) else {
             // The body of a successful response may contain a token in another form.
             let why = match (status.is_success(), grant.secret.as_str()) {
@@ -81,6 +83,7 @@ impl Tokens {
             };
             return Err(format!("no token from {}: {status}: {why}", grant.setting));
         };
+
         let seconds = json["expires_in"].as_u64().or_else(|| json["expires_in"].as_str()?.parse().ok());
         let lifetime = seconds.map_or(LIFETIME, Duration::from_secs).min(LIFETIME_MAX);
         *last = Some((token.to_owned(), Instant::now() + lifetime.saturating_sub(grant.margin)));
@@ -95,9 +98,11 @@ impl Tokens {
             Some(signed) => vec![("grant_type", Assertion::GRANT_TYPE), ("assertion", signed)],
             None => vec![("grant_type", "client_credentials")],
         };
+
         if !scope.is_empty() {
             pairs.push(("scope", &scope));
         }
+
         pairs.extend(grant.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         let mut request = self.client.post(&grant.url).header(CONTENT_TYPE, FORM).timeout(TIMEOUT);
         if in_form {
@@ -105,6 +110,7 @@ impl Tokens {
         } else if assertion.is_none() {
             request = request.basic_auth(&grant.id, Some(&grant.secret));
         }
+
         let response = http_client::send(request.body(form(&pairs))).await;
         let response = response.map_err(|error| chain(&error.without_url()))?;
         Ok((response.status(), beginning(response, RESPONSE_BYTES_MAX).await))

@@ -79,18 +79,22 @@ impl<'a> Options<'a> {
                 unknown.push(name.as_str());
                 continue;
             };
+
             if def.hide.is_some() && is_hidden(value) {
                 return Err(Error::Hidden(def.name));
             }
+
             if !value.is_null() {
                 problems.extend(go::unfit(def.name, def.kind, value));
                 values.insert(def.name, value);
             }
         }
+
         if !unknown.is_empty() {
             unknown.sort_unstable();
             problems.push(format!("'' has invalid keys: {}", unknown.join(", ")));
         }
+
         problems.sort();
         if problems.is_empty() {
             Ok(Options { kind, values })
@@ -219,6 +223,7 @@ impl<'a> Options<'a> {
             let found = object.iter().find(|(key, _)| is_same(key, name));
             found.and_then(|(_, value)| value.as_str()).unwrap_or_default().to_owned()
         };
+
         let read = |value: &Value| {
             let objects = value.as_array()?.iter();
             objects

@@ -111,9 +111,11 @@ pub fn check(routes: &Routes, findings: Findings) -> Findings {
     let sample = surroundings.group(&sample, &retry).expect("the sample has a group");
     let global = Section::new(&routes.document["global"], vec!["global".to_owned()], &problems);
     GLOBAL_KEYS.iter().chain(&["http_config", "smtp_tls_config"]).for_each(|key| _ = global.value(key));
+
     for integration in routes.receivers.values().flatten() {
         compile(routes, integration, Some(&sample), &problems);
     }
+
     drop(global);
     let mut findings = problems.into_inner();
     findings.warnings.extend(routing::secrets::placeholders(&routes.document));
@@ -146,12 +148,14 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> Built {
         let integration = integrations.iter().find(|one| *one.id == *option("integration"))?;
         Some((compile(&routes, integration, None, &Problems::default())?, integration.send_resolved))
     });
+
     let Some((Sender { kind, connect }, send_resolved)) = found else {
         return Ok(Arc::new(Unusable { why: "the routing tree no longer has it".to_owned(), is_off: true }));
     };
     if services.disabled.contains(kind) {
         return Err(Error::Disabled(kind.to_owned()));
     }
+
     let handler = connect(services, Surroundings::new(services, send_resolved))?;
     Ok(Arc::new(Routed { handler, kind, send_resolved }))
 }

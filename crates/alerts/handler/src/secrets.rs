@@ -22,6 +22,7 @@ pub fn restore_secrets(spec: &mut HandlerSpec, before: &HandlerSpec) {
     if spec.kind != before.kind {
         return;
     }
+
     let shown = shown_options(before);
     for (name, value) in &mut spec.options {
         let same = |(known, _): &(&String, &Value)| is_same(known, name);

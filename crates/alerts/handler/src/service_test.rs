@@ -95,6 +95,7 @@ pub(crate) fn delivery(
             *option = value.clone();
         }
     }
+
     let mut event = event(now);
     let mut handler = Map::new();
     for (name, target, _) in kind.test {
@@ -103,6 +104,7 @@ pub(crate) fn delivery(
             return Some(Err(format!("option {name:?}: {why}")));
         }
     }
+
     Some(Ok(with(event, HandlerSpec::new("service-test", kind.name, handler))))
 }
 
@@ -166,6 +168,7 @@ fn set(
         handler.insert(name.to_owned(), value);
         return Ok(());
     }
+
     if target == Target::Data {
         let text = |name: &str| value.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
         event.name = text("Name").into();
@@ -174,9 +177,11 @@ fn set(
         event.tags = TagSet::new(tags.filter_map(|(name, value)| Some((name, value.as_str()?))));
         return Ok(());
     }
+
     if target == Target::Nothing {
         return Ok(());
     }
+
     let text = value.as_str().ok_or("must be a string")?.to_owned();
     match target {
         Target::Id => event.state.id = text,

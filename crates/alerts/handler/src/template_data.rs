@@ -48,6 +48,7 @@ impl Object for TemplateData<'_> {
                 return Some(Value::from("nil"));
             }
         }
+
         let state = &self.event.state;
         Some(match name {
             "ID" => Value::from(state.id.as_str()),

@@ -77,14 +77,17 @@ impl Gate {
         if !self.is_closed() {
             return false;
         }
+
         let (source, what) = describe();
         let [source, what] = [source, what].map(|text| alert_types::clip(&text, TEXT_BYTES_MAX).to_owned());
         let mut all = self.withheld.lock();
         let withheld = all.entry(kind).or_default();
         withheld.count += 1;
+
         if withheld.latest.len() == RECORDED_MAX {
             withheld.latest.pop_front();
         }
+
         withheld.latest.push_back(Effect { time: crate::deliver::wall_clock(), source, what });
         true
     }

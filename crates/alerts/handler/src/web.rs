@@ -179,12 +179,14 @@ impl Web {
         if !self.enabled {
             return disabled(self.table);
         }
+
         // A request that is not sent shows whether the URL can be used.
         let sample = (self.request)(&service_test::sample(), &Retry::default()).ok().flatten();
         let url = sample.map(|request| request.url);
         if let Some(Err(error)) = url.as_deref().map(Url::parse) {
             return unusable(format!("its URL cannot be used: {error}; write it as https://host/path"));
         }
+
         let transport =
             TransportSettings { connection: self.tls.clone().into(), ..TransportSettings::default() };
         self.connect(services, rules, transport, url.as_deref().unwrap_or_default())
@@ -279,11 +281,13 @@ impl Handler for Ready {
                     result => return result.map(drop),
                 }
             }
+
             loop {
                 let next = request.next.take();
                 let headers = request.headers.clone();
                 let is_optional = request.is_optional;
                 let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { ANSWER_BYTES_MAX };
+
                 let response = match self.send(request, bytes_max).await.map_err(hide) {
                     Err(error) if is_optional && !error.retryable => {
                         tracing::warn!(service = self.web.table, err = %error, "a notification was sent, but an update was rejected");
@@ -291,6 +295,7 @@ impl Handler for Ready {
                     }
                     response => response?,
                 };
+
                 let Some(next) = next.map(|next| next(&response)).transpose()?.flatten() else {
                     return Ok(());
                 };
@@ -329,6 +334,7 @@ impl Ready {
         let headers = self.transport.headers(request.headers).await?;
         let secrets = request_secrets(&url, &headers);
         let post = self.transport.client.request(request.method, url);
+
         let mut post = match (request.encoding, &request.body) {
             (Encoding::Raw(content_type, bytes), _) => post.header("Content-Type", content_type).body(bytes),
             (_, Value::Null) => post,
@@ -339,9 +345,11 @@ impl Ready {
             }
             (_, json) => post.header("Content-Type", "application/json").body(json.to_string()),
         };
+
         for (name, value) in headers {
             post = post.header(name, value);
         }
+
         // The URL may hold a secret.
         let answer = http_client::send(post).await.map_err(|error| {
             let retryable = !error.is_builder();
@@ -349,9 +357,11 @@ impl Ready {
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
             DeliveryError { retryable, cause, ..failed.with("address", address) }
         })?;
+
         if answer.status() == StatusCode::UNAUTHORIZED {
             self.transport.forget_token().await;
         }
+
         let hide = |text: String| secrets.iter().fold(text, |text, secret| text.replace(secret, HIDDEN));
         self.check(answer, bytes_max)
             .await
@@ -363,6 +373,7 @@ impl Ready {
         let wait = retry_after(&answer);
         let body = beginning(answer, bytes_max).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
+
         let error = if status.is_success() {
             (self.web.refusal)(&json)
         } else {
@@ -448,6 +459,7 @@ pub(crate) fn without_empty(mut object: Value) -> Value {
         Value::Array(items) => items.is_empty(),
         _ => false,
     };
+
     if let Some(members) = object.as_object_mut() {
         members.retain(|_, value| !is_empty(value));
     }

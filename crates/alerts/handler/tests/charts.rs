@@ -111,9 +111,11 @@ async fn a_message_that_exceeds_a_caption_is_sent_whole() {
     let mut rig = rig(&receiver, "telegram");
     let mut long = alert(1, "telegram");
     provide(&rig);
+
     // Each is two UTF-16 code units.
     let message = "🔥".repeat(600);
     Arc::make_mut(&mut long.event).state.message.clone_from(&message);
+
     let requests = deliver(&mut rig, &receiver, long).await;
     assert_eq!(charted(&requests), [false]);
     assert_eq!(requests[0].json()["text"], format!("{message}\nOpen in Farad: {PAGE}"));
@@ -145,8 +147,10 @@ async fn pushover_and_webex_get_forms_with_a_file() {
 async fn ntfy_gets_the_file_as_the_body() {
     let request = upload("ntfy", json!({})).await;
     assert_eq!((&request.body[..], request.header("authorization")), (PNG, Some("Bearer s3cret")));
+
     let url = reqwest::Url::parse(&format!("http://ntfy{}", request.target())).expect("a URL");
     assert_eq!(url.path(), "/ops");
+
     let actions = json!([{ "action": "view", "label": "Open in Farad", "url": PAGE }]).to_string();
     let expected = [
         ("actions", actions.as_str()),
@@ -202,12 +206,14 @@ async fn a_source_that_hangs_delays_only_one_notification() {
     let receiver = Receiver::start(&[]);
     let mut config = configured(&receiver, "discord");
     config.farad.chart_timeout = Duration::from_millis(1);
+
     let mut rig = Rig::with(fast(), services(config));
     let requested = provide_with(&rig, || Box::pin(std::future::pending()));
     for number in 1..=3 {
         let never_late = Delivery { created: i64::MAX, ..alert(number, "discord") };
         deliver(&mut rig, &receiver, never_late).await;
     }
+
     assert_eq!((charted(&receiver.requests(3).await), count(&requested)), (vec![false; 3], 1));
 }
 
@@ -224,16 +230,20 @@ async fn a_backlog_gets_no_charts() {
 #[tokio::test]
 async fn a_storm_renders_few_charts_and_loses_nothing() {
     const ALERTS: u64 = 1000;
+
     let receiver = Receiver::start(&[]);
     let mut rig = rig(&receiver, "discord");
     let requested = provide(&rig);
+
     let handler = spec("h", "discord", json!({}));
     for number in 1..=ALERTS {
         rig.submit(number, &format!("e{number}"), Level::Critical, &handler);
     }
+
     let delivered = rig.delivered(1000).await.len();
     let requests = receiver.requests(delivered).await;
     assert_eq!(requests.len(), delivered);
+
     // The allowance refills until the deliveries count as a backlog.
     assert!((1..=32).contains(&count(&requested)), "{}", count(&requested));
     assert_eq!(requests.iter().filter(|request| has_chart(request)).count(), count(&requested));
@@ -248,8 +258,10 @@ async fn a_routed_notification_of_one_alert_has_its_chart() {
         let discord = format!("discord_configs: [{{webhook_url: '{}', title: own}}]", receiver.url());
         let delivery = routed(&rig, &discord, hosts);
         let requests = deliver(&mut rig, &receiver, delivery).await;
+
         assert_eq!(*requested.lock().expect("not poisoned"), expected);
         assert_eq!(charted(&requests), [hosts.len() == 1]);
+
         let payload = requests[0].part("payload_json").unwrap_or_else(|| requests[0].clone()).json();
         assert_eq!(payload["embeds"][0]["title"], "own");
     }

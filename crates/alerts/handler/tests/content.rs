@@ -55,6 +55,7 @@ async fn telegram_shows_values_as_text_in_every_parse_mode() {
         let rig = rig(&receiver);
         let template = format!("{open}{{{{ .Tags.host }}}}{close} {{{{ .Tags.host }}}} {{{{ .Fields.v }}}}");
         rig.deliverer.set_message_templates(move |_, _| with_message(&template));
+
         let delivery = alert("telegram", json!({ "parse-mode": mode, "chat-id": -100_123 }), |event| {
             tagged(&format!("{open}{host}{close} {host} -1.5"), host)(event);
             event.fields = vec![("v".into(), Field::Float(-1.5))];
@@ -113,6 +114,7 @@ async fn slack_escapes_values_and_keeps_the_authors_markup() {
         let attachment = &requests[0].json()["attachments"][0];
         assert_eq!((&attachment["text"], &attachment["fallback"]), (&json!(expected), &json!(expected)));
     }
+
     let summary = alert("slack", json!({}), |event| {
         event.state.message = "<!here> 2 firing (<!channel>, b)".into();
         event.via = vec!["cpu/group".into()];
@@ -121,6 +123,7 @@ async fn slack_escapes_values_and_keeps_the_authors_markup() {
         request(summary).await.json()["attachments"][0]["text"],
         "<!here> 2 firing (&lt;!channel&gt;, b)"
     );
+
     let embed = alert("discord", json!({ "embed-title": "*{{ .Tags.host }}*" }), tagged("**a_b**", "a_b"));
     let embed = &request(embed).await.json()["embeds"][0];
     assert_eq!((&embed["title"], &embed["description"]), (&json!(r"*a\_b*"), &json!(r"**a\_b**")));
@@ -163,6 +166,7 @@ async fn pagerduty_gets_large_and_empty_events() {
                 request.json()["payload"]["summary"].as_str().is_some_and(|text| !text.is_empty());
             Response::status(if has_summary && request.body.len() <= 512_000 { 202 } else { 400 })
         });
+
         let delivery = alert("pagerduty2", json!({}), |event| {
             large(event);
             (event.state.message, event.state.level) = (String::new(), level);
@@ -170,6 +174,7 @@ async fn pagerduty_gets_large_and_empty_events() {
         let (requests, fell_back) = deliver(rig(&receiver), &receiver, delivery).await;
         let payload = &requests[0].json()["payload"];
         assert_eq!((&payload["summary"], fell_back), (&json!(format!("e is {level}")), false));
+
         let truncated = if level == Level::Ok { Value::Null } else { json!(true) };
         assert_eq!(payload["custom_details"]["truncated"], truncated);
     }
@@ -233,6 +238,7 @@ async fn titles_keep_the_markup_of_an_id() {
         let rig = rig(&receiver);
         let templates = AlertTemplates::of(&task, "alert2");
         rig.deliverer.set_message_templates(move |_, _| templates.clone());
+
         let delivery = alert(kind, options, |event| {
             tagged("down", "*a*")(event);
             event.state.id = "**disk** *a*".into();

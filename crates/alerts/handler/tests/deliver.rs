@@ -34,6 +34,7 @@ async fn no_ok_before_its_critical() {
     {
         rig.submit(number, event, level, &spec);
     }
+
     rig.delivered(4).await;
     let requests = ids(&receiver.requests(6).await);
     for event in ["a", "b"] {
@@ -42,6 +43,7 @@ async fn no_ok_before_its_critical() {
         levels.dedup();
         assert_eq!(levels, ["CRITICAL", "OK"], "{requests:?}");
     }
+
     let stats = lane(&rig, "p");
     assert_eq!((stats.delivered, stats.failed, stats.retried, stats.queued), (4, 2, 2, 0));
     assert_eq!((stats.last_error.as_str(), stats.oldest), ("", None));
@@ -54,9 +56,11 @@ async fn a_delivery_that_the_outbox_still_has_is_not_made_again() {
     let spec = post("p", &receiver.url());
     rig.submit(1, "a", Level::Critical, &spec);
     assert_eq!(rig.delivered(1).await, [1]);
+
     rig.submit(1, "a", Level::Critical, &spec);
     rig.submit(2, "a", Level::Ok, &spec);
     assert_eq!(rig.delivered(1).await, [2]);
+
     rig.deliverer.forget([1, 2].map(DeliveryId));
     assert_eq!(rig.deliverer.unreported(), []);
 }
@@ -83,6 +87,7 @@ async fn a_backlog_is_delivered_side_by_side() {
     for number in 0..200 {
         rig.submit(number, &format!("e{number}"), Level::Info, &spec);
     }
+
     // Once few are left the one that hangs is alone: a lane that keeps up makes one at a time.
     rig.delivered(100).await;
     let stats = lane(&rig, "p");
@@ -96,11 +101,13 @@ async fn a_dead_receiver_fills_its_own_lane_only() {
     let alive = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT, backoff_max: LIMIT, ..fast() });
     let bad = post("bad", &format!("http://{address}/"));
+
     let good = post("good", &alive.url());
     for number in 0..20 {
         rig.submit(number, &format!("e{number}"), Level::Critical, &bad);
         rig.submit(100 + number, &format!("e{number}"), Level::Critical, &good);
     }
+
     assert_eq!(rig.delivered(20).await, (100..120).collect::<Vec<u64>>());
     let stats = lane(&rig, "bad");
     assert_eq!((stats.delivered, stats.queued), (0, 20));
@@ -118,10 +125,12 @@ async fn a_receiver_that_comes_back_gets_everything_at_once() {
     for number in 0..10 {
         rig.submit(number, &format!("e{number}"), Level::Critical, &spec);
     }
+
     for _ in 0..10 {
         let error = rig.failure().await;
         assert!(error.starts_with("failed to POST alert data: "), "{error}");
     }
+
     assert!(lane(&rig, "p").last_error.contains("onnection refused"));
     let receiver = Receiver::on(std::net::TcpListener::bind(address).expect("the same port"), &[]);
     rig.submit(10, "new", Level::Critical, &spec);
@@ -152,9 +161,11 @@ async fn a_full_lane_drops_the_oldest_and_says_so() {
         let mut rig = Rig::new(settings);
         rig.submit(0, "e0", Level::Info, &spec);
         receiver.requests(1).await;
+
         for number in 1..=4 {
             rig.submit(number, &format!("e{number}"), Level::Info, &spec);
         }
+
         for id in [1, 2] {
             let report = rig.report().await;
             assert_eq!(
@@ -162,6 +173,7 @@ async fn a_full_lane_drops_the_oldest_and_says_so() {
                 Report::Dropped { id: DeliveryId(id), reason: DropReason::Overflow, error: String::new() }
             );
         }
+
         let stats = lane(&rig, "p");
         assert_eq!((stats.dropped, stats.queued, stats.queued_bytes, stats.in_flight), (2, 3, bytes * 3, 1));
     }
@@ -187,9 +199,11 @@ async fn attempts_and_waits_survive_a_restart() {
     (later.attempts, later.next_at) = (4, common::now() + 3600 * 1_000_000_000);
     rig.deliverer.submit(later);
     rig.submit(2, "e", Level::Ok, &spec);
+
     let mut due = delivery(3, "other", Level::Critical, &spec);
     (due.attempts, due.next_at) = (4, common::now() - 1);
     rig.deliverer.submit(due);
+
     let Report::Failed { id, attempts, .. } = rig.report().await else { panic!("the first answer is 500") };
     assert_eq!((id, attempts), (DeliveryId(3), 5));
     assert_eq!(rig.delivered(1).await, [3]);
@@ -203,9 +217,11 @@ async fn the_same_delivery_twice_is_one() {
     let spec = post("p", &receiver.url());
     let mut waiting = delivery(1, "e", Level::Critical, &spec);
     waiting.next_at = common::now() + 3600 * 1_000_000_000;
+
     for _ in 0..3 {
         assert!(rig.deliverer.submit(waiting.clone()));
     }
+
     rig.submit(2, "other", Level::Info, &spec);
     assert_eq!(rig.delivered(1).await, [2]);
     assert_eq!(lane(&rig, "p").queued, 1);
@@ -220,6 +236,7 @@ async fn cancelled_deliveries_let_the_next_come() {
     waiting.next_at = common::now() + 3600 * 1_000_000_000;
     rig.deliverer.submit(waiting);
     rig.submit(2, "e", Level::Ok, &spec);
+
     let topic = Name::from("main:t:alert2");
     let handler = Name::from("p");
     rig.deliverer.cancel([(&topic, &handler, DeliveryId(1)), (&topic, &handler, DeliveryId(9))]);
@@ -233,10 +250,12 @@ async fn a_delivery_that_comes_back_during_its_attempt_is_tried_again() {
     let mut rig = Rig::new(fast());
     let spec = post("p", &format!("http://{}/", listener.local_addr().expect("bound")));
     rig.submit(1, "e", Level::Critical, &spec);
+
     let (attempt, _) = listener.accept().await.expect("an attempt");
     rig.deliverer.cancel([(&"main:t:alert2".into(), &"p".into(), DeliveryId(1))]);
     rig.submit(1, "e", Level::Critical, &spec);
     drop(attempt);
+
     let listener = listener.into_std().expect("a listener");
     listener.set_nonblocking(false).expect("a blocking listener");
     let receiver = Receiver::on(listener, &[]);
@@ -252,10 +271,12 @@ async fn a_mended_definition_applies_to_what_waits() {
     rig.failure().await;
     rig.deliverer.redefine(&"main:t:alert2".into(), &post("p", &receiver.url()));
     assert_eq!(rig.delivered(1).await, [1]);
+
     rig.submit(2, "e", Level::Critical, &post("p", "http://127.0.0.1:1/"));
     rig.failure().await;
     rig.deliverer.redefine(&"main:t:alert2".into(), &spec("p", "post", json!({})));
     assert!(rig.failure().await.contains("url must be specified"), "it waits for a definition that works");
+
     rig.deliverer.redefine(&"main:t:alert2".into(), &post("p", &receiver.url()));
     assert_eq!(rig.delivered(1).await, [2]);
 }
@@ -309,9 +330,11 @@ async fn a_drain_makes_what_is_due_and_leaves_what_waits() {
     for number in 0..10 {
         rig.submit(number, &format!("e{number}"), Level::Info, &spec);
     }
+
     let mut waiting = delivery(10, "w", Level::Info, &spec);
     waiting.next_at = common::now() + 3600 * 1_000_000_000;
     rig.deliverer.submit(waiting);
+
     let drained = rig.deliverer.drain(LIMIT).await;
     assert_eq!(drained.left, 1);
     assert_eq!(receiver.requests(10).await.len(), 10);
@@ -347,6 +370,7 @@ async fn refused_notifications_are_retried_less_often_the_more_there_are() {
     let receiver = Receiver::start(&["404 Not Found\r\ncontent-length: 0\r\n\r\n"; 100]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
+
     let begun = common::now();
     for number in 0..100 {
         let mut refused =
@@ -354,6 +378,7 @@ async fn refused_notifications_are_retried_less_often_the_more_there_are() {
         (refused.attempts, refused.next_at) = (30, begun);
         rig.deliverer.submit(refused);
     }
+
     for _ in 0..100 {
         let Report::Failed { next_at, .. } = rig.report().await else { panic!("it is retried") };
         assert!(next_at - begun >= 40 * 1_000_000_000, "{}", next_at - begun);

@@ -117,6 +117,7 @@ async fn handlers_share_a_connection() {
         assert_eq!(rig.delivered(1).await, [number]);
         client_ports.insert(server.json().await["client_port"].as_u64().expect("a port"));
     }
+
     // A stalled machine may make the pool replace a connection.
     assert!(client_ports.len() <= 3, "{mails} mails came from {client_ports:?}");
 }
@@ -218,6 +219,7 @@ async fn other_logins_and_implicit_tls() {
     let Certificate { cert, key, .. } = &Certificate::new();
     let token = r#"{"access_token":"t0ken"}"#;
     let issuer = Receiver::start(&[&format!("200 OK\r\ncontent-length: {}\r\n\r\n{token}", token.len())]);
+
     let user = Smtp { username: "user".into(), ..local(0) };
     for (mode, smtp) in [
         ("CRAM-MD5", Smtp { password: "s3cret".into(), ..user.clone() }),

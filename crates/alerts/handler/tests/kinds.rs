@@ -25,13 +25,16 @@ async fn log_appends_lines_with_the_mode_asked_for() {
         let path = dir.path().join(id);
         let mut options = options;
         options["path"] = path.to_str().into();
+
         let spec = spec(id, "log", options);
         rig.submit(1, "e", Level::Critical, &spec);
         rig.submit(2, "e", Level::Ok, &spec);
         assert_eq!(rig.delivered(2).await, [1, 2]);
+
         rig.deliverer.forget([1, 2].map(alert_types::DeliveryId));
         let text = std::fs::read_to_string(&path).expect("written");
         assert_eq!(text, payload(1, "e", Level::Critical) + "\n" + &payload(2, "e", Level::Ok) + "\n");
+
         let about = std::fs::metadata(&path).expect("written");
         assert_eq!(about.permissions().mode() & 0o777, mode);
     }
@@ -43,10 +46,12 @@ async fn log_waits_for_its_folder() {
     let path = dir.path().join("none/x.log");
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Critical, &spec("a", "log", json!({ "path": path.to_str() })));
+
     let error = rig.failure().await;
     let expected =
         format!("failed to open file for alert logging: open {}: no such file or directory", path.display());
     assert!(error.starts_with(&expected), "{error}");
+
     std::fs::create_dir(dir.path().join("none")).expect("a folder");
     assert_eq!(rig.delivered(1).await, [1]);
     assert_eq!(std::fs::read_to_string(&path).expect("written"), payload(1, "e", Level::Critical) + "\n");
@@ -96,6 +101,7 @@ async fn exec_gets_the_event_and_its_key() {
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Warning, &spec("x 1", "exec", json!({ "prog": "sh", "args": args })));
     assert_eq!(rig.delivered(1).await, [1]);
+
     let text = std::fs::read_to_string(&path).expect("written");
     assert_eq!(
         text,
@@ -152,10 +158,12 @@ async fn a_program_that_hangs_is_killed_with_its_children() {
     let args = json!(["-c", script, "sh", path.to_str()]);
     let rig = Rig::new(fast());
     rig.submit(1, "e", Level::Warning, &spec("x", "exec", json!({ "prog": "sh", "args": args })));
+
     let child = until("the process id", || std::fs::read_to_string(&path).ok()).await;
     let child = child.trim();
     let drained = rig.deliverer.drain(std::time::Duration::from_millis(20)).await;
     assert_eq!(drained.left, 1, "it stays in the outbox");
+
     // A killed process may still be a zombie of whoever inherited it.
     until("the process to end", || {
         let stat = std::fs::read_to_string(Path::new("/proc").join(child).join("stat")).unwrap_or_default();
@@ -173,6 +181,7 @@ async fn post_sends_what_kapacitor_sends() {
     let mut rig = Rig::new(fast());
     rig.submit(7, "e", Level::Info, &spec("post0", "post", options));
     assert_eq!(rig.delivered(1).await, [7]);
+
     let request = receiver.requests(1).await.remove(0);
     assert_eq!(request.head[0], "POST /a?b=c HTTP/1.1");
     assert!(request.head.contains(&"Content-Type: application/json".to_owned()), "{:?}", request.head);
@@ -196,9 +205,11 @@ async fn post_to_an_endpoint() {
     };
     let services = Services { endpoints: [("example".to_owned(), endpoint)].into(), ..Services::default() };
     let mut rig = Rig::with(fast(), services);
+
     let options = json!({ "endpoint": "example", "url": "ignored", "headers": { "X-A": "1" } });
     rig.submit(1, "e", Level::Info, &spec("p", "post", options));
     assert_eq!(rig.delivered(1).await, [1]);
+
     let request = receiver.requests(1).await.remove(0);
     assert_eq!(request.head[0], "POST /INFO/a/m HTTP/1.1");
     assert_eq!((request.header("x-from"), request.header("x-a")), (Some("conf"), Some("1")));
@@ -225,6 +236,7 @@ async fn post_tries_again_where_it_helps() {
         let mut rig = Rig::new(fast());
         let options = json!({ "url": receiver.url(), "capture-response": again });
         rig.submit(1, "e", Level::Info, &spec("p", "post", options));
+
         let code = &status[..3];
         match (rig.report().await, again) {
             (Report::Failed { attempts: 1, error, .. }, true) => {
@@ -261,6 +273,7 @@ async fn post_gives_up_a_request_that_takes_too_long() {
         Level::Info,
         &spec("p", "post", json!({ "url": receiver.url(), "timeout": 50_000_000 })),
     );
+
     assert_eq!(rig.failure().await, "delivery took too long: no success within 50ms");
     assert_eq!(rig.delivered(1).await, [1]);
 }
@@ -292,10 +305,12 @@ async fn tcp_refused_and_then_up() {
     let address = format!("127.0.0.1:{}", free_port());
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &spec("t", "tcp", json!({ "address": address })));
+
     let expected = format!(
         "tcp handler failed to connect: dial tcp {address}: connect: connection refused (address: {address})"
     );
     assert_eq!(rig.failure().await, expected);
+
     let listener = TcpListener::bind(address).await.expect("the same port");
     let (mut stream, _) = timeout(LIMIT, listener.accept()).await.expect("in time").expect("a connection");
     let mut text = String::new();
@@ -405,6 +420,7 @@ async fn definitions_are_checked() {
             Err(error) => assert!(!expected.is_empty() && error.to_string().starts_with(expected), "{error}"),
         }
     }
+
     assert!(handler::KINDS.is_sorted_by_key(|kind| kind.name));
 }
 

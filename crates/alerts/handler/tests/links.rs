@@ -143,6 +143,7 @@ async fn any_id_gives_a_link_that_survives_markup() {
         let link = shown.strip_prefix("down\nOpen in Farad: ").expect("the last line");
         assert!(link.ends_with("&id=cpu_high%2Fa%20b%26c%3D%3C%C3%A9%3E%2B%2Ax%2A%2E"), "{mode}: {link}");
     }
+
     let long = alert("ntfy", json!({}), |event| event.state.id = "x".repeat(600));
     assert_eq!(request(EXTERNAL_URL, long).await.json()["click"], CONSOLE);
 }
@@ -178,6 +179,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
     let tree = format!("route: {{receiver: ops}}\nreceivers:\n  - name: ops\n    {integration}\n");
     let routes = Arc::new(handler::receivers::parse(&tree).expect("a valid tree"));
     rig.deliverer.set_routes(Some(&routes));
+
     let alerts = hosts.iter().map(|&host| {
         let labels = TagSet::new([("alertname", "cpu"), ("host", host), ("severity", "critical")]);
         let annotations = TagSet::new((host == "remote").then_some(("generatorURL", "http://prometheus")));
@@ -186,6 +188,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
             Alert { labels, annotations, level: Level::Critical, starts: 0, ends: None },
         )
     });
+
     let labels = TagSet::new([("alertname", "cpu"), ("severity", "critical")]);
     let group = Notification {
         receiver: "ops".into(),
@@ -195,6 +198,7 @@ pub fn routed(rig: &Rig, integration: &str, hosts: &[&str]) -> Delivery {
         time: 1,
         ..Notification::default()
     };
+
     let id = &routes.receivers["ops"][0].id;
     let handler = spec(id, alert_types::RECEIVER, json!({ "receiver": "ops", "integration": &**id }));
     let event = Arc::new(group.summary(Identity::default(), Level::Ok));

@@ -7,6 +7,7 @@ fn the_manual_lists_all_handlers() {
     if std::env::var_os("FARAD_WRITE_MANUAL").is_some() {
         std::fs::write(path, &page).expect("the page is written");
     }
+
     let written = std::fs::read_to_string(path).unwrap_or_default();
     assert!(
         written == page,

@@ -28,12 +28,14 @@ impl Broker {
         {
             return None;
         }
+
         let certificate = Certificate::new();
         let folder = tempfile::tempdir().expect("a folder");
         let [plain, secure, web] = [free_port(), free_port(), free_port()];
         let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
         std::fs::write(path("passwords"), "me:s3cret\n").expect("it is written");
         assert!(has_program("mosquitto", "mosquitto_passwd", &["-U", &path("passwords")]));
+
         let settings = format!(
             "user root\nmax_packet_size 5000\npassword_file {}\nlistener {plain} 127.0.0.1\nlistener {web} 127.0.0.1\nprotocol websockets\n\
              listener {secure} 127.0.0.1\ncertfile {}\nkeyfile {}\n",
@@ -42,6 +44,7 @@ impl Broker {
             certificate.key,
         );
         std::fs::write(path("settings"), settings).expect("it is written");
+
         let mut broker = Broker { plain, secure, web, folder, certificate, process: None };
         broker.run();
         Some(broker)
@@ -135,6 +138,7 @@ async fn other_ways_to_the_broker() {
     let web = Mqtt { url: format!("ws://localhost:{}/mqtt", broker.web), ..broker.table() };
     let url = format!("tcp://me:s3%63ret@localhost:{}", broker.plain);
     let in_url = Mqtt { url, username: String::new(), password: String::new(), ..broker.table() };
+
     let spec = spec("h", "mqtt", json!({ "topic": "a", "qos": 1 }));
     for (number, table) in
         [(1, trusting), (2, web), (3, Mqtt { insecure_skip_verify: true, ..secure }), (4, in_url)]
@@ -158,6 +162,7 @@ async fn wildcards_in_a_tag_and_a_message_above_the_brokers_limit() {
     rig.deliverer.submit(large);
     rig.submit(2, "e", Level::Ok, &spec);
     assert_eq!(rig.delivered(2).await, [1, 2]);
+
     let got = message(&mut subscriber).await;
     assert_eq!((&got["topic"], &got["payload"]), (&json!("alerts/c__/a_b_"), &json!("x".repeat(999) + "…")));
     assert_eq!(message(&mut subscriber).await["payload"], "e is OK <2>");
@@ -182,6 +187,7 @@ async fn what_cannot_be_sent() {
         };
         assert!(error.contains(expected), "{error}");
     }
+
     let rig = Rig::with(fast(), services(table));
     let error = rig.deliverer.check(&spec("h", "mqtt", json!({ "topic": "a", "qos": 3 })));
     assert!(error.expect_err("there are three").to_string().contains("qos"));

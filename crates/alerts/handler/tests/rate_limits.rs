@@ -55,12 +55,14 @@ async fn lanes_take_turns_after_a_pause() {
             Response::status(200)
         }
     });
+
     let mut rig = Rig::new(handler::Settings { backoff_min: pause, backoff_max: pause, ..fast() });
     rig.submit(0, "e", Level::Critical, &post("p0", &receiver.url()));
     rig.failure().await;
     for number in 1..8 {
         rig.submit(number, "e", Level::Critical, &post(&format!("p{number}"), &receiver.url()));
     }
+
     rig.delivered(8).await;
     let times = times.lock().expect("not poisoned");
     assert_eq!(times.len(), 16);

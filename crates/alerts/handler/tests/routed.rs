@@ -79,10 +79,12 @@ async fn an_acknowledgement_concerns_the_latest_incident_and_a_recovery_closes_a
     let sent = body(PAGERDUTY, acknowledge).await;
     assert_eq!([&sent["event_action"], &sent["dedup_key"]], ["acknowledge", &format!("{HASH}-1")]);
     assert_eq!(body(VICTOROPS, acknowledge).await["message_type"], "ACKNOWLEDGEMENT");
+
     let targets =
         |requests: Vec<Request>| requests.iter().map(|one| one.target().to_owned()).collect::<Vec<_>>();
     let target = |suffix: &str| format!("/v2/alerts/{HASH}{suffix}?identifierType=alias");
     assert_eq!(targets(send(&accepting(), OPSGENIE, acknowledge).await), [target("-1/acknowledge")]);
+
     let resolve = |group: &mut Notification| (group.incident, group.alerts[0].1.ends) = (second, Some(1));
     assert_eq!(targets(send(&accepting(), OPSGENIE, resolve).await), [target("/close"), target("-1/close")]);
 }
@@ -120,6 +122,7 @@ async fn parts_that_fail_or_render_empty_are_left_out() {
     let links = format!("links: [{{href: {absent}, text: a}}, {{href: b}}], images: [{{src: {absent}}}]");
     let sent = body(&PAGERDUTY.replace("key}", &format!("key, {links}}}")), |_| ()).await;
     assert_eq!((&sent["links"], &sent["images"]), (&json!([{ "href": "b", "text": "" }]), &Value::Null));
+
     let responders =
         format!("responders: [{{type: teams, name: 'db, web'}}, {{type: user, username: {absent}}}]");
     let failing = "note: '{{ (index .Alerts 7).Status }}', priority: P1";
@@ -191,11 +194,13 @@ async fn a_response_that_repeats_the_request_reveals_no_secret() {
             Response::new(500, &[], format!("{target} {headers:?}"))
         }
     });
+
     let webhook =
         "webhook_configs: [{url: 'http://HOST/s3cret-path/{{ .Status }}?k=s3cret-query', http_config: {
         proxy_url: 'http://a:b@HOST', oauth2: {client_id: a, token_url: 'http://HOST/token'}}}]";
     let mut rig = Rig::with(fast(), services(config(echo.address)));
     assert!(rig.deliverer.submit(routed(&rig, &webhook.replace("HOST", &echo.address.to_string()), &["a"])));
+
     let error = rig.failure().await;
     assert!(
         error.contains("/firing") && error.contains("Basic (hidden)") && !error.contains("s3cret"),

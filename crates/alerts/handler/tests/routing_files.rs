@@ -32,6 +32,7 @@ fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("FILE"), format!("{URL}\n")).unwrap();
     std::fs::write(directory.path().join("NUMBER_FILE"), "-100\n").unwrap();
+
     let list = include_str!("alertmanager_keys.yml").replace(": URL", &format!(": '{URL}'"));
     let list = files::Document::from_yaml(&list.replace(": PEM", ": '-----BEGIN'")).unwrap().into_written();
     let mut count = 0;
@@ -46,11 +47,13 @@ fn every_key_of_alertmanager_works_or_is_ignored_with_a_warning() {
             for (name, value) in members(&entry["required"]).chain([(key, value)]) {
                 place(&mut file, &path)[name] = value.clone();
             }
+
             let (result, warnings) = read(&file.to_string(), directory.path());
             assert_eq!((result.err(), warnings.len()), (None, expected), "{file}: {warnings:?}");
             count += 1;
         }
     }
+
     assert!(count > 280, "{count}");
 }
 
@@ -105,9 +108,11 @@ receivers:
 ";
     let stored = read(text, Path::new("")).0.unwrap();
     let mut shown = routing::secrets::hidden(&stored);
+
     for text in [shown.to_string(), routing::secrets::for_alertmanager(&stored).to_string()] {
         assert!(!text.contains("s3cret"), "{text}");
     }
+
     assert_eq!(read(&shown.to_string(), Path::new("")), (Ok(shown.clone()), vec![]));
     assert_eq!((routing::secrets::restore(&mut shown, &stored), shown), (vec![], stored));
 }

@@ -41,6 +41,7 @@ fn topics_and_handlers() {
     assert_eq!(alert.node, "alert2");
     assert_eq!(alert.anonymous.as_deref(), Some("main:T:alert2"));
     assert_eq!(alert.named.as_deref(), Some("t"));
+
     let handlers: Vec<(&str, serde_json::Value)> =
         alert.handlers.iter().map(|h: &InlineHandler| (h.kind, h.options.clone().into())).collect();
     assert_eq!(
@@ -67,6 +68,7 @@ fn services() {
         .opsGenie2().teams('t').details().talk().teams().channelURL('http://c').snmpTrap('1.1').data('1.2', 's', 'v')";
     let task = task(script);
     let handlers = task.alerts[0].handlers.iter().map(|h| (h.kind, h.options.clone().into()));
+
     assert_eq!(
         handlers.collect::<Vec<(&str, serde_json::Value)>>(),
         [
@@ -99,10 +101,12 @@ fn global_handlers_are_added_where_a_script_has_none_of_the_kind() {
     config.slack[0].state_changes_only = true;
     config.smtp.enabled = true;
     config.smtp.global = true;
+
     // It is switched off.
     config.teams.global = true;
     let global = handler::global(&config);
     assert_eq!(global, GlobalHandlers { kinds: vec!["slack", "smtp"], state_changes_only: true });
+
     for (script, expected) in [
         ("stream|from()|alert()", "slack smtp"),
         ("stream|from()|alert().slack().channel('#a').tcp('a:1')", "slack tcp smtp"),

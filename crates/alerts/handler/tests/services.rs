@@ -408,10 +408,12 @@ async fn jira_has_one_issue_for_an_alert_until_it_recovers() {
         test_support::http::Response::new(200, &[], body.to_string())
     });
     let mut rig = Rig::with(fast(), services(config(receiver.address)));
+
     for (number, level) in (1..).zip([Level::Warning, Level::Critical, Level::Ok]) {
         rig.submit(number, "e", level, &spec("h", "jira", json!({ "labels": ["on call"] })));
         assert_eq!(rig.delivered(1).await, [number]);
     }
+
     let requests = receiver.requests(8).await;
     let calls =
         requests.iter().map(|one| format!("{} {}", one.method(), &one.target()["/jira/rest/api/2/".len()..]));
@@ -420,6 +422,7 @@ async fn jira_has_one_issue_for_an_alert_until_it_recovers() {
         "POST search, POST issue, POST search, POST issue/OPS-1/comment, POST search, POST issue/OPS-1/comment, \
          GET issue/OPS-1/transitions, POST issue/OPS-1/transitions"
     );
+
     assert!(requests.iter().all(|one| one.header("authorization") == Some("Bearer s3cret")));
     let fields = &requests[1].json()["fields"];
     assert_eq!((&fields["summary"], &fields["labels"][0]), (&json!("e is WARNING <1>"), &json!("on_call")));
@@ -433,8 +436,10 @@ async fn sns_gets_a_signed_publish_call() {
     let mut rig = Rig::with(fast(), services(config(receiver.address)));
     rig.submit(1, "e", Level::Critical, &spec("h", "sns", json!({})));
     assert_eq!(rig.delivered(1).await, [1]);
+
     let request = receiver.requests(1).await.remove(0);
     assert!(request.header("authorization").expect("a signature").contains("/eu-west-1/sns/aws4_request"));
+
     for part in
         ["Action=Publish", "TopicArn=arn%3Aaws%3Asns%3Aeu-west-1%3A1%3Aops", "Value.StringValue=CRITICAL"]
     {
@@ -479,6 +484,7 @@ async fn services_that_refuse_with_a_good_status() {
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         let options = if workspace.is_empty() { json!({}) } else { json!({ "workspace": workspace }) };
         rig.submit(1, "e", Level::Critical, &spec("h", kind, options));
+
         match (rig.report().await, again) {
             (Report::Failed { .. }, true) => assert_eq!(rig.delivered(1).await, [1]),
             (Report::Dropped { reason: DropReason::Refused, .. }, false) => {}
@@ -506,6 +512,7 @@ async fn services_that_are_switched_off() {
     for (number, kind) in (1..).zip(known) {
         let spec = spec(kind.name, kind.name, json!({}));
         assert_eq!(rig.deliverer.check(&spec), Ok(()), "{}: its task must run", kind.name);
+
         rig.submit(number, "e", Level::Critical, &spec);
         let Report::Dropped { reason: DropReason::RefusedFinally, error, .. } = rig.report().await else {
             panic!("{} cannot arrive", kind.name)
@@ -516,6 +523,7 @@ async fn services_that_are_switched_off() {
         );
         assert_eq!(error, expected);
     }
+
     let error = rig.deliverer.check(&spec("t", "telegram", json!({ "parse-mode": "BBCode" })));
     assert!(error.expect_err("unknown").to_string().starts_with("parseMode BBCode is not valid"));
 }
@@ -527,12 +535,14 @@ async fn services_are_tested() {
     let rig = Rig::with(fast(), services(config(receiver.address)));
     let tests = rig.deliverer.service_tests();
     assert!(tests.is_sorted_by_key(|test| test.name));
+
     let mut count = 0;
     for test in tests {
         if test.name == "httppost" {
             // Its URL is a port of this machine, where somebody may listen.
             continue;
         }
+
         let result = rig.deliverer.test_service(test.name, &test.options).await.expect("it is in the list");
         if ["kafka", "mqtt", "smtp", "sensu", "snmptrap"].contains(&test.name) {
             let why = result.expect_err("it is switched off");
@@ -541,14 +551,17 @@ async fn services_are_tested() {
             assert!(why.starts_with(expected), "{}: {why}", test.name);
             continue;
         }
+
         // It searches for the issue first.
         count += if test.name == "jira" { 2 } else { 1 };
         assert_eq!(result, Ok(()), "{}", test.name);
         assert_eq!(receiver.requests(count).await.len(), count, "{}", test.name);
     }
+
     let options = json!({ "Channel": "#x", "message": "hello", "level": "warning" });
     let options: &Map<String, Value> = options.as_object().expect("an object");
     assert_eq!(rig.deliverer.test_service("slack", options).await, Some(Ok(())));
+
     let request = receiver.requests(count + 1).await.remove(count);
     let judge = Judge::new(&request, Level::Warning);
     judge.is("/channel", &json!("#x")).is("/attachments/0/color", &json!("warning"));
@@ -565,6 +578,7 @@ async fn tests_and_their_errors_show_no_secrets() {
         assert!(!shown.contains("s3cret"), "{}: {shown}", test.name);
         assert!(test.name != "bigpanda" || test.options["app_key"] == "(hidden)", "{shown}");
     }
+
     let options = json!({ "url": "http://me:s3cret@127.0.0.1:1/s3cret?token=s3cret" });
     let options: &Map<String, Value> = options.as_object().expect("an object");
     let result = rig.deliverer.test_service("httppost", options).await.expect("it is in the list");
@@ -581,12 +595,14 @@ async fn sensu_gets_a_check_result() {
     let mut rig = Rig::with(fast(), services(Config { sensu, ..Config::default() }));
     let options = json!({ "handlers": ["mail"], "metadata": { "ttl": 60, "name": "ignored" } });
     rig.submit(1, "cpu:host=a", Level::Warning, &spec("s", "sensu", options));
+
     let (stream, _) = timeout(LIMIT, listener.accept()).await.expect("in time").expect("a connection");
     let mut stream = BufReader::new(stream);
     let mut line = String::new();
     stream.read_line(&mut line).await.expect("a line");
     stream.write_all(b"ok").await.expect("it is sent");
     assert_eq!(rig.delivered(1).await, [1]);
+
     let result: Value = serde_json::from_str(&line).expect("JSON");
     let expected = json!({
         "name": "cpu_host_a", "source": "Kapacitor", "output": "cpu:host=a is WARNING <1>", "status": 1,
@@ -602,6 +618,7 @@ async fn sensu_gets_a_result_once_if_it_closes_without_a_response() {
     let sensu = t::Sensu { enabled: true, addr, ..t::Sensu::default() };
     let mut rig = Rig::with(fast(), services(Config { sensu, ..Config::default() }));
     rig.submit(1, "e", Level::Warning, &spec("s", "sensu", json!({})));
+
     let (stream, _) = timeout(LIMIT, listener.accept()).await.expect("in time").expect("a connection");
     BufReader::new(stream).read_line(&mut String::new()).await.expect("a line");
     tokio::select! {
@@ -616,16 +633,19 @@ async fn traps_are_understood() {
     if !has_program("snmptrapd", "sh", &["-c", "command -v snmptrapd"]) {
         return;
     }
+
     let addr = format!("127.0.0.1:{}", free_port());
     // Without names for OIDs, and with the version, the community and the data of each trap.
     let arguments = "-f -Lo -C -On -m '' --disableAuthorization=yes -F '%P: %v\\n'";
     let start = format!("PATH=$PATH:/usr/sbin:/sbin; exec snmptrapd {arguments} udp:{addr}");
     let mut receiver = Peer::start("sh", &["-c", &start]);
     while !receiver.line().await.starts_with("NET-SNMP version") {}
+
     let snmptrap = t::Snmptrap { enabled: true, addr, community: "ops".into(), ..t::Snmptrap::default() };
     let mut rig = Rig::with(fast(), services(Config { snmptrap, ..Config::default() }));
     let data = |oid: &str, kind: &str, value: &str| json!({ "oid": oid, "type": kind, "value": value });
     let long = "x".repeat(300);
+
     let data = json!([
         data("1.3.6.1.4.1.8072.1", "s", "{{ .Level }}"),
         data("1.3.6.1.4.1.8072.4294967295", "i", "-70000"),
@@ -637,6 +657,7 @@ async fn traps_are_understood() {
     let options = json!({ "trap-oid": "1.3.6.1.4.1.8072.9", "data-list": data });
     rig.submit(1, "e", Level::Critical, &spec("t", "snmptrap", options));
     assert_eq!(rig.delivered(1).await, [1]);
+
     let trap = receiver.line().await;
     let expected = [
         "TRAP2, SNMP v2c, community ops: .1.3.6.1.2.1.1.3.0 = Timeticks: (1000) 0:00:10.00",

@@ -17,6 +17,7 @@ pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
         return integration(alerting, name, id)
             .map_or_else(|| name.to_owned(), |kind| format!("{name} ({kind})"));
     }
+
     let place = Task::of_topic(topic).map_or_else(|| format!("on {topic}"), |task| format!("in task {task}"));
     let Some(handler) = alerting.handler(topic, id) else { return format!("{id} {place}") };
     let kind = &handler.spec.kind;

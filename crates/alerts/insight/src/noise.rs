@@ -53,14 +53,17 @@ impl Counts {
                 firing.iter().filter(|one| one.is_notified && period.contains(&one.time)).count() as u64;
             let pause = recovered.replace(last.time).map(|time| first.time.saturating_sub(time));
             counts.notifications += notified;
+
             if first.from != Level::Ok || !period.contains(&first.time) {
                 continue;
             }
+
             counts.firings += 1;
             counts.flapping += u64::from(pause.is_some_and(|pause| pause <= FLAP_MAX));
             if last.to != Level::Ok {
                 continue;
             }
+
             let length = last.time.saturating_sub(first.time);
             counts.brief += u64::from(length <= BRIEF_MAX && !firing.iter().any(|one| one.is_acknowledged));
             for (saved, extension) in counts.savings.iter_mut().zip(EXTENSIONS) {
@@ -117,6 +120,7 @@ fn transition(alerting: &Alerting, number: u64, change: &Change) -> Transition {
     let is_lost = |(topic, handler): &(Name, Name)| {
         lost.iter().any(|one| (&one.topic, &one.handler) == (topic, handler))
     };
+
     Transition {
         time: change.time,
         from: change.previous_level,
@@ -143,6 +147,7 @@ pub fn noise(
         let transitions = by_alert.entry((crate::names::rule(&labels), &change.id)).or_default();
         transitions.push(transition(alerting, *number, change));
     }
+
     let mut rules = Ranking::new();
     let mut alerts = Ranking::new();
     let mut truncated = Vec::new();
@@ -154,6 +159,7 @@ pub fn noise(
             truncated.push(id.to_owned());
         }
     }
+
     let oldest = changes.last().filter(|_| changes.len() >= CHANGES_MAX).map(|(_, change)| change.time);
     let mut notes = Vec::new();
     if let Some(first) = truncated.first() {
@@ -163,6 +169,7 @@ pub fn noise(
             "The history has only the last {CHANGES_OF_ALERT_MAX} changes of {first}{others}, so their counts are too low."
         ));
     }
+
     NoiseReport {
         start: timestamp(oldest.unwrap_or(Time::MIN).clamp(period.start, period.end.max(period.start))),
         stop: timestamp(period.end),
@@ -200,8 +207,10 @@ mod tests {
             (110, Warning),
         ]);
         all[5].is_acknowledged = true;
+
         let whole = Counts { notifications: 8, firings: 4, flapping: 2, brief: 1, savings: [4, 7, 7] };
         assert_eq!(Counts::of(&all, &(0..200 * MINUTE)), whole);
+
         let part = Counts { notifications: 4, firings: 1, flapping: 0, brief: 0, savings: [2, 2, 2] };
         assert_eq!(Counts::of(&all, &(21 * MINUTE..105 * MINUTE)), part);
     }

@@ -71,6 +71,7 @@ pub fn tag_matchers(texts: &[String]) -> Result<Vec<(String, Matcher)>, TaskErro
     if texts.len() > MATCHERS_MAX {
         return Err(TaskError::Invalid(format!("give at most {MATCHERS_MAX} matchers")));
     }
+
     let parse = |text: &String| {
         let matcher = Matcher::parse(text).map_err(TaskError::invalid)?;
         let name = matcher.parts().0.into_owned();
@@ -96,19 +97,23 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
         purpose: Purpose::Explain,
         limit: GROUPS_MAX,
     };
+
     let (view, mut summary, freed) =
         tokio::join!(engine.task(id), crate::summary(engine, &request), engine.series_freed_at());
     let view = view.ok_or(TaskError::NoTask)?;
+
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
     if let Some(task) = view.running.as_deref().filter(|_| view.executing()) {
         // A member that has not applied an edit yet may report another script's nodes.
         summary.groups.retain(|one| {
             task.graph.nodes.get(one.node).is_some_and(|node| node.downcast::<Alert>().is_some())
         });
+
         let tags = summary.groups.first().map(|one| one.group.tags.clone());
         summary.groups.retain(|one| Some(&one.group.tags) == tags.as_ref());
         let since = summary.since.or(view.task.last_enabled).unwrap_or(now).clamp(now - SPAN, now);
         let gaps = crate::gaps(engine, &summary);
+
         let mut case = Case {
             view: &view,
             task,
@@ -120,6 +125,7 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
             since,
             arrivals_since: since.max(freed),
         };
+
         why.since = timestamp(since);
         why.notes = [gaps, engine.diagnose_sources(&view).await].concat();
         match before_shared_group(&case) {
@@ -129,6 +135,7 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
     } else {
         why.steps = vec![not_running(&view)];
     }
+
     why.stop = why.steps.iter().find_map(|step| step.stop.clone());
     Ok(why)
 }
@@ -151,6 +158,7 @@ fn notes(case: &Case<'_>) -> Vec<String> {
             "{groups} groups match, and this one came closest to firing. Add a matcher to follow another."
         ));
     }
+
     if !ungrouped.is_empty() {
         notes.push(format!(
             "The alert is not grouped by {}, so other series share this group.",
@@ -171,12 +179,14 @@ fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut 
     why.notes.splice(..0, notes(case));
     let tags = case.group().into_iter().flat_map(|one| one.group.tags.iter());
     why.group = tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+
     let count = case.summary.groups.len();
     for _ in 0..count.max(1) {
         if let Some(group) = case.group().filter(|_| count > 1) {
             let condition = condition::of_node(&case.task.graph.nodes[group.node]);
             why.steps.push(step(Stage::Task, None, format!("The alert with the condition {condition}:")));
         }
+
         let (steps, alert) = follow(case, alerting, now);
         why.steps.extend(steps);
         if why.alert.is_empty() {
@@ -194,16 +204,19 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
     else {
         return stopped(step(Stage::Task, Some(Stop::NoReceiver), "The script has no alert node."));
     };
+
     let records = Records::find(case, alerting, now);
     if let Some(firing) = records.firing() {
         return (records.steps(&firing), firing.id().to_owned());
     }
+
     if case.at < case.since {
         let text = |time: &str| {
             format!("The history shows no alert at that time, and other records begin at {time}.")
         };
         return stopped(timed_step(Stage::Task, Some(Stop::Unknown), case.since, text));
     }
+
     let Some(group) = case.group().filter(|one| one.state != State::NoData) else {
         if case.group().is_none() && !case.is_complete {
             return stopped(step(
@@ -214,6 +227,7 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
         }
         return stopped(input::stop(case, alert));
     };
+
     let mut steps = vec![step(Stage::Input, None, "Its points reach the alert.")];
     match records.nearby().filter(|firing| !condition::was_pending_after(case, group, firing.time())) {
         Some(firing) => {

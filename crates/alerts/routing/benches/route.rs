@@ -18,6 +18,7 @@ fn route(criterion: &mut Criterion) {
             json!({ "route": { "receiver": "r", "routes": all }, "receivers": [{ "name": "r" }] }),
         );
         assert_eq!(problems, routing::Findings::default());
+
         let team = format!("t{}", teams - 1);
         let labels =
             [("alertname", "Down"), ("env", "prod"), ("service", "api8-eu"), ("severity", "critical")];

@@ -47,6 +47,7 @@ impl Interval {
                 .map(|at| at as i32 + 1)
                 .or(text.parse().ok().filter(|n| (1..=12).contains(n)))
         };
+
         let day =
             |text: &str| text.parse::<i32>().ok().filter(|day| (1..=31).contains(&day.saturating_abs()));
         let times = section.sections("times").into_iter().map(|times| minutes(&times));
@@ -58,6 +59,7 @@ impl Interval {
                 TimeZone::get(name).map_err(|_| format!("{name:?} is not a time zone such as Europe/Berlin"))
             }
         });
+
         Interval {
             times: section.value("times").map(|_| times.collect()),
             weekdays: section
@@ -78,6 +80,7 @@ impl Interval {
         let day = |day: &i32| if *day < 0 { i32::from(local.days_in_month()) + day + 1 } else { *day };
         let days =
             self.days.as_ref().map(|days| days.iter().map(|one| day(one.start())..=day(one.end())).collect());
+
         has(&self.times, i32::from(local.hour()) * 60 + i32::from(local.minute()))
             && has(&self.weekdays, local.weekday().to_sunday_zero_offset().into())
             && has(&days, local.day().into())
@@ -109,11 +112,13 @@ fn minutes(times: &Section<'_>) -> RangeInclusive<i32> {
         let minutes = minutes.parse::<u8>().ok().filter(|n| *n < 60)?;
         Some(i32::from(hours) * 60 + i32::from(minutes)).filter(|minute| *minute <= 24 * 60)
     });
+
     if start.is_none() || start >= end {
         times.report(
             &[],
             "start_time must precede end_time, both from 00:00 to 24:00; split a range at midnight",
         );
     }
+
     start.unwrap_or(0)..=end.unwrap_or(0) - 1
 }

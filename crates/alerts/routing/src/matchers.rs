@@ -69,6 +69,7 @@ impl Matchers {
                 section.warn(&[&key, &at.to_string()], why);
             }
         }
+
         for (key, is_pattern) in [("match", false), ("match_re", true)] {
             let pairs = section.section(&format!("{prefix}{key}"));
             for name in pairs.keys() {
@@ -79,6 +80,7 @@ impl Matchers {
                 all.extend(matcher.map_err(|why| pairs.report(&[name], why)));
             }
         }
+
         all.sort_by_cached_key(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
             (matcher.name.clone(), value.to_owned(), is_pattern, negated)
@@ -114,6 +116,7 @@ fn typing_error(matcher: &str) -> Option<String> {
             matcher.trim()
         ));
     }
+
     let value = rest.trim_start_matches(['=', '!', '~']).trim();
     let quotes = value.replace(r"\\", "").replace(r#"\""#, "").matches('"').count();
     let is_enclosed = |quote: char| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
@@ -133,6 +136,7 @@ fn split(text: &str) -> Vec<&str> {
     let text = text.strip_prefix('{').map_or(text, |inner| inner.strip_suffix('}').unwrap_or(inner));
     let mut is_quoted = false;
     let mut is_escaped = false;
+
     let parts = text.split(|c| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

@@ -70,6 +70,7 @@ impl Routes {
             has_interval: &|name| intervals.contains_key(name),
         };
         let root = Route::read_root(&file.section("route"), &known);
+
         let inhibit_rules = file.sections("inhibit_rules").iter().map(Rule::read).collect();
         let severities = Severities::read(&file.section("severities"));
         let urgency = file.parsed("default_urgency", |text| match text {
@@ -77,9 +78,11 @@ impl Routes {
             "level" => Ok(Urgency::Level),
             _ => Err("expected alertmanager or level".to_owned()),
         });
+
         for key in IGNORED.iter() {
             file.ignore(key, "it does not affect notifications");
         }
+
         let mut library = templates::library();
         for template in file.sections("templates") {
             if let Err(error) =
@@ -88,13 +91,16 @@ impl Routes {
                 template.report(&[], error);
             }
         }
+
         let global = file.section("global");
         let resolve_timeout = global.duration("resolve_timeout");
         global.accept_all();
         drop((global, file));
+
         if let Some(sections) = document.as_object_mut() {
             sections.retain(|key, _| !IGNORED.contains(&key.as_str()));
         }
+
         let library = Arc::new(library);
         let routes = Routes {
             document,
@@ -164,6 +170,7 @@ fn integrations(receiver: &Section<'_>) -> Vec<Integration> {
         .filter(|key| key.ends_with("_config"))
         .for_each(|key| _ = receiver.value(&format!("{key}s")));
     receiver.ignore("labels", "the API cannot select receivers by label");
+
     let mut all = Vec::new();
     for (key, kind) in receiver.keys().filter_map(|key| Some((key, key.strip_suffix("_configs")?))) {
         for (at, settings) in receiver.sections(key).into_iter().enumerate() {

@@ -90,11 +90,13 @@ pub fn for_alertmanager(document: &Value) -> Value {
             _ => ALERTMANAGER_HIDDEN.into(),
         };
     });
+
     let receivers = document.get_mut("receivers").and_then(Value::as_array_mut).into_iter().flatten();
     let lists = receivers.filter_map(Value::as_object_mut).flat_map(|receiver| receiver.values_mut());
     for integration in lists.filter_map(Value::as_array_mut).flatten().filter_map(Value::as_object_mut) {
         integration.shift_remove("send_acknowledged");
     }
+
     if let Some(sections) = document.as_object_mut() {
         sections.retain(|key, _| !["severities", "default_urgency", "templates"].contains(&key.as_str()));
     }
@@ -142,14 +144,17 @@ pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
             }
             _ => (stored, path),
         };
+
         rest.iter()
             .try_fold(start, |value, key| value.get(key).or_else(|| value.get(key.parse::<usize>().ok()?)))
     };
+
     let mut missing = Vec::new();
     each_secret(document, |path, value| {
         if *value != hidden_like(value) {
             return;
         }
+
         match find(path) {
             Some(secret) => *value = secret.clone(),
             None => {
@@ -180,6 +185,7 @@ mod tests {
         };
         let stored = [("a", "1"), ("b", "2")];
         let alike = [("a", "1"), ("a", "2")];
+
         assert_eq!(restored(&stored, &["b"]), Some(file(&[("b", "2")])));
         assert_eq!(restored(&stored, &["b", "a"]), Some(file(&[("b", "2"), ("a", "1")])));
         assert_eq!(restored(&stored, &["a", "c"]), Some(file(&[("a", "1"), ("c", "2")])));

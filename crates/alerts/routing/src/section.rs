@@ -221,9 +221,11 @@ pub fn duration(text: &str) -> Option<i64> {
         ("s", 1000),
         ("ms", 1),
     ];
+
     if text == "0" {
         return Some(0);
     }
+
     let mut units = MILLIS.iter();
     let mut rest = text;
     let mut total = None;

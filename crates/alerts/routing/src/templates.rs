@@ -46,6 +46,7 @@ impl Data {
         };
         let alerts: Vec<_> = notification.alerts.iter().map(view).collect();
         let (firing, resolved) = alerts.iter().cloned().partition(|view| view.alert.ends.is_none());
+
         Data {
             receiver: notification.receiver.to_string(),
             status: notification.status(),
@@ -112,6 +113,7 @@ impl Object for Data {
             keyed("CommonAnnotations", "commonAnnotations"),
             keyed("ExternalURL", "externalURL"),
         ];
+
         SHAPE
     }
 }
@@ -164,6 +166,7 @@ impl Object for AlertView {
 
     fn shape(&self) -> &'static [Slot] {
         use Slot::Field;
+
         &[
             Field("Status"),
             Field("Labels"),

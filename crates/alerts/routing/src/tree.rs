@@ -75,6 +75,7 @@ impl Route {
         };
         let mut root = Route::read(section, &defaults, known, 0);
         root.separate_keys(&mut BTreeMap::new());
+
         let Timing { muted_in, active_in, .. } = &root.timing;
         if !root.matchers.0.is_empty() || root.continues || muted_in.len() + active_in.len() > 0 {
             section.report(&[], "the root route cannot have matchers, time intervals or continue");
@@ -90,6 +91,7 @@ impl Route {
                 Err(format!("{name:?} is not defined in {list}"))
             }
         };
+
         let receiver = section.parsed("receiver", |name| match name {
             "" => Ok(parent.receiver.clone()),
             name => defined(name, known.has_receiver, "receivers"),
@@ -97,6 +99,7 @@ impl Route {
         let intervals = |key| {
             section.list(key, |name| defined(name, known.has_interval, "time_intervals")).unwrap_or_default()
         };
+
         let positive = |key| match section.duration(key) {
             Some(0) => {
                 section.report(&[key], "must be above zero");
@@ -104,6 +107,7 @@ impl Route {
             }
             duration => duration,
         };
+
         let matchers = Matchers::read(section, "");
         let mut route = Route {
             receiver: receiver.unwrap_or_else(|| parent.receiver.clone()),
@@ -126,9 +130,11 @@ impl Route {
             indexed: BTreeMap::new(),
             unindexed: Vec::new(),
         };
+
         if route.group_by.iter().flatten().any(|name| name == "...") {
             section.report(&["group_by"], "'...' cannot be combined with other labels");
         }
+
         let names = section.texts("group_by").unwrap_or_default();
         if let Some(name) = names.iter().find(|name| name.contains([',', ' '])) {
             section.warn(
@@ -136,6 +142,7 @@ impl Route {
                 format_args!("{name:?} is taken as one label: write a list such as [a, b]"),
             );
         }
+
         for child in section.sections("routes") {
             if depth == DEPTH_MAX {
                 child.report(&[], format_args!("routes can be nested {DEPTH_MAX} levels deep"));
@@ -144,6 +151,7 @@ impl Route {
             }
             route.children.push(Route::read(&child, &route, known, depth + 1));
         }
+
         route.index_children();
         route
     }
@@ -157,6 +165,7 @@ impl Route {
         if let Some(ordinal @ 1..) = timings.iter().position(|timing| *timing == self.timing) {
             self.key += &format!("/{ordinal}");
         }
+
         for child in self.children.iter_mut() {
             child.separate_keys(seen);
         }
@@ -173,10 +182,12 @@ impl Route {
                 .filter_map(|one| Some((one.name.clone(), owned(one.literals()?))))
                 .collect()
         };
+
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         for one in self.children.iter().flat_map(required) {
             *counts.entry(one).or_default() += 1;
         }
+
         for (at, child) in self.children.iter().enumerate() {
             let Some((name, values)) = required(child).into_iter().min_by_key(|one| counts[one]) else {
                 self.unindexed.push(at);
@@ -202,6 +213,7 @@ impl Route {
         let mut candidates: Vec<usize> = listed.flatten().chain(&self.unindexed).copied().collect();
         candidates.sort_unstable();
         candidates.dedup();
+
         let before = found.len();
         for child in candidates.into_iter().map(|at| &self.children[at]) {
             if child.matchers.matches(labels) {
@@ -211,6 +223,7 @@ impl Route {
                 }
             }
         }
+
         if found.len() == before {
             found.push(self);
         }

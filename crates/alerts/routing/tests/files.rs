@@ -18,6 +18,7 @@ fn an_alert_ends_in_the_first_match_unless_that_continues() {
         { "match": { "team": "db" }, "routes": [{ "matchers": ["{zone!=\"\", x=\"1,2\"}"], "receiver": "b" }] },
         { "match_re": { "team": "d.*" }, "receiver": "b" },
     ] } })));
+
     for (given, expected) in [
         ("", "a"),
         ("team=web", "b"),
@@ -40,6 +41,7 @@ fn all_problems_are_reported_with_their_places() {
     })));
     let mut paths: Vec<String> = problems.iter().map(|problem| problem.path.join(".")).collect();
     paths.sort();
+
     let expected = [
         "route.group_wiat",
         "route.routes.0.matchers.0",
@@ -61,6 +63,7 @@ fn time_intervals_follow_the_local_clock() {
         { "name": "office", "time_intervals": [{ "times": hours, "weekdays": ["monday:friday"], "location": "Europe/Berlin" }] },
         { "name": "closing", "time_intervals": [{ "days_of_month": ["-2:-1"], "months": ["february"], "years": ["2028"] }] },
     ] })));
+
     for (time, expected) in [
         ("2027-01-04T07:59:59Z", ""),
         ("2027-01-04T08:00:00Z", "office"),
@@ -94,10 +97,12 @@ fn hidden_secrets_are_restored_by_the_name_of_their_receiver() {
     let stored = json!({ "global": { "slack_api_url": "http://s3cret" }, "receivers": [receiver("a"), receiver("b")] });
     let mut shown = secrets::hidden(&stored);
     assert!(!shown.to_string().contains("s3cret"), "{shown}");
+
     shown["receivers"].as_array_mut().unwrap().reverse();
     let mut renamed = shown.clone();
     assert_eq!(secrets::restore(&mut shown, &stored), []);
     assert_eq!(shown, json!({ "global": stored["global"], "receivers": [receiver("b"), receiver("a")] }));
+
     renamed["receivers"][0]["name"] = "c".into();
     assert_eq!(secrets::restore(&mut renamed, &stored).len(), 2);
 }

@@ -14,6 +14,7 @@ fn notification() -> Notification {
         (("t".into(), host.into()), alert)
     };
     let alerts = vec![alert("a", None), alert("b", None), alert("c", Some(7_200_000_000_000))];
+
     Notification {
         receiver: "ops".into(),
         key: "{}:{}".into(),

@@ -38,6 +38,7 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
             None => {}
         }
     }
+
     if !shards.is_empty() {
         let (what, advice): (Vec<&str>, Vec<&str>) =
             shards.iter().map(|problem| (&*problem.what, &*problem.advice)).unzip();
@@ -70,12 +71,14 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
         all.iter().map(|(&(topic, handler), health)| ((topic.clone(), handler.clone()), health.lost)),
         now,
     );
+
     let failures = all.into_iter().filter_map(|((topic, handler), health)| {
         let has_dropped = dropped.is_active(&(topic.clone(), handler.clone()), window, now) == Some(true);
         let loss =
             health.loss.filter(|_| has_dropped).map(|why| format!("notifications were dropped: {why}"));
         Some(((&**topic, &**handler), health.retrying.map(str::to_owned).or(loss)?))
     });
+
     let finding = |((topic, handler), why): ((&str, &str), String)| {
         let message = format!("handler {handler} of topic {topic} is failing: {why}");
         let advice =
@@ -113,6 +116,7 @@ fn subscribed(engine: &Engine) -> BTreeMap<Key, Vec<String>> {
     for target in tasks.iter().flat_map(|task| &task.loopbacks) {
         read.remove(&(target.db.clone(), target.rp.clone()));
     }
+
     let mut sources: BTreeMap<Key, Vec<String>> = BTreeMap::new();
     for (name, named) in influxdbs.iter() {
         let Some(settings) = &named.subscriptions else { continue };
@@ -140,6 +144,7 @@ pub async fn subscriptions(
                 .report(member, ingress.into_iter().map(|one| ((one.db.into(), one.rp.into()), one.points)));
         }
     }
+
     received.update(sources.keys().map(|key| (key.clone(), by_member.sum(key))), now);
     let silent = sources.iter().filter_map(|(key @ (db, rp), influxdbs)| {
         let finding = Finding::new(
@@ -150,6 +155,7 @@ pub async fn subscriptions(
             "check that points are written to InfluxDB, and that it reaches the destinations in SHOW SUBSCRIPTIONS; \
              if this database does not come from InfluxDB, list it in [influxdb.excluded-subscriptions]",
         );
+
         // After a restart or a failover, only a point resolves the alert.
         let is_active = received.is_active(key, window, now).unwrap_or(!firing.contains_key(&finding.id));
         (!is_active).then_some(finding)
@@ -168,6 +174,7 @@ pub fn series(
     let unread = engine.stats().unread.into_iter().filter(|(_, reason, _)| *reason == Reason::TooManySeries);
     let points: Vec<(Key, u64)> = unread.map(|(db, _, points)| ((db, "".into()), points)).collect();
     refused.update(points.clone(), now);
+
     let active = points.iter().filter(|(key, _)| refused.is_active(key, window, now) == Some(true));
     let finding = |((db, _), _): &(Key, u64)| {
         let finding = Finding::new(
@@ -195,6 +202,7 @@ mod tests {
             status,
             ..MemberView::default()
         };
+
         let members = [("a", MemberStatus::Alive), ("b", MemberStatus::Down), ("c", MemberStatus::Left)];
         let group = GroupView { voters: ["a", "b", "c"].map(str::to_owned).into(), ..GroupView::default() };
         let mut status = ClusterStatus {
@@ -206,6 +214,7 @@ mod tests {
             ..ClusterStatus::default()
         };
         status.details.lost_shards.insert(2);
+
         let findings = cluster(&status.concluded().problems);
         let found: Vec<(&str, Level)> =
             findings.iter().map(|finding| (&*finding.id, finding.level)).collect();
@@ -215,6 +224,7 @@ mod tests {
             ("shards-unavailable", Level::Critical),
         ];
         assert_eq!(found, expected);
+
         let message = &findings[2].message;
         assert!(
             message.contains("shard 2 is lost") && message.contains("shards 0 and 1 without a leader"),

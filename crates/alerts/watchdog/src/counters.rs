@@ -90,6 +90,7 @@ mod tests {
         let window = Duration::from_secs(10);
         let old: Key = ("a".into(), "".into());
         let new: Key = ("b".into(), "".into());
+
         let mut counters = Counters::default();
         // The second, the values of both counters, and whether each is active.
         for (second, values, expected) in [

@@ -34,6 +34,7 @@ impl Heartbeat {
                 true => self.send().await,
                 false => Err("this server accepts no writes; see /health".to_owned()),
             };
+
             if let Err(why) = result {
                 tracing::warn!(why, "no heartbeat was sent");
                 ticks.reset_after(RETRY_DELAY.min(self.interval));

@@ -67,6 +67,7 @@ impl View {
         let is_alive = |name: &str| {
             catalog.member_named(name).is_some_and(|member| member.status == MemberStatus::Alive)
         };
+
         let firing = topic.events(Level::Info).filter_map(|state| {
             let tags = topic.tags(&state.id)?;
             Kind::of(&state.id, tags)?;
@@ -76,6 +77,7 @@ impl View {
             };
             Some((state.id.clone(), Firing { state: (**state).clone(), tags: tags.clone(), is_checked_here }))
         });
+
         let has_handlers = !topic.handlers().is_empty();
         Some(View { me: me.to_owned(), is_owner, has_handlers, firing: firing.collect() })
     }
@@ -110,6 +112,7 @@ impl Monitor {
             self.cluster = None;
             return findings;
         }
+
         let ClusterCounters { dropped_deliveries, received_points } = self.cluster.get_or_insert_default();
         findings.extend(checks::receivers(&engine.catalog(), dropped_deliveries, window, now));
         findings.extend(checks::cluster(&engine.cluster_status().await.problems));
@@ -130,12 +133,15 @@ async fn publish(engine: &Engine, mut events: Vec<Event>) {
         events.retain(|event| level(&event.state.id).unwrap_or_default() == event.previous_level);
         catalog.next_identity()
     };
+
     if events.is_empty() {
         return;
     }
+
     let identified =
         |(event, sequence)| Arc::new(Event { identity: Identity { sequence, ..first }, ..event });
     let events = events.into_iter().zip(first.sequence..).map(identified).collect();
+
     let limits = engine.host.replicated.outbox_limits();
     if let Err(error) = engine.propose(Command::PublishEvents { events, now: wall(), limits }).await {
         tracing::warn!(%error, topic = BUILT_IN, "cannot publish alerts about Farad itself; retrying");

@@ -42,13 +42,16 @@ impl Transitions {
             message: format!("Farad: {id} is resolved"),
             advice: String::new(),
         });
+
         // A finding replaces the resolution of its alert.
         let mut wanted: BTreeMap<String, Finding> = BTreeMap::new();
         wanted.extend(resolved.chain(findings).map(|finding| (finding.id.clone(), finding)));
+
         let current = |id: &str| firing.get(id).map(|alert| &alert.state);
         let level = |id: &str| current(id).map_or(Level::Ok, |state| state.level);
         wanted.retain(|id, finding| finding.level != level(id));
         self.0 = wanted.keys().map(|id| (id.clone(), self.0.get(id).copied().unwrap_or(now))).collect();
+
         let due = wanted.into_values().filter(|finding| now.duration_since(self.0[&finding.id]) >= delay);
         let event = |Finding { id, tags, level: new_level, message, advice }| {
             let previous_level = level(&id);
@@ -145,6 +148,7 @@ mod tests {
         };
         assert_eq!(check(&firing, Duration::ZERO).len(), 0);
         assert_eq!(check(&firing, DELAY).len(), EVENTS_MAX);
+
         for event in check(&firing, DELAY).iter() {
             fire(&mut firing, event, true);
         }

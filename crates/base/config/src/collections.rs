@@ -15,6 +15,7 @@ fn read_texts(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<V
         walk.wrong_type(value.span(), "a list of strings", value.get_ref());
         return None;
     };
+
     let mut texts = Vec::new();
     for item in items.iter() {
         match item.get_ref().as_str() {
@@ -59,9 +60,11 @@ impl Setting for Vec<String> {
         {
             *self = split_at_commas(&all);
         }
+
         for (index, text) in self.iter_mut().enumerate() {
             text.override_from(&format!("{name}_{index}"), field, walk);
         }
+
         // Kapacitor can only change elements that the file has.
         while let Some(text) = walk.take(&format!("{name}_{}", self.len())) {
             self.push(text);
@@ -196,6 +199,7 @@ impl<T: Table + Setting> Setting for Vec<T> {
             if let [only] = self.as_mut_slice() {
                 only.override_from(name, field, walk);
             }
+
             self[index].override_from(&format!("{name}_{index}"), field, walk);
             if is_new && walk.used() == used {
                 self.pop();

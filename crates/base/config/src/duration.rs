@@ -29,6 +29,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     if text.starts_with('-') {
         return Err("a duration must not be negative");
     }
+
     let mut rest = text.strip_prefix('+').unwrap_or(text);
     if rest == "0" {
         return Ok(Duration::ZERO);
@@ -36,15 +37,18 @@ pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     if rest.is_empty() {
         return Err("the duration is empty");
     }
+
     let mut total: u128 = 0;
     while !rest.is_empty() {
         let (nanos, after) = parse_part(rest)?;
         total = total.checked_add(nanos).ok_or("the duration is too long")?;
         rest = after;
     }
+
     if total > NANOS_MAX {
         return Err("the duration is too long");
     }
+
     let seconds = u64::try_from(total / 1_000_000_000).map_err(|_| "the duration is too long")?;
     Ok(Duration::new(seconds, (total % 1_000_000_000) as u32))
 }
@@ -56,9 +60,11 @@ fn parse_part(text: &str) -> Result<(u128, &str), &'static str> {
         Some(after) => split_digits(after),
         None => ("", rest),
     };
+
     if whole.is_empty() && fraction.is_empty() {
         return Err("a duration is a number with a unit, such as 10s or 1h30m");
     }
+
     let (unit, rest) = UNITS
         .iter()
         .find_map(|(name, nanos)| rest.strip_prefix(name).map(|after| (*nanos, after)))
@@ -67,6 +73,7 @@ fn parse_part(text: &str) -> Result<(u128, &str), &'static str> {
             Some(' ') => "write the unit directly after the number, as in 10s",
             Some(_) => "the unit must be ns, us, ms, s, m, h, d or w",
         })?;
+
     let whole: u128 =
         if whole.is_empty() { 0 } else { whole.parse().map_err(|_| "the duration is too long")? };
     let nanos = whole.checked_mul(unit).ok_or("the duration is too long")?;
@@ -118,6 +125,7 @@ mod tests {
             ("1w1.5d", 734_400_000_000_000, "204h0m0s"),
             ("36h1.001s", 129_601_001_000_000, "36h0m1.001s"),
         ];
+
         for (text, nanos, written) in cases {
             let duration = parse_duration(text).unwrap();
             assert_eq!(duration.as_nanos(), nanos, "{text}");

@@ -77,6 +77,7 @@ pub(crate) fn apply_environment(
         problems: Vec::new(),
     };
     walk.table(root, PREFIX);
+
     let warnings = walk.unused();
     (walk.problems, warnings)
 }
@@ -163,6 +164,7 @@ impl EnvWalk<'_> {
         if !why.is_empty() {
             message.push_str(&format!(": {why}"));
         }
+
         self.problems.push(Problem {
             origin: Origin::Variable(name.to_owned()),
             key: self.path.clone(),

@@ -32,9 +32,11 @@ pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<
             walk.problem(span, format!("not valid TOML: {}", error.message()), help);
         }
     }
+
     if walk.problems.is_empty() {
         walk.table(root, parsed.get_ref());
     }
+
     // The parser returns keys in the order of their names, but people read from the top.
     let line = |problem: &Problem| match problem.origin {
         Origin::Line(line) => line,
@@ -66,11 +68,13 @@ impl FileWalk<'_> {
                 self.unknown_key(table, name, key.span());
                 continue;
             };
+
             if let Some(other) = seen[index] {
                 let message = format!("{} is set twice, as {other} and as {name}", self.dotted(name));
                 self.problem(key.span(), message, Some("keep one of them".to_owned()));
                 continue;
             }
+
             seen[index] = Some(name);
             self.inside(fields[index].key, |walk| {
                 table.settings_mut()[index].read(value, &fields[index], walk);
@@ -116,6 +120,7 @@ impl FileWalk<'_> {
             self.warnings.push(Problem { origin, key, message, help });
             return;
         }
+
         let help = nearest(name, table.fields().iter().map(|field| field.key))
             .map(|candidate| format!("did you mean {candidate}?"));
         let message = format!("unknown key {key}");
@@ -166,12 +171,14 @@ fn missing_quotes(text: &str, offset: usize) -> Option<String> {
     let before = text.get(..offset)?;
     let line = text[before.rfind('\n').map_or(0, |at| at + 1)..].lines().next()?;
     let (key, value) = line.split_once('=')?;
+
     // The mistake may be another one: a key that is there twice, or `True`.
     let (_, errors) = DeTable::parse_recoverable(line);
     let flag = ["true", "false"].iter().any(|word| value.trim().eq_ignore_ascii_case(word));
     if errors.is_empty() || flag {
         return None;
     }
+
     let bare = value.trim_start().starts_with(|first: char| first.is_alphanumeric() || "/:.".contains(first));
     bare.then(|| format!("a string needs quotes: {} = \"…\"", key.trim()))
 }

@@ -70,6 +70,7 @@ impl File {
             _ => return None,
         };
         let counts = !name.starts_with('.') && !name.contains('/') && formats.contains(&format);
+
         let kind = if format == Format::Flux { Kind::Flux } else { *kind };
         let path = path.to_owned();
         let stem = stem.to_owned();
@@ -128,6 +129,7 @@ pub fn read(root: &Path) -> Result<Contents, String> {
             Err(error) => contents.unreadable.push((folder.to_owned(), error.to_string())),
         }
     }
+
     if missing == FOLDERS.len() {
         return Err("it has none of the folders templates, tasks and handlers".to_owned());
     }
@@ -164,6 +166,7 @@ fn why_ignored(root: &Path, path: &str) -> Option<&'static str> {
             .any(|path| is_script(&path) || is_handler(&path))
             .then_some("subdirectories are not loaded: move its files up one level");
     }
+
     match path.rsplit_once('.')? {
         (before, "txt") if File::new(before, String::new()).is_some() => {
             Some("it is not loaded: remove .txt from its name")
@@ -202,11 +205,13 @@ mod tests {
         ] {
             fs::write(data.join(name), text).expect("written");
         }
+
         std::os::unix::fs::symlink("..2026_01_01", dir.path().join("..data")).expect("linked");
         std::os::unix::fs::symlink("..data/tasks", dir.path().join("tasks")).expect("linked");
         let contents = read(dir.path()).expect("it is read");
         let files: Vec<_> = contents.files.iter().map(|file| (&*file.stem, &*file.text)).collect();
         assert_eq!(files, [("CPU", "stream\n"), ("load_test", "template-id: load\n")]);
+
         let why = "it is not loaded: remove .txt from its name";
         assert_eq!(contents.ignored, [("tasks/disk.tick.txt".to_owned(), why.to_owned())]);
     }
@@ -233,8 +238,10 @@ mod tests {
             fs::create_dir_all(path.parent().expect("a folder")).expect("made");
             fs::write(path, text).expect("written");
         };
+
         let error = read(dir.path()).err().expect("an empty directory is refused");
         assert_eq!(error, "it has none of the folders templates, tasks and handlers");
+
         for path in [
             "tasks/b.tick",
             "tasks/a.yml",
@@ -251,9 +258,11 @@ mod tests {
         ] {
             write(path, b"x");
         }
+
         write("tasks/latin.tick", b"\xff");
         std::os::unix::fs::symlink("b.tick", dir.path().join("tasks/link.tick")).expect("linked");
         std::os::unix::fs::symlink("nowhere", dir.path().join("tasks/broken.tick")).expect("linked");
+
         let contents = read(dir.path()).expect("it is read");
         let paths: Vec<&str> = contents.files.iter().map(|file| file.path.as_str()).collect();
         assert_eq!(
@@ -267,14 +276,18 @@ mod tests {
                 "handlers/h.json"
             ]
         );
+
         assert_eq!(contents.files[3].kind, Kind::Flux);
         let unreadable: Vec<&str> = contents.unreadable.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(unreadable, ["tasks/broken.tick", "tasks/latin.tick"]);
+
         let ignored: Vec<&str> = contents.ignored.iter().map(|(path, _)| path.as_str()).collect();
         assert_eq!(ignored, ["templates/d.flux", "tasks/below", "handlers/h.tick"]);
+
         for (path, gone) in [("tasks/b.tick", false), ("tasks/latin.tick", false), ("tasks/c.tick", true)] {
             assert_eq!(contents.is_gone(path), gone, "{path}");
         }
+
         let contents =
             Contents { unreadable: vec![("tasks".to_owned(), String::new())], ..Contents::default() };
         assert!(!contents.is_gone("tasks/c.tick") && contents.is_gone("handlers/h.json"));

@@ -92,6 +92,7 @@ impl Overrides {
         let add = change.add.unwrap_or_default();
         let remove = change.remove.unwrap_or_default();
         let changes_options = !set.is_empty() || !delete.is_empty();
+
         let changes_list = !add.is_empty() || !remove.is_empty();
         match element {
             _ if section.is_empty() => invalid("must provide section name"),
@@ -134,21 +135,26 @@ impl Overrides {
                 ));
             }
         }
+
         if add.is_empty() {
             return Ok(());
         }
+
         let Some(key) = field.element_key else {
             return Err(format!("section {} is not a list, cannot add new element", quoted(section)));
         };
         let name = add.get(key).ok_or_else(|| format!("missing key {} in \"add\" map", quoted(key)))?;
         let name =
             name.as_str().ok_or_else(|| format!("expected {} key to be a string", quoted(key)))?.to_owned();
+
         if names.contains(&name) || elements.get(&name).is_some_and(|element| element.added) {
             return Err(format!("section {} has duplicate elements: {}", quoted(section), quoted(&name)));
         }
+
         for value in add.values_mut() {
             url_password::restore(value, Value::Null)?;
         }
+
         elements.insert(name, Override { added: true, options: add });
         Ok(())
     }
@@ -165,16 +171,19 @@ impl Overrides {
         if let Ok(shown) = config.with(self) {
             restore_hidden(&mut set, &shown, section, name)?;
         }
+
         let elements = self.0.entry(section.to_owned()).or_default();
         if !names.iter().any(|known| known == name) && !elements.contains_key(name) {
             return Err(format!("section {section} has no element {}", quoted(name)));
         }
+
         let is_key = |option: &str| field.element_key == Some(option);
         if let Some(key) = field.element_key
             && set.remove(key).is_some_and(|given| given != name)
         {
             return Err(format!("cannot override element key {key}"));
         }
+
         let element = elements.entry(name.to_owned()).or_default();
         element.options.extend(set);
         element.options.retain(|option, _| is_key(option) || !delete.contains(option));
@@ -209,6 +218,7 @@ impl Config {
                     .map_err(|why| format!("failed to override configuration {}/{name}: {why}", field.key))?;
             }
         }
+
         config.fill();
         Ok(config)
     }
@@ -257,6 +267,7 @@ impl Override {
         if found.is_none() && self.added {
             setting.add_preset_table();
         }
+
         let mut tables = setting.tables_mut();
         let table = match found {
             Some(at) => tables.swap_remove(at),
@@ -266,9 +277,11 @@ impl Override {
         let fields = table.fields();
         let is_unknown = |option: &&str| fields.iter().all(|field| field.option() != *option);
         let unknown: Vec<&str> = self.options.keys().map(String::as_str).filter(is_unknown).collect();
+
         if !unknown.is_empty() {
             return Err(format!("unknown options [{}] in section {}", unknown.join(" "), section.key));
         }
+
         for (field, setting) in fields.iter().zip(table.settings_mut()) {
             if let Some(value) = self.options.get(field.option()) {
                 set(setting, field, value)
@@ -302,6 +315,7 @@ impl Shown {
             !(field.own && field.redacted && texts(setting.shape()).is_empty())
         };
         let settings = || table.fields().iter().zip(table.settings()).filter(listed);
+
         let option = |(field, setting): (&Field, &dyn Setting)| {
             let mut value = match (field.redacted, setting.shape()) {
                 (true, Shape::Map(entries)) if !entries.is_empty() => {
@@ -310,11 +324,13 @@ impl Shown {
                 (false, shape) | (true, shape @ Shape::Map(_)) => json(shape),
                 (true, shape) => Value::Bool(!texts(shape).is_empty()),
             };
+
             for text in url_password::texts(&mut value) {
                 *text = url_password::redacted(text);
             }
             (field.option(), value)
         };
+
         Shown {
             name: name_of(section, table),
             options: settings().map(option).collect(),
@@ -333,6 +349,7 @@ fn restore_hidden(options: &mut Options, shown: &Config, section: &str, name: &s
     let Some(table) = tables(setting.shape()).into_iter().find(|table| name_of(field, *table) == name) else {
         return Ok(());
     };
+
     for (field, setting) in table.fields().iter().zip(table.settings()) {
         let Some(given) = options.get_mut(field.option()) else { continue };
         if let (Shape::Map(secrets), Value::Object(given)) = (setting.shape(), &mut *given) {

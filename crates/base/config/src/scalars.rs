@@ -48,6 +48,7 @@ impl<P: Plain> Setting for P {
             }),
             _ => None,
         };
+
         match P::from_toml(with_unit.as_ref().unwrap_or(value.get_ref())) {
             Ok(Some(read)) => *self = read,
             Ok(None) => {}
@@ -249,6 +250,7 @@ impl Setting for Option<i64> {
             *self = None;
             return;
         }
+
         let mut number = self.unwrap_or_default();
         let known = walk.problems.len();
         number.read(value, field, walk);
@@ -283,6 +285,7 @@ fn parse_integer(text: &str) -> Option<i64> {
         None => ("", text.strip_prefix('+').unwrap_or(text)),
     };
     let lower = digits.to_ascii_lowercase();
+
     let (radix, digits) = match lower.as_bytes() {
         [b'0', b'x', ..] => (16, lower.get(2..)?),
         [b'0', b'o', ..] => (8, lower.get(2..)?),
@@ -290,6 +293,7 @@ fn parse_integer(text: &str) -> Option<i64> {
         [b'0', _, ..] => (8, lower.get(1..)?),
         _ => (10, lower.as_str()),
     };
+
     if digits.starts_with(['-', '+']) {
         return None;
     }

@@ -70,6 +70,7 @@ impl<'a> Search<'a> {
         if let Some(path) = self.env.get("KAPACITOR_CONFIG_PATH") {
             return (path != NO_FILE).then(|| PathBuf::from(path));
         }
+
         let at_home = self.home.map(|home| home.join(".kapacitor/kapacitor.conf"));
         at_home
             .into_iter()
@@ -88,10 +89,12 @@ impl Config {
             Some(path) => read_text(path)?,
             None => String::new(),
         };
+
         let mut config = Config::default();
         if source.is_none() || search.paths_at_home {
             config.put_paths_under(search.home);
         }
+
         match config.complete(&text, search.env, search.flags) {
             Ok((config, warnings)) => Ok(Loaded { config, source, warnings }),
             Err(problems) => Err(Error::Invalid { path: source, problems }),
@@ -115,14 +118,17 @@ impl Config {
         let (more, unused) = apply_environment(&mut self, env);
         problems.extend(more);
         warnings.extend(unused);
+
         // Checks on values that could not be read would only repeat what is known.
         if !problems.is_empty() {
             return Err(problems);
         }
+
         self.apply_flags(flags);
         self.drop_blank_tables();
         self.fill();
         warnings.extend(self.resolve_meta_node(text, env));
+
         let findings = validate(&self);
         let help = Some("the section is disabled; fix this before you enable it".to_owned());
         warnings.extend(
@@ -137,12 +143,14 @@ impl Config {
         if self.auth.enabled || self.auth.meta_addr.is_empty() || !self.http.auth_enabled {
             return None;
         }
+
         // Only an explicit value changes the opposite default.
         let mut opposite = Config::default();
         opposite.auth.enabled = true;
         read_file(&mut opposite, text);
         apply_environment(&mut opposite, env);
         self.auth.enabled = opposite.auth.enabled;
+
         (!self.auth.enabled).then(|| Problem {
             origin: Origin::Check,
             key: "auth.meta-addr".to_owned(),
@@ -160,6 +168,7 @@ impl Config {
                 tables.retain(|table| !blank.contains(table));
             }
         }
+
         let blank = Config::default();
         drop(&mut self.slack, &blank.slack);
         drop(&mut self.discord, &blank.discord);
@@ -178,6 +187,7 @@ impl Config {
             &mut self.data_dir,
             &mut self.load.dir,
         ];
+
         for path in paths {
             let relative = path.trim_start_matches("./");
             let joined = if relative.is_empty() { base.clone() } else { base.join(relative) };
@@ -191,6 +201,7 @@ impl Config {
             (flags.log_file, &mut self.logging.file),
             (flags.log_level, &mut self.logging.level),
         ];
+
         for (flag, setting) in pairs {
             if let Some(value) = flag.filter(|value| !value.is_empty()) {
                 *setting = value.to_owned();

@@ -17,9 +17,11 @@ pub fn read(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>
     file.respell(|_| true);
     warnings.append(&mut file.warnings);
     file.values.retain(|_, value| !value.is_null());
+
     if let Some(key) = file.values.keys().find(|key| !KEYS.contains(&key.as_str())) {
         return Err(format!("unknown key {key}: a silence has {}", KEYS.join(", ")));
     }
+
     match REQUIRED.iter().find(|key| !file.values.contains_key(**key)) {
         Some(key) => Err(format!("{key} is missing: a recurring silence needs {}", REQUIRED.join(", "))),
         None => Ok(file.values),

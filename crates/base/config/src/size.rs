@@ -24,9 +24,11 @@ impl Size {
             .iter()
             .find_map(|(name, bytes)| lower.strip_suffix(name).map(|digits| (digits.trim_end(), *bytes)))
             .unwrap_or((&lower, 1));
+
         if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err("a size is a number of bytes, or a number with k, m, g, KiB, MiB or GiB");
         }
+
         let count: u64 = digits.parse().map_err(|_| "the size is too large")?;
         count.checked_mul(unit).map(Size).ok_or("the size is too large")
     }
@@ -61,6 +63,7 @@ mod tests {
             assert_eq!(Size::parse(text), Ok(Size(bytes)), "{text}");
             assert_eq!(Size(bytes).to_string(), written);
         }
+
         for text in ["", "m", "-1", "1.5m", "1t", "99999999999g", "0x10"] {
             assert!(Size::parse(text).is_err(), "{text}");
         }

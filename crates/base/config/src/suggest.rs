@@ -23,6 +23,7 @@ fn distance(a: &[char], b: &[char], limit: usize) -> usize {
     if a.len().abs_diff(b.len()) > limit {
         return limit + 1;
     }
+
     let mut before: Vec<usize> = Vec::new();
     let mut last: Vec<usize> = (0..=b.len()).collect();
     for i in 1..=a.len() {
@@ -35,6 +36,7 @@ fn distance(a: &[char], b: &[char], limit: usize) -> usize {
             }
             row.push(best);
         }
+
         before = std::mem::replace(&mut last, row);
     }
     last[b.len()]

@@ -55,9 +55,11 @@ mod tests {
         let values = [&file.values["template-id"], &vars["country"]["value"], &vars["muted"]["value"]];
         assert_eq!(json!(values), json!(["007", "NO", false]));
         assert_eq!(vars["filter"]["value"], "TRUE");
+
         let expected =
             ["the key \"status\" is ignored", "the key \"limit\" is ignored", "period: 60 has no unit"];
         assert_eq!(file.warnings.len(), expected.len(), "{:?}", file.warnings);
+
         for (warning, expected) in file.warnings.iter().zip(expected) {
             assert!(warning.starts_with(expected), "{warning}");
         }

@@ -41,12 +41,14 @@ fn is_disabled(config: &Config, key: &str) -> bool {
         Some((name, index)) => (name, index.trim_end_matches(']').parse::<usize>().ok()),
         None => (head, None),
     };
+
     let has_enabled_false = |table: &dyn Table| {
         let mut settings = table.fields().iter().zip(table.settings());
         settings.any(|(field, setting)| {
             field.key == "enabled" && matches!(setting.shape(), Shape::Plain(toml::Value::Boolean(false)))
         })
     };
+
     let mut sections = config.fields().iter().zip(config.settings());
     let section = sections.find(|(field, _)| field.key == name && !ALWAYS_READ.contains(&name));
     match (section.map(|(_, setting)| setting.shape()), index) {

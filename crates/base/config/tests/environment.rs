@@ -20,6 +20,7 @@ const TWO: &str =
 #[test]
 fn variables_override() {
     type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a [(&'a str, &'a str)]);
+
     let cases: &[Case<'_>] = &[
         ("", &[("KAPACITOR_HOSTNAME", "h")], &[("hostname", "\"h\"")]),
         ("", &[("KAPACITOR_DATA_DIR", "/e")], &[("data_dir", "\"/e\"")]),
@@ -173,6 +174,7 @@ fn variables_override() {
             &[("hostname", "\"localhost\"")],
         ),
     ];
+
     for (file, variables, expected) in cases {
         let loaded = load(file, variables).unwrap_or_else(|error| panic!("{variables:?}: {error}"));
         assert_eq!(loaded.warnings, [], "{variables:?}");
@@ -260,6 +262,7 @@ fn every_setting_has_its_variable() {
     let mut names = Vec::new();
     collect(&Config::default(), "KAPACITOR", "", &mut names);
     assert!(names.len() >= 299, "{}", names.len());
+
     for (name, path, value) in names {
         let env: Environment = [(name.as_str(), value.as_str())].into_iter().collect();
         let search = Search::new(Some(Path::new("/dev/null")), &env, Some(Path::new("/h")));

@@ -122,6 +122,7 @@ fn shapes_that_load() {
             &[("farad.queue-bytes-max", "\"1MiB\""), ("farad.sync", "\"always\"")],
         ),
     ];
+
     for (text, expected) in cases {
         let (config, warnings) = load(text).unwrap_or_else(|problems| panic!("{text}: {problems:?}"));
         assert_eq!(warnings, Vec::<String>::new(), "{text}");
@@ -200,6 +201,7 @@ fn problems_in_a_file() {
         ),
         ("[http\nx", &["line 2: not valid TOML: unclosed table, expected `]`"]),
     ];
+
     for (text, expected) in cases {
         let problems = load(text).expect_err(text);
         assert_eq!(problems, *expected, "{text}");
@@ -214,6 +216,7 @@ fn text_without_quotes_is_recognised() {
         let hint = "(a string needs quotes: bind-address = \"…\")";
         assert!(problems[0].starts_with("line 3: ") && problems[0].ends_with(hint), "{problems:?}");
     }
+
     for text in ["[http]\nlog-enabled = True", "hostname = 'a'\nhostname = 5"] {
         let problems = load(text).expect_err(text);
         assert!(!problems[0].contains("quotes: "), "{problems:?}");
@@ -344,6 +347,7 @@ fn checks_of_values() {
         ),
         ("[stats]\nstats-interval='0s'", &["stats.stats-interval: must be more than 0"]),
     ];
+
     for (text, expected) in cases {
         let problems = load(text).expect_err(text);
         let mut problems: Vec<&str> = problems.iter().map(String::as_str).collect();

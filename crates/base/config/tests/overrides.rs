@@ -40,6 +40,7 @@ fn overridden(changes: &[(&str, Value)]) -> Result<Config, String> {
         let change: Change = serde_json::from_value(change.clone()).map_err(|error| error.to_string())?;
         overrides.change(&file, section, element, change)?;
     }
+
     // As they are stored.
     let json = serde_json::to_string(&overrides).expect("JSON");
     let config = file.with(&serde_json::from_str(&json).expect("overrides"))?;
@@ -196,8 +197,10 @@ fn secrets_are_hidden() {
         assert!(!shown.contains(secret), "{shown}");
         assert_eq!(config.without_secrets(format!("no {secret}!")), "no (hidden)!");
     }
+
     assert_eq!(option(&config, "httppost", "ep", "basic-auth"), json!(true));
     assert_eq!(option(&config, "httppost", "ep", "headers"), json!({"a": "(hidden)"}));
+
     // Who sends back what was shown keeps the secret.
     let headers = json!({"a": "(hidden)", "c": "d"});
     let config = overridden(&[("httppost/ep", json!({"set": {"headers": headers}}))]).expect("it is taken");
@@ -234,6 +237,7 @@ fn urls_that_were_shown_keep_their_passwords() {
             (changed, _) => panic!("{given}: {changed:?}"),
         }
     }
+
     let copied = json!({"add": {"name": "copy", "urls": ["http://eve:xxxxx@a:8086"]}});
     let error = overridden(&[("influxdb", copied)]).expect_err("its password is not known");
     assert!(error.contains("specify the password itself"), "{error}");

@@ -98,9 +98,11 @@ fn encodings_of_the_file() {
     };
     let text = "\u{feff}data_dir = '/K\u{f6}ln'\r\n";
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+
     for bytes in [text.as_bytes(), &utf16] {
         assert_eq!(load(bytes).unwrap(), "/K\u{f6}ln");
     }
+
     let error = load(b"data_dir = '/K\xf6ln'").unwrap_err().to_string();
     assert!(error.contains("not UTF-8") && !error.contains("permissions"), "{error}");
 }

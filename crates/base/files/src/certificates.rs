@@ -114,26 +114,32 @@ mod tests {
         let path = folder.path().join("cert");
         let write = |text: &str| std::fs::write(&path, text).unwrap();
         write("one");
+
         let read = path.clone();
         let load = move || match std::fs::read_to_string(&read) {
             Ok(text) if text.starts_with("half") => Err("half a certificate".to_owned()),
             read => read.map_err(|error| error.to_string()),
         };
         let reloading = Reloading::new("a port", vec![path.clone()], load).unwrap();
+
         let after_a_while = || {
             let before =
                 Instant::now().checked_sub(CHECK_INTERVAL).expect("the machine runs longer than that");
             reloading.seen.lock().checked = before;
             reloading.current()
         };
+
         let first = reloading.current();
         assert!(Arc::ptr_eq(&first, &after_a_while()), "nothing has changed");
+
         write("second");
         assert!(Arc::ptr_eq(&first, &reloading.current()), "not checked all the time");
         assert_eq!(*after_a_while(), "second");
+
         write("half");
         assert_eq!(*after_a_while(), "second", "the old one stays");
         assert!(reloading.reload().is_err());
+
         write("third one");
         reloading.reload().unwrap();
         assert_eq!(*reloading.current(), "third one");

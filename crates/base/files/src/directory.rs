@@ -45,10 +45,12 @@ mod tests {
         for name in ["b.tick", "notes.txt", "tasks/A.TICK"] {
             fs::write(path("..2026_01_01").join(name), "").expect("written");
         }
+
         symlink("..2026_01_01", path("..data")).expect("linked");
         for name in ["b.tick", "notes.txt", "tasks"] {
             symlink(format!("..data/{name}"), path(name)).expect("linked");
         }
+
         symlink(".", path("cycle")).expect("linked");
         let found = find(root.path(), |path| extension(path) == "tick").expect("searched");
         assert_eq!(found, [path("b.tick"), path("tasks/A.TICK")]);

@@ -91,6 +91,7 @@ fn commented_values(text: &str, values: &Value) -> Vec<String> {
     let mut empty = Vec::new();
     empty_keys(values, &mut empty);
     empty.sort_unstable();
+
     let warning = |(row, line): (usize, &str)| {
         let (before, comment) = line.split_once(" #")?;
         let word = comment.split(char::is_whitespace).next().filter(|word| !word.is_empty())?;

@@ -12,6 +12,7 @@ pub fn explain(text: &[u8], error: &serde_json::Error) -> SyntaxError {
     if text.iter().all(u8::is_ascii_whitespace) {
         return SyntaxError::of_file("it is empty");
     }
+
     let line = error.line();
     let column = error.column();
     let row = text.split(|byte| *byte == b'\n').nth(line.saturating_sub(1)).unwrap_or_default();
@@ -20,6 +21,7 @@ pub fn explain(text: &[u8], error: &serde_json::Error) -> SyntaxError {
     let original = error.to_string();
     let original = original.rsplit_once(" at line ").map_or(original.as_str(), |(message, _)| message);
     let is = |prefix: &str| original.starts_with(prefix);
+
     let message = match found {
         _ if error.is_data() => original,
         _ if error.is_eof() => "it ends before a closing quote, ] or }",

@@ -79,6 +79,7 @@ mod tests {
         symlink(path("file"), path("link")).expect("a link");
         symlink("/dev/zero", path("device")).expect("a link");
         assert!(Command::new("mkfifo").arg(path("pipe")).status().is_ok_and(|status| status.success()));
+
         let latin = EncodingError::Legacy { line: 1, byte: 0xe4 }.to_string();
         for (name, bytes_max, expected) in [
             ("file", 4, "text"),
@@ -93,6 +94,7 @@ mod tests {
             let read = read_text(path(name), bytes_max).unwrap_or_else(|error| error.to_string());
             assert_eq!(read, expected, "{name:?}");
         }
+
         let given = |name: &str| read_given(path(name)).unwrap_or_else(|error| error.to_string());
         assert_eq!((given("file").as_str(), given("latin").as_str()), ("text", latin.as_str()));
         assert_eq!(given("device"), format!("it has more than {BYTES_MAX} bytes"));

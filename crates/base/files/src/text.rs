@@ -53,6 +53,7 @@ pub fn encode_like(original: &[u8], text: &str) -> Result<Vec<u8>, EncodingError
         _ => "\n",
     };
     let text = text.replace('\n', ending);
+
     let mut bytes = original[..mark_bytes].to_vec();
     match encoding {
         Encoding::Utf8 => bytes.extend(text.bytes()),
@@ -159,9 +160,11 @@ impl<R: Read> Read for Utf8Reader<R> {
             let Some(decoder) = self.decoder.as_mut().filter(|_| count == 0 && !buffer.is_empty()) else {
                 return Ok(count);
             };
+
             if let Some(Encoding::Utf8) = decoder.encoding {
                 return self.input.read(buffer);
             }
+
             let mut chunk = vec![0; CHUNK_BYTES];
             let count = self.input.read(&mut chunk)?;
             self.decoded = io::Cursor::new(decoder.convert(&chunk[..count], count == 0)?.into_owned());

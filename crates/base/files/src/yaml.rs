@@ -121,6 +121,7 @@ fn explain(text: &str, error: &Error) -> SyntaxError {
         .skip(line.saturating_sub(2))
         .take(2)
         .any(|row| row.contains(":\u{a0}") || row.starts_with('\u{a0}'));
+
     let message = match error.original_error() {
         Error::ExternalMessage { .. } if has_nbsp => {
             "this line or the one above has a non-breaking space, as from a web page: use ordinary spaces"

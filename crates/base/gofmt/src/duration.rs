@@ -17,6 +17,7 @@ pub fn write_duration(nanos: i64, mut put: impl FnMut(&str)) {
     if nanos < 0 {
         put("-");
     }
+
     let rest = nanos.unsigned_abs();
     if rest < SECOND {
         let (unit, scale) = match rest {
@@ -27,16 +28,19 @@ pub fn write_duration(nanos: i64, mut put: impl FnMut(&str)) {
         put_fraction(&mut put, rest, scale);
         return put(unit);
     }
+
     let hours = rest / (3600 * SECOND);
     let minutes = rest / (60 * SECOND) % 60;
     if hours > 0 {
         put(itoa::Buffer::new().format(hours));
         put("h");
     }
+
     if hours > 0 || minutes > 0 {
         put(itoa::Buffer::new().format(minutes));
         put("m");
     }
+
     put_fraction(&mut put, rest % (60 * SECOND), SECOND);
     put("s");
 }
@@ -48,6 +52,7 @@ fn put_fraction(mut put: impl FnMut(&str), value: u64, scale: u64) {
     if fraction == 0 {
         return;
     }
+
     let mut text = [b'0'; 10];
     text[0] = b'.';
     let width = scale.ilog10() as usize;
@@ -55,6 +60,7 @@ fn put_fraction(mut put: impl FnMut(&str), value: u64, scale: u64) {
         *slot += (fraction % 10) as u8;
         fraction /= 10;
     }
+
     let end = text[..=width].iter().rposition(|byte| *byte != b'0').unwrap_or(0);
     put(std::str::from_utf8(&text[..=end]).unwrap_or_default());
 }

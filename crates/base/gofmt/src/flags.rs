@@ -79,23 +79,28 @@ fn read(flags: &[Flag], args: &[String], anywhere: bool) -> Result<Parsed, Refus
             }
             break;
         }
+
         if arg == "--" {
             break;
         }
+
         let name = arg.strip_prefix("--").unwrap_or(&arg[1..]);
         if name.is_empty() || name.starts_with(['-', '=']) {
             return Err(Refusal::Wrong(format!("bad flag syntax: {arg}")));
         }
+
         let (name, value) = match name.split_once('=') {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (name, None),
         };
+
         let Some(flag) = flags.iter().find(|flag| flag.name == name) else {
             if name == "h" || name == "help" {
                 return Err(Refusal::Help);
             }
             return Err(Refusal::Wrong(format!("flag provided but not defined: -{name}")));
         };
+
         let value = match (flag.kind, value) {
             (Kind::Switch, value) => switch(name, value.as_deref())?,
             (_, Some(value)) => value,
@@ -106,6 +111,7 @@ fn read(flags: &[Flag], args: &[String], anywhere: bool) -> Result<Parsed, Refus
         };
         parsed.given.push((flag.name, value));
     }
+
     parsed.rest.extend(args.cloned());
     Ok(parsed)
 }
@@ -207,6 +213,7 @@ mod tests {
         ] {
             assert_eq!(read(line), Err(Refusal::Wrong(expected.to_owned())), "{line}");
         }
+
         assert_eq!(read("-h"), Err(Refusal::Help));
         assert_eq!(read("-w --help"), Err(Refusal::Help));
     }

@@ -7,10 +7,12 @@ pub fn is_print(c: char) -> bool {
     if c.is_ascii() {
         return (' '..='~').contains(&c);
     }
+
     // `escape_debug` escapes a combining mark only at the start of a string, and Go never does. So
     // `c` is tested behind another character.
     let mut buffer = [0; 8];
     buffer[0] = b'a';
+
     let len = 1 + c.encode_utf8(&mut buffer[1..]).len();
     let text = std::str::from_utf8(&buffer[..len]).unwrap_or_default();
     text.escape_debug().nth(1) == Some(c)
@@ -74,6 +76,7 @@ pub fn unquote(literal: &str) -> Option<String> {
     if let Some(raw) = literal.strip_prefix('`') {
         return Some(raw.strip_suffix('`')?.replace('\r', ""));
     }
+
     let body = literal.strip_prefix('"')?.strip_suffix('"')?;
     let mut bytes = Vec::with_capacity(body.len());
     let mut rest = body;
@@ -85,6 +88,7 @@ pub fn unquote(literal: &str) -> Option<String> {
         }
         rest = tail;
     }
+
     Some(
         String::from_utf8(bytes)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned()),
@@ -119,6 +123,7 @@ fn unescape(rest: &str, mark: char) -> Option<(Unit, &str)> {
     if first != '\\' {
         return Some((Unit::Char(first), chars.as_str()));
     }
+
     let kind = chars.next()?;
     let tail = chars.as_str();
     let simple = match kind {

@@ -92,12 +92,14 @@ impl Resolve for Resolver {
             if name.as_str() == BLOCKED_HOST {
                 return Err(refused());
             }
+
             let found: Vec<SocketAddr> = lookup_host((name.as_str(), 0)).await?.collect();
             let allowed: Vec<SocketAddr> =
                 found.iter().copied().filter(|address| !is_blocked(address.ip())).collect();
             if allowed.is_empty() && !found.is_empty() {
                 return Err(refused());
             }
+
             Ok(Box::new(allowed.into_iter()) as Addrs)
         })
     }
@@ -125,6 +127,7 @@ mod tests {
             let networks = parse(networks).expect("good networks");
             assert_eq!(is_in(&networks, address.parse().expect("an address")), expected, "{address}");
         }
+
         for wrong in ["10.0.0.0", "10.0.0.0/33", "", "10.0.0.0/8,,", "host/8"] {
             assert!(parse(wrong).is_err(), "{wrong}");
         }

@@ -42,6 +42,7 @@ impl Proxy {
         if Url::parse(url).is_ok_and(|url| names_blocked(&url)) {
             return Err("the proxy's address is blocked (-blacklist-cidrs)".to_owned());
         }
+
         let proxy = reqwest::Proxy::all(url)
             .map_err(|error| format!("the proxy's URL: {}", root_cause(&error.without_url())))?;
         let header = |(name, value): &(String, String)| {

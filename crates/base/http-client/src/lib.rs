@@ -74,6 +74,7 @@ fn builder(mut config: rustls::ClientConfig, redirects: Policy) -> ClientBuilder
         .pool_idle_timeout(Duration::from_secs(90))
         .pool_max_idle_per_host(100)
         .tls_backend_preconfigured(config);
+
     if let Some(resolver) = Resolver::if_needed() {
         builder = builder.dns_resolver(Arc::new(resolver));
     }
@@ -205,6 +206,7 @@ mod tests {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut clients = RootCertStore::empty();
         clients.add(client.cert.der().clone()).expect("a certificate");
+
         let verifier = WebPkiClientVerifier::builder(clients.into()).build().expect("a verifier");
         let key = server.signing_key.serialize_der().try_into().expect("a key");
         let config = ServerConfig::builder()
@@ -213,6 +215,7 @@ mod tests {
         let acceptor = TlsAcceptor::from(Arc::new(config.expect("a valid pair")));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let port = listener.local_addr().expect("an address").port();
+
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let Ok(mut stream) = acceptor.accept(stream).await else { continue };
@@ -240,6 +243,7 @@ mod tests {
         let key = file(&folder, "key", &own.signing_key.serialize_pem());
         let [server, same_name, other_name] =
             ["localhost", "localhost", "elsewhere"].map(marked_as_authority);
+
         for (server, listed, good) in
             [(&server, &server, true), (&server, &same_name, false), (&other_name, &other_name, false)]
         {
@@ -257,6 +261,7 @@ mod tests {
         let own = certificate();
         let url = serve(&server, &own).await;
         let folder = tempfile::tempdir().expect("a folder");
+
         let tls = Tls {
             ca: file(&folder, "ca", &server.cert.pem()),
             cert: file(&folder, "cert", &own.cert.pem()),
@@ -265,6 +270,7 @@ mod tests {
         };
         let unknown = Tls { ca: tls.cert.clone(), ..tls.clone() };
         let anonymous = Tls { cert: String::new(), key: String::new(), ..tls.clone() };
+
         let trusting = Tls { insecure_skip_verify: true, ..unknown.clone() };
         let named = Tls { server_name: "localhost".to_owned(), ..tls.clone() };
         let misnamed = Tls { server_name: "db1".to_owned(), ..tls.clone() };

@@ -18,9 +18,11 @@ pub fn verify(cert: &CertificateDer<'_>, host: &ServerName<'_>, refusal: Error) 
         }
         other => lacks_alternative_names(other),
     };
+
     if !is_excused {
         return Err(refusal);
     }
+
     match verify_server_name(&ParsedCertificate::try_from(cert)?, host) {
         Err(error) if lacks_alternative_names(&error) && has_common_name(cert, &host.to_str()) => Ok(()),
         verified => verified,

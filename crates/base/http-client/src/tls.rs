@@ -46,6 +46,7 @@ impl Tls {
             Versions::Only12 => &[&rustls::version::TLS12][..],
             Versions::Only13 => &[&rustls::version::TLS13][..],
         };
+
         let builder = ClientConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(versions)
             .map_err(|error| error.to_string())?;
@@ -54,11 +55,13 @@ impl Tls {
             // The machine can still connect without TLS.
             None => builder.with_root_certificates(RootCertStore::empty()),
         };
+
         match (self.cert.is_empty(), self.key.is_empty()) {
             (true, true) => return Ok(builder.with_no_client_auth()),
             (false, false) => {}
             _ => return Err("a client certificate and its key must be given together".to_owned()),
         }
+
         let unusable = |error: String| {
             format!(
                 "{} and {} are not a certificate and its key: {error}",
@@ -66,6 +69,7 @@ impl Tls {
                 label(&self.key)
             )
         };
+
         let cert = certificates(&self.cert)?;
         let key = read(&self.key)?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| unusable(error.to_string()))?;
@@ -80,9 +84,11 @@ impl Tls {
             name: None,
             provider: provider.clone(),
         };
+
         if self.insecure_skip_verify {
             return Ok(Some(check));
         }
+
         if self.ca.is_empty() {
             let Ok(system) = Verifier::new(provider) else { return Ok(None) };
             check.authorities = Some(Arc::new(system));
@@ -98,6 +104,7 @@ impl Tls {
                 .map_err(|_| format!("{} holds no certificate authority in PEM form", label(&self.ca)))?;
             check.authorities = Some(listed);
         }
+
         if !self.server_name.is_empty() {
             let name = ServerName::try_from(self.server_name.clone());
             let name =

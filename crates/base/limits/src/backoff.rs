@@ -75,6 +75,7 @@ mod tests {
                 assert!((whole / 2..=whole).contains(&wait), "{attempts} {delivery}: {wait}");
             }
         }
+
         assert_eq!(backoff.jittered(2, 7), backoff.jittered(2, 7));
         let waits: std::collections::BTreeSet<_> = (0..20).map(|id| backoff.jittered(4, id)).collect();
         assert!(waits.len() > 15, "deliveries wait differently");

@@ -74,12 +74,14 @@ impl Reservation {
     pub fn grow(&mut self, bytes: usize) -> bool {
         let bytes = bytes as u64;
         let used = self.budget.used.fetch_add(bytes, Relaxed) + bytes;
+
         // Only what the others use counts. Otherwise a large body would be refused for as long as memory is short.
         let borrows = used - self.bytes - bytes > self.budget.reserved;
         if used > self.max || borrows && (self.budget.is_memory_short)() {
             self.budget.used.fetch_sub(bytes, Relaxed);
             return false;
         }
+
         self.bytes += bytes;
         true
     }
@@ -160,8 +162,10 @@ mod tests {
         assert!(one.grow(6) && !other.grow(5) && other.grow(4) && !one.grow(1));
         assert_eq!((one.bytes(), other.bytes()), (6, 4));
         assert_eq!((one.no_room(4), one.no_room(5)), (NoRoom::Now, NoRoom::Ever { max: 10 }));
+
         drop(one);
         assert!(!budget.reserve_half().grow(2) && budget.reserve_half().grow(1));
+
         other.shrink(1);
         assert!(other.grow(9));
     }

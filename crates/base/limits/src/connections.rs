@@ -86,14 +86,18 @@ mod tests {
             })
         };
         let first = connect(&limit);
+
         settle().await;
         let second = connect(&limit);
         settle().await;
+
         let third = connect(&limit);
         assert!(first.await.expect("it ended"), "the first connection ended for the third");
         assert!(!second.is_finished() && !third.is_finished());
+
         let _busy = limit.admit().await.expect("the place of the second");
         assert!(second.await.expect("it ended"));
+
         let _busy_too = limit.admit().await.expect("the place of the third");
         assert!(limit.admit().await.is_none(), "no connection is idle");
     }

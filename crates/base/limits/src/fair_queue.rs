@@ -66,8 +66,10 @@ mod tests {
         assert!(first.is_some() && second.is_some() && third.as_mut().now_or_never().is_none());
         assert!(enter(1).await.is_none(), "too many wait");
         assert!(enter(2).await.is_some(), "another client does not wait");
+
         drop(first);
         assert!(third.await.is_some());
+
         drop(second);
         let _other = enter(2).await;
         assert_eq!(queue.clients.lock().len(), 1, "clients without requests are forgotten");

@@ -36,10 +36,12 @@ impl LogThrottle {
             }
             (self.interval, self.lines) = (Some((now, self.intervals.fail())), 0);
         }
+
         if self.lines >= self.lines_max {
             self.suppressed = self.suppressed.saturating_add(1);
             return None;
         }
+
         self.lines += 1;
         Some(std::mem::take(&mut self.suppressed))
     }
@@ -74,6 +76,7 @@ mod tests {
         let written: Vec<(u64, u64)> = (0..3000)
             .filter_map(|second| Some((second, throttle.due(start + Duration::from_secs(second))?)))
             .collect();
+
         let expected = [
             (0, 0),
             (10, 9),
@@ -87,6 +90,7 @@ mod tests {
             (2430, 599),
         ];
         assert_eq!(written, expected);
+
         // The line stops, and repeats again later.
         let later = start + Duration::from_secs(9000);
         assert!(throttle.is_over(later));

@@ -347,6 +347,7 @@ impl Column {
             }
             return;
         }
+
         let kind = value.kind();
         if self.mask.count() == 0 && !matches!(kind, Kind::Null | Kind::Time | Kind::Duration) {
             let rows = self.len();
@@ -356,6 +357,7 @@ impl Column {
             }
             return self.push(value);
         }
+
         let mut mixed = match std::mem::take(&mut self.data) {
             Data::Mixed(v) => v,
             other => (0..other.len()).map(|row| other.get(row)).collect(),
@@ -416,6 +418,7 @@ impl Column {
                 return Column::of_values(rows.iter().enumerate().filter_map(value), rows.len());
             }
         };
+
         let mut mask = Mask::all(rows.len());
         if !self.mask.is_full() {
             for (to, &row) in rows.iter().enumerate() {
@@ -431,6 +434,7 @@ impl Column {
         if len >= self.len() {
             return;
         }
+
         match &mut self.data {
             Data::Float(v) => v.truncate(len),
             Data::Int(v) => v.truncate(len),
@@ -478,6 +482,7 @@ impl Column {
                 return Column::of_values(there.map(|(row, value)| (row as usize - from, value)), to - from);
             }
         };
+
         let mut mask = Mask::all(to - from);
         if !self.mask.is_full() {
             for row in from..to {

@@ -38,11 +38,13 @@ fn entries(samples: &mut Samples) {
         };
         samples.example(&format!("entry with {name}"), &entry, encoded, |bytes| decode(bytes, KNOWN_SERIES));
     };
+
     let series = |name| Series { origin: origin(name), tags: TagSet::new([("host", name)]) };
     declare(
         "new series",
         Entry { new_series: vec![series("mem"), series("cpu")], ..entry([0, 1, 2], vec![]) },
     );
+
     for (name, series) in [
         ("8-bit", [7, 9, 8]),
         ("16-bit", [900, 7, 8]),
@@ -51,12 +53,14 @@ fn entries(samples: &mut Samples) {
     ] {
         declare(&format!("{name} series numbers"), entry(series, vec![]));
     }
+
     let named = vec![crate::NamedWrite { name: 77, ordinals: 1..3 }];
     declare("named writes", Entry { named, ..entry([0, 1, 2], vec![]) });
     let mut strings = crate::Strings::default();
     for text in ["a", "", "é"] {
         strings.push(text);
     }
+
     for (name, data) in [
         ("floats", Data::Float(vec![1.5, -2.0, f64::INFINITY])),
         ("repeated floats", Data::Float(vec![1.5; 3])),
@@ -69,10 +73,12 @@ fn entries(samples: &mut Samples) {
     ] {
         declare(name, entry([0, 1, 2], vec![Column { data, mask: Mask::all(3) }]));
     }
+
     let gap = Column { data: Data::Int(vec![1, 2, 0]), mask: Mask::from_words(vec![0b011], 3) };
     declare("a missing value", entry([0, 1, 2], vec![gap]));
     let long = Column { data: Data::Int(vec![5; 70]), mask: Mask::all(70) };
     declare("repeated integers", entry([0; 70], vec![long]));
+
     for value in golden::values::<Value>() {
         let name = format!("{value:?}");
         let data = Data::Mixed(vec![value, Value::Bool(false), Value::Bool(true)]);
@@ -93,6 +99,7 @@ fn entry<const ROWS: usize>(series: [u32; ROWS], columns: Vec<Column>) -> Entry 
         ordinals: (10..).take(ROWS).collect(),
         fields: columns.into_iter().map(|column| ("v".into(), column)).collect(),
     };
+
     Entry {
         clock: 2000,
         first_series: KNOWN_SERIES,

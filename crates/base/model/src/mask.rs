@@ -81,6 +81,7 @@ impl Mask {
         if !present && self.is_full() {
             self.materialise();
         }
+
         match &mut self.present {
             Present::All => {}
             Present::Bits(words) => {
@@ -112,6 +113,7 @@ impl Mask {
         if len >= self.len {
             return;
         }
+
         match &mut self.present {
             Present::All => self.len = len,
             Present::Bits(words) => *self = Mask::from_words(std::mem::take(words), len),

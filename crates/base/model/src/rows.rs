@@ -158,6 +158,7 @@ impl Rows {
         } else {
             Arc::new(self.ordinals[from..to].to_vec())
         };
+
         let field = |f: &Field| Field { name: f.name.clone(), column: Arc::new(f.column.slice(from, to)) };
         Rows {
             origins: self.origins.slice(from, to),
@@ -175,6 +176,7 @@ impl Rows {
         } else {
             Arc::new(rows.iter().map(|&r| self.ordinals[r as usize]).collect())
         };
+
         Rows {
             origins: self.origins.gather(rows),
             times: Arc::new(rows.iter().map(|&r| self.times[r as usize]).collect()),

@@ -123,6 +123,7 @@ impl Entry {
         ordinals.sort_unstable();
         let ends = ordinals.into_iter().skip(points).step_by(points).map(Some).chain([None]);
         let mut taken = vec![0; self.runs.len()];
+
         ends.map(move |end| {
             let next = |(run, taken): (&SourceRun, &mut usize)| {
                 let from = *taken;
@@ -152,6 +153,7 @@ mod tests {
                 ordinals.iter().map(|&ordinal| f64::from(ordinal)).collect::<Vec<_>>().into(),
             )],
         };
+
         let entry =
             Entry { clock: 9, runs: vec![run(&[0, 2, 3, 7]), run(&[1, 4, 5, 6])], ..Entry::default() };
         let parts = |points| entry.parts(points).map(|part| part.runs).collect::<Vec<_>>();

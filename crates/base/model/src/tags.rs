@@ -34,6 +34,7 @@ impl TagSet {
                 push_text(bytes, value.as_ref());
                 last = Some(key);
             }
+
             Some(TagSet::of_encoding(bytes))
         })
     }
@@ -50,6 +51,7 @@ impl TagSet {
                 push_text(&mut bytes, value.as_ref());
             }
         }
+
         TagSet::of_encoding(&bytes)
     }
 
@@ -95,6 +97,7 @@ impl TagSet {
             let pairs = keys.iter().map(|key| (key.as_ref(), self.get(key.as_ref()).unwrap_or("")));
             return take(TagSet::new(pairs).as_bytes());
         }
+
         with_buffer(|bytes| {
             for key in keys {
                 push_text(bytes, key.as_ref());
@@ -121,6 +124,7 @@ impl TagSet {
             }
             last = Some(key);
         }
+
         Some(if bytes.is_empty() { TagSet::empty() } else { TagSet(Bytes::new(bytes)) })
     }
 }
@@ -260,6 +264,7 @@ impl<'de> Deserialize<'de> for TagSet {
                 TagSet::from_bytes(bytes).ok_or_else(|| E::custom("not an encoded tag set"))
             }
         }
+
         deserializer.deserialize_bytes(Visitor)
     }
 }
@@ -275,9 +280,11 @@ mod tests {
         assert_eq!(TagSet::from_sorted([("a", "1"), ("b", "3")]), Some(tags.clone()));
         assert_eq!(TagSet::from_sorted([("b", "3"), ("a", "1")]), None);
         assert_eq!(TagSet::from_sorted([("a", "1"), ("a", "1")]), None);
+
         for keys in [&["a", "c"][..], &["c", "a"], &["c", "a", "c"]] {
             assert_eq!(tags.project(keys), TagSet::new([("a", "1"), ("c", "")]));
         }
+
         assert_eq!(TagSet::from_bytes(tags.as_bytes()), Some(tags));
         assert_eq!(TagSet::from_bytes(&[1, b'a']), None);
     }

@@ -32,6 +32,7 @@ impl Bytes {
     pub fn new(bytes: &[u8]) -> Bytes {
         let len = u32::try_from(bytes.len()).expect("tags stay below 4 GiB");
         let layout = layout(bytes.len());
+
         // SAFETY: the layout has the size of the header at least. The header and the bytes behind it
         // are written before anybody can read them, and `bytes` cannot overlap a new allocation.
         unsafe {
@@ -100,10 +101,12 @@ mod tests {
             let first = Bytes::new(&bytes);
             let clones: Vec<Bytes> = (0..10).map(|_| first.clone()).collect();
             drop(first);
+
             let threads = clones.into_iter().map(|clone| {
                 let bytes = bytes.clone();
                 std::thread::spawn(move || assert_eq!(*clone.clone(), *bytes))
             });
+
             for thread in threads.collect::<Vec<_>>() {
                 thread.join().expect("all threads see the bytes");
             }

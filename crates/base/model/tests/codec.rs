@@ -180,6 +180,7 @@ fn mistakes_have_their_errors() {
     assert_eq!(decode(&[&good[..], &[0; 2]].concat(), 0).unwrap_err(), CodecError::Trailing(2));
     assert_eq!(decode(&[9], 0).unwrap_err(), CodecError::Version(9));
     assert_eq!(decode(&[], 0).unwrap_err(), CodecError::Truncated);
+
     let mut entry = sample();
     entry.new_series.clear();
     assert_eq!(decode(&bytes(&entry), 0).unwrap_err(), CodecError::Invalid("series number"));
@@ -207,10 +208,12 @@ fn a_few_bytes_cannot_ask_for_much() {
     entry.runs[0].times = Vec::new();
     entry.runs[0].series = Vec::new();
     entry.runs[0].ordinals = Vec::new();
+
     let good = bytes(&entry);
     // The number of rows stands behind the run's origin: make it four billion.
     let at = good.len() - (1 + 5 + 5 + 9 + 1 + 2 + 1 + 1 + 1);
     assert_eq!(good[at], 0, "rows");
+
     let bad = [&good[..at], &[0xff, 0xff, 0xff, 0xff, 0x0f], &good[at + 1..]].concat();
     assert_eq!(decode(&bad, 0).unwrap_err(), CodecError::Truncated);
 }

@@ -28,6 +28,7 @@ fn column(gaps: &[(usize, Value)], last: usize) -> (Column, Vec<Option<Value>>) 
         list.push(Some(value.clone()));
         column.push(value.clone());
     }
+
     list.resize(list.len() + last, None);
     column.pad_sparse(list.len());
     (column, list)

@@ -35,6 +35,7 @@ mod tests {
         ] {
             assert_eq!(past_time(text, &now).map(|time| time.to_string()).as_deref(), Ok(expected), "{text}");
         }
+
         for text in ["", "last night", "25:00", "312"] {
             assert!(past_time(text, &now).is_err(), "{text}");
         }

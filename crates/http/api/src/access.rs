@@ -39,6 +39,7 @@ impl Access {
             let value = request.headers().get(name).and_then(|value| value.to_str().ok());
             value.filter(|value| !value.is_empty()).unwrap_or("-").to_owned()
         };
+
         Access {
             host: peer.ip().to_string(),
             method: request.method().to_string(),
@@ -55,6 +56,7 @@ impl Access {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let mut start = String::new();
         format_time_rfc3339nano(&mut start, nanos(now.saturating_sub(took)));
+
         let duration = gofmt::duration(nanos(took));
         tracing::info!(
             service = "http",
@@ -84,6 +86,7 @@ fn without_password(uri: &Uri) -> String {
     let Some(query) = uri.query().filter(|_| uri.path() != auth::oidc::CALLBACK) else {
         return without_query(uri);
     };
+
     // Some clients write `;` for `&`.
     let is_password = |pair: &str| {
         let mut names = pair.split(';').map(|pair| pair.split('=').next().unwrap_or_default());
@@ -132,6 +135,7 @@ mod tests {
         ] {
             assert_eq!(without_password(&Uri::from_static(uri)), expected);
         }
+
         for (referer, expected) in [
             ("https://ann:secret@dash.example/a?token=secret", "https://dash.example/a"),
             ("/a?p=secret", "/a"),

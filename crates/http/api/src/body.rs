@@ -63,6 +63,7 @@ pub async fn drain(body: &mut Body) {
             }
         }
     };
+
     // A client that takes longer gets the answer, and its connection is closed.
     let _ = timeout(DRAIN_TIME_MAX, read).await;
 }

@@ -105,6 +105,7 @@ pub fn number(call: &Call, key: &str, default: i64) -> Result<i64, Reply> {
     if given.is_empty() {
         return Ok(default);
     }
+
     given.parse().map_err(|error: std::num::ParseIntError| {
         use std::num::IntErrorKind::{NegOverflow, PosOverflow};
         let why = match error.kind() {

@@ -78,10 +78,12 @@ impl Clients {
                 .retain(|_, client| Arc::strong_count(client) > 1 || client.paid_until.load(Relaxed) > now);
             known.kept_max = known.by_address.len() * 2;
         }
+
         let client = known.by_address.entry(network(address)).or_insert_with(|| {
             let heads = MemoryBudget::new(self.heads.bytes_max() / 2);
             Arc::new(Client { paid_until: AtomicU64::default(), heads })
         });
+
         if self.limits.connections > 0 && Arc::strong_count(client) > self.limits.connections {
             self.connections_refused.fetch_add(1, Relaxed);
             return None;
@@ -105,11 +107,13 @@ impl Clients {
         if self.limits.requests == 0 {
             return true;
         }
+
         let now = self.now();
         let paid = client.paid_until.fetch_update(Relaxed, Relaxed, |until| {
             let until = until.max(now);
             (until < now + SECOND).then_some(until + SECOND / self.limits.requests)
         });
+
         if paid.is_err() {
             self.requests_refused.fetch_add(1, Relaxed);
         }
@@ -142,8 +146,10 @@ mod tests {
         let other = connect("::ffff:10.0.0.1");
         assert!(one.is_some() && other.is_some() && connect("10.0.0.1").is_none());
         assert!(connect("10.0.0.2").is_some(), "others have their own");
+
         drop(one);
         assert!(connect("10.0.0.1").is_some());
+
         let _two = (connect("2001:db8::1"), connect("2001:db8::2"));
         assert!(connect("2001:db8::3").is_none() && connect("2001:db8:0:1::3").is_some());
         assert_eq!(clients.connections_refused.load(Relaxed), 2);

@@ -87,6 +87,7 @@ impl From<AuthError> for Reply {
                 (StatusCode::TOO_MANY_REQUESTS, Some(retry_after_seconds))
             }
         };
+
         // Kapacitor writes these errors on one line.
         let text = error.to_string();
         Reply { status, retry_after, ..Reply::compact(&json!({"error": text, "message": text})) }

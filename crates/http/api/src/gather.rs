@@ -71,6 +71,7 @@ impl Stat {
         for (key, value) in self.all_tags(server) {
             series.tag(key, value)?;
         }
+
         let number = |value: &Value| {
             let float = || value.as_f64().map(inputs::Value::Float);
             value.as_i64().map(inputs::Value::Int).or_else(float)
@@ -85,11 +86,13 @@ pub fn all(engine: &Engine, inputs: &[InputView], tasks: &[TaskView], taken: Vec
     for (name, topic) in engine.catalog().topics() {
         stats.push(Stat::new("topics", [("id", name.to_string())]).with("collected", topic.collected()));
     }
+
     for view in tasks {
         let Some(task) = &view.running else { continue };
         edges(&mut stats, view, task);
         nodes(&mut stats, view, task);
     }
+
     stats.extend(inputs.iter().map(input));
     stats.extend(cluster(&engine.local_status()));
     stats
@@ -100,10 +103,12 @@ fn cluster(status: &ClusterStatus) -> Option<Stat> {
     if status.state == State::Standalone {
         return None;
     }
+
     let gossip = status.gossip.clone().unwrap_or_default();
     let refused: u64 = gossip.rejected.values().sum();
     let members = |wanted: MemberStatus| status.members.iter().filter(|m| m.status == wanted).count();
     let leads = status.shards.iter().filter(|shard| shard.group.role == Role::Leader).count();
+
     let stat = Stat::new("cluster", [])
         .with("dropped_member_events", refused)
         // Only membership is gossiped, so there are no user events to drop.
@@ -116,6 +121,7 @@ fn cluster(status: &ClusterStatus) -> Option<Stat> {
         .with("shards_led", leads)
         .with("gossip_packets_in", gossip.packets_in)
         .with("gossip_packets_out", gossip.packets_out);
+
     let refused = status.rpc.iter().flat_map(|rpc| rpc.rejected.values()).sum::<u64>();
     Some(stat.with("rpc_rejected", refused))
 }
@@ -133,6 +139,7 @@ fn ingress(taken: Vec<Ingress>) -> Vec<Stat> {
         ];
         stats.push(Stat::new("ingress", tags).with("points_received", ingress.points));
     }
+
     stats.push(edge("task_master:main", "write_points", "stream", "stream", total));
     stats
 }
@@ -160,6 +167,7 @@ fn edges(stats: &mut Vec<Stat>, view: &TaskView, task: &Task) {
         let taken = view.stats(task, 0).collected.get();
         stats.push(edge(&task.id, source.provides.name(), name, source.provides.name(), taken));
     }
+
     for (number, node) in graph.nodes.iter().enumerate() {
         let messages = view.stats(task, number).emitted.get();
         for &child in &node.children {
@@ -183,10 +191,12 @@ fn nodes(stats: &mut Vec<Stat>, view: &TaskView, task: &Task) {
             ("type", node.provides.name().to_owned()),
             ("kind", node.stem().to_owned()),
         ];
+
         let mut stat = Stat::new("nodes", tags)
             .with(EXEC_TIME, counted.avg_exec_ns())
             .with("errors", counted.errors.load(Relaxed))
             .with("working_cardinality", counted.working_cardinality());
+
         for (name, counter) in node.kind.counters.iter().zip(&counted.counters) {
             stat = stat.with(name, counter.load(Relaxed));
         }

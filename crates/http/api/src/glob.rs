@@ -10,6 +10,7 @@ pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
     let name: Vec<char> = name.chars().collect();
     let mut p = 0;
     let mut n = 0;
+
     // The positions to go back to when the last star must take one more character.
     let mut star: Option<(usize, usize)> = None;
     loop {
@@ -18,16 +19,19 @@ pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
             p += 1;
             continue;
         }
+
         let step = match name.get(n) {
             None if p == pattern.len() => return Ok(true),
             None => None,
             Some(&c) => one(&pattern[p..], c)?,
         };
+
         if let Some(read) = step {
             p += read;
             n += 1;
             continue;
         }
+
         match star {
             Some((after, at)) if name.get(at).is_some_and(|&c| c != '/') => {
                 star = Some((after, at + 1));
@@ -63,12 +67,14 @@ fn in_class(class: &[char], c: char) -> Result<(bool, usize), BadPattern> {
         if class.get(at) == Some(&']') && ranges > 0 {
             return Ok((found != negated, at + 1));
         }
+
         let low = bound(class, &mut at)?;
         let mut high = low;
         if class.get(at) == Some(&'-') {
             at += 1;
             high = bound(class, &mut at)?;
         }
+
         found |= (low..=high).contains(&c);
         ranges += 1;
     }

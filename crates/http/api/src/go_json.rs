@@ -26,6 +26,7 @@ fn describe(bytes: &[u8], error: &serde_json::Error) -> String {
     if error.is_eof() {
         return "unexpected EOF".to_owned();
     }
+
     let text = error.to_string();
     let place = match text.as_str() {
         text if text.starts_with("key must be a string") => "looking for beginning of object key string",
@@ -36,6 +37,7 @@ fn describe(bytes: &[u8], error: &serde_json::Error) -> String {
         text if text.starts_with("trailing comma") => "looking for beginning of value",
         _ => return text,
     };
+
     match offending(bytes, error) {
         Some(char) => format!("invalid character {} {place}", tick::quote_char(char)),
         None => text,
@@ -68,6 +70,7 @@ mod tests {
         ] {
             assert_eq!(read(text.as_bytes()), Err(expected.to_owned()), "{text}");
         }
+
         assert_eq!(read(b"1 x"), Ok(serde_json::json!(1)), "what follows does not count");
     }
 

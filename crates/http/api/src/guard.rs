@@ -49,6 +49,7 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
             return reply.closing().into_response();
         }
     };
+
     let path = parts.uri.path();
     let is_silent = permissions::resource(path) == permissions::WRITE || pages::is_typing(path);
     let place = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
@@ -57,11 +58,13 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     let signed_on = parts.extensions.get::<SignedOn>().copied();
     let mut response = next.run(Request::from_parts(parts, body)).await;
     let (Some(user), Some((method, path))) = (user, place) else { return response };
+
     let Some(reply) = response.extensions_mut().get_mut::<Reply>() else { return response };
     if !method.is_safe() {
         let status = reply.status.as_u16();
         tracing::info!(service = "audit", user = &*user.name, %client, %method, path, status, "a user's change");
     }
+
     if reply.stream.is_some() {
         reply.end_stream_after(async move {
             let is_over = || session.as_ref().is_some_and(|session| server.auth.is_logged_out(session));
@@ -95,11 +98,13 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     if is_page && pages::is_open_page(parts.uri.path()) {
         return Ok(None);
     }
+
     if let Some(user) = proxy_user(server, parts)? {
         parts.extensions.insert(SignedOn { at: wall() });
         let method = if is_page { &Method::GET } else { &parts.method };
         return permit(client, Arc::new(user), method, parts.uri.path()).map(Some);
     }
+
     if is_page && let Some(session) = session(server, parts).await? {
         let user = session.user.clone();
         if session.is_external() {
@@ -108,6 +113,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         parts.extensions.insert(session);
         return permit(client, user, &Method::GET, parts.uri.path()).map(Some);
     }
+
     let path = parts.uri.path();
     let credentials = match credentials::of(parts) {
         Ok(credentials) => credentials,
@@ -119,6 +125,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         }
         Err(error) => return Err(AuthError::Unauthenticated(error)),
     };
+
     let user = match credentials {
         Credentials::Password { name, password } => {
             server.auth.login(&name, &password, client.address()).await?
@@ -128,6 +135,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
             return permit(client, subscriber(server, parts, &token)?, &parts.method, path).map(Some);
         }
     };
+
     // What a page changes is permitted with the call of the API that it stands for.
     let user = permit(client, user, if is_page { &Method::GET } else { &parts.method }, path)?;
     if let Some(enterprise) = &server.settings.auth.enterprise

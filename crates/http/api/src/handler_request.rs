@@ -41,6 +41,7 @@ pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
         let wrong = alert_types::Error::TopicName(spec.id.to_string());
         return Err(invalid(wrong.to_string()));
     }
+
     alert_types::check_handler_id(&spec.id).map_err(|error| invalid(error.to_string()))?;
     if spec.kind.is_empty() {
         return Err(invalid(alert_types::Error::NoKind.to_string()));
@@ -59,20 +60,24 @@ pub fn read(value: &Value) -> Result<Asked, String> {
             kind(value)
         ));
     }
+
     let names = value.as_object().into_iter().flatten().map(|(name, _)| name);
     let mut unknown = names.filter(|name| MEMBERS.iter().all(|known| !known.eq_ignore_ascii_case(name)));
     if let Some((name, known)) = unknown.find_map(|name| Some((name, tick::did_you_mean(name, MEMBERS)?))) {
         return Err(format!("unknown member {name:?}; did you mean {known:?}?"));
     }
+
     let wrong = |name: &str, found: &Value, wanted: &str| {
         let found = kind(found);
         format!("json: cannot unmarshal {found} into Go struct field HandlerSpec.{name} of type {wanted}")
     };
+
     let text = |name: &str| match member(value, name) {
         None | Some(Value::Null) => Ok(String::new()),
         Some(Value::String(text)) => Ok(text.clone()),
         Some(other) => Err(wrong(name, other, "string")),
     };
+
     let options = match member(value, "options") {
         None | Some(Value::Null) => Map::new(),
         Some(Value::Object(options)) => options.clone(),

@@ -75,6 +75,7 @@ impl Health {
             reasons
                 .push("the control state cannot be written: see the server's log, check the disk".to_owned());
         }
+
         if let Some(failure) = &seen.log
             && (!failure.mends || failure.at.elapsed() < FAILURE_LIFETIME)
         {

@@ -29,12 +29,14 @@ pub fn pretty_list<I: Iterator<Item: Serialize> + Send + 'static>(
 ) -> impl Iterator<Item = Bytes> + Send + 'static + use<I> {
     let mut items = items.map(|item| json!(item)).peekable();
     let mut begin = pretty(members);
+
     // Removes the closing brace and its line.
     begin.truncate(begin.len() - 2);
     begin.push(b',');
     new_line(&mut begin, Some(1));
     alert_types::json::string(&mut begin, name);
     begin.extend_from_slice(b": [");
+
     let is_empty = items.peek().is_none();
     new_line(&mut begin, if is_empty { None } else { Some(2) });
     let end = if is_empty { "]\n}" } else { "\n    ]\n}" };
@@ -110,6 +112,7 @@ fn write_list<T>(
         new_line(out, inner);
         write_item(out, item, inner);
     }
+
     if !empty {
         new_line(out, depth);
     }
@@ -144,6 +147,7 @@ mod tests {
         let expected = "{\n    \"b\": [],\n    \"a\": {},\n    \"c\": [\n        1,\n        2.5,\n        10,\n        \"x -\\u003e \\u003cy\\u003e\"\n    ],\n    \"d\": {\n        \"e\": null,\n        \"f\": 18446744073709551615\n    }\n}";
         assert_eq!(String::from_utf8_lossy(&pretty(&value)), expected);
         assert_eq!(compact(&json!({"a": [1, {"b": true}]})), br#"{"a":[1,{"b":true}]}"#);
+
         for items in [vec![], vec![json!({"c": 1}), json!([])]] {
             let whole = pretty(&json!({"a": {"b": 1}, "items": items}));
             let pieces: Vec<Bytes> =

@@ -19,9 +19,11 @@ impl Patch {
             Value::Array(operations) => operations,
             other => return Err(no(&other, "Patch")),
         };
+
         if operations.len() > OPERATIONS_MAX {
             return Err(format!("a patch may have {OPERATIONS_MAX} operations at most"));
         }
+
         let read = operations.into_iter().map(|operation| match operation {
             Value::Object(operation) => Ok(operation),
             other => Err(no(&other, "Operation")),
@@ -36,6 +38,7 @@ impl Patch {
             let text = |name: &str| operation.get(name).and_then(Value::as_str);
             let path = text("path").ok_or("patch has no path: give each operation one")?;
             let value = || operation.get("value").cloned().unwrap_or(Value::Null);
+
             let from = || text("from").ok_or("patch has no from: give move and copy one");
             match text("op").unwrap_or("unknown") {
                 "add" => add(document, path, value(), "add")?,
@@ -63,6 +66,7 @@ impl Patch {
                 }
                 other => return Err(format!("Unexpected kind: {other}")),
             }
+
             // Each copy can double size and depth, so that a check at the end would come too late.
             alert_types::spec::check_bounds(document).map_err(|error| error.to_string())?;
         }
@@ -102,6 +106,7 @@ fn container<'d>(document: &'d mut Value, path: &str) -> Option<(&'d mut Value, 
             _ => return None,
         };
     }
+
     matches!(at, Value::Object(_) | Value::Array(_)).then(|| (at, unescape(key)))
 }
 
@@ -246,9 +251,11 @@ mod tests {
         });
         let error = patched(deeper.collect()).expect_err("too deep");
         assert!(error.contains("nests more than"), "{error}");
+
         let longer = (0..30).map(|_| json!({"op": "copy", "from": "/options", "path": "/options/list/-"}));
         let error = patched(longer.collect()).expect_err("too long");
         assert!(error.contains("longer than") || error.contains("nests more than"), "{error}");
+
         let long = json!({"op": "add", "path": "/options/list/-", "value": "x".repeat(2 << 20)});
         assert!(patched(json!([long])).expect_err("too long").contains("longer than"));
     }

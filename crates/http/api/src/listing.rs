@@ -35,6 +35,7 @@ pub fn fields(call: &Call, usual: &'static str, more: &'static str) -> Result<Ve
         let unknown = || Reply::bad_request(&format!("unsupported field {}", tick::quote(&name)));
         fields.push(known.ok_or_else(unknown)?);
     }
+
     fields.sort_unstable();
     fields.dedup();
     Ok(fields)

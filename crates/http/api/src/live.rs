@@ -83,6 +83,7 @@ impl LivePages {
         let now = Instant::now();
         let stopped = self.stopped.subscribe();
         let pause_min = self.pause_min;
+
         let page = Page {
             make,
             begun: now,
@@ -113,12 +114,15 @@ where
                 _ = self.stopped.wait_for(|stopped| *stopped) => return None,
                 () = sleep(self.pause) => {}
             }
+
             if self.begun.elapsed() > TIME_MAX {
                 return None;
             }
+
             let (content, cost) = with_cpu_time((self.make)()).await;
             let content = content?;
             self.pause = (cost * SHARE).min(PAUSE_MAX).max(self.pause_min);
+
             let mut hasher = DefaultHasher::new();
             content.hash(&mut hasher);
             let is_new = std::mem::replace(&mut self.hash, hasher.finish()) != self.hash;
@@ -193,10 +197,13 @@ mod tests {
         let mut all: Vec<_> = (0..PAGES_MAX / 2).map(|_| Box::pin(open(1).expect("room"))).collect();
         assert!(open(1).is_none() && open(2).is_some(), "one address leaves room for others");
         assert_eq!(pages.open(client(1), || async { None }).status, StatusCode::SERVICE_UNAVAILABLE);
+
         all.pop();
         assert!(open(1).is_some(), "a page that is closed makes room");
+
         all.extend((2..250).flat_map(|number| std::iter::from_fn(move || open(number)).map(Box::pin)));
         assert_eq!(all.len(), PAGES_MAX);
+
         pages.stop();
         for mut page in all {
             while page.next().await.is_some() {}

@@ -63,9 +63,11 @@ impl LoadDir {
             let file = self.path.display().to_string();
             Report { failed: vec![Failure { file, error }], ..Report::default() }
         };
+
         if !engine.begin_load().await {
             return nothing("the server is stopping".to_owned());
         }
+
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || load_dir::read(&path)).await;
         let (report, done) = match read.unwrap_or_else(|error| Err(error.to_string())) {
@@ -78,6 +80,7 @@ impl LoadDir {
                 (nothing(error), Vec::new())
             }
         };
+
         if let Err(error) = engine.end_load(done).await {
             tracing::warn!(%error, "cannot record which files were loaded; the next load compares them again");
         }
@@ -93,6 +96,7 @@ impl Load<'_> {
         let turn = Instant::now();
         let failed = Vec::new();
         let warnings = Vec::new();
+
         Load {
             engine: &jobs.engine,
             jobs,
@@ -115,9 +119,11 @@ impl Load<'_> {
         for (path, why) in &contents.ignored {
             self.warn(path, why.clone());
         }
+
         self.vars = self.template_vars(&contents);
         let mut failed = self.load_all(contents.files.iter().collect()).await;
         self.find_gone(&contents);
+
         let mut deleted = self.delete().await;
         // A task that has since been deleted or given another template may have kept a template from changing, and that
         // template its new tasks.
@@ -127,9 +133,11 @@ impl Load<'_> {
             failed = self.load_all(files).await;
             deleted += self.delete().await;
         }
+
         for (file, error) in failed {
             self.fail(&file.path, &error);
         }
+
         // Their readers are loaded after them.
         for file in contents.files.iter().filter(|file| file.kind == Kind::Table) {
             self.engine
@@ -137,6 +145,7 @@ impl Load<'_> {
                 .into_iter()
                 .for_each(|warning| self.warn(&file.path, warning));
         }
+
         let files = contents.files.len();
         tracing::info!(files, deleted, failed = self.failed.len(), "loaded the load directory");
         (Report { files, deleted, failed: self.failed, warnings: self.warnings }, self.done)
@@ -153,6 +162,7 @@ impl Load<'_> {
                 &file.path,
                 version(&file.text),
             );
+
             if (freshness == Freshness::New || freshness == Freshness::Current && self.restores)
                 && let Ok(Content::Task(task)) = define::parse(self.root, file, &mut Vec::new())
                 && let Some(template) = task.template_id
@@ -193,11 +203,13 @@ impl Load<'_> {
         for warning in warnings {
             self.warn(&file.path, warning);
         }
+
         let content = content?;
         let definition = content.definition();
         if let Some(other) = self.defined.get(&definition).filter(|other| ***other != *file.path) {
             return Err(format!("{other} defines the same ID: remove one of the two"));
         }
+
         let path: Name = file.path.as_str().into();
         let version = match &content {
             // A tree includes the templates and secrets that its file refers to.
@@ -207,6 +219,7 @@ impl Load<'_> {
             }
             _ => version(&file.text),
         };
+
         self.defined.insert(definition.clone(), path.clone());
         let (freshness, before) = {
             let catalog = self.engine.catalog();
@@ -214,6 +227,7 @@ impl Load<'_> {
             let freshness = known.freshness(self.engine.member_id(), &path, version);
             (freshness, known.definition(&path).filter(|before| **before != definition).cloned())
         };
+
         match freshness {
             Freshness::New => {
                 content.define(self.jobs, true, &self.vars).await.map_err(|error| error.to_string())?;
@@ -230,9 +244,11 @@ impl Load<'_> {
                 );
             }
         }
+
         for warning in define::warnings(self.engine, &definition) {
             self.warn(&file.path, warning);
         }
+
         self.done.push(LoadedFile { path, definition, version });
         Ok(())
     }
@@ -265,6 +281,7 @@ impl Load<'_> {
                 }
                 deleted += 1;
             }
+
             self.done.extend(path.map(|path| gone(path, definition)));
         }
         deleted

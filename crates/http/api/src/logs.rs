@@ -97,6 +97,7 @@ impl LogStreams {
         if let Some(member) = self.member.get() {
             line.add("member", member);
         }
+
         let mut open = self.open.lock();
         open.buffers.retain(|buffer| {
             let mut queue = buffer.queue.lock();
@@ -151,6 +152,7 @@ impl MemberLog for LogStreams {
                 open.add(Filter::new(query.tags.clone()), format, Follower::Remote(query.reader))
             }
         };
+
         self.followed.store(true, Relaxed);
         drop(open);
         let mut queue = buffer.queue.lock();
@@ -203,6 +205,7 @@ impl Queue {
         if self.ended {
             return;
         }
+
         if self.lost > 0 || self.bytes + bytes > BUFFER_BYTES_MAX {
             self.lost += 1;
         } else {
@@ -300,15 +303,19 @@ mod tests {
         for _ in 0..10 {
             publish(&streams, &long);
         }
+
         let mut next =
             || lines.next().now_or_never().flatten().map(|line| String::from_utf8(line.into()).unwrap());
         for _ in 0..3 {
             assert!(next().unwrap().contains(&long));
         }
+
         assert!(next().unwrap().contains("lvl=warn msg=\"7 lines are missing here"));
         assert_eq!(next(), None);
+
         publish(&streams, "after");
         assert!(next().unwrap().contains("msg=after"));
+
         drop(lines);
         assert!(!streams.is_followed());
     }
@@ -320,21 +327,27 @@ mod tests {
         let query = |reader| LogQuery { reader, tags: tags.clone(), json: false };
         publish(&streams, "before");
         assert!(streams.lines(&query(1)).is_empty());
+
         publish(&streams, "one");
         assert!(streams.lines(&query(2)).is_empty());
+
         publish(&streams, "two");
         assert_eq!(streams.lines(&query(1)).len(), 2);
+
         let last = streams.lines(&query(2));
         assert!(last.len() == 1 && last[0].ends_with("lvl=info msg=two"), "{last:?}");
         assert!(streams.lines(&query(1)).is_empty());
+
         for reader in 3..REMOTE_MAX as u64 + 10 {
             streams.lines(&query(reader));
         }
+
         assert_eq!(streams.open.lock().buffers.len(), REMOTE_MAX);
         // Those that have gone ask no more.
         for buffer in &streams.open.lock().buffers {
             buffer.queue.lock().asked = Instant::now().checked_sub(REMOTE_TIMEOUT);
         }
+
         publish(&streams, "three");
         assert!(!streams.is_followed());
     }

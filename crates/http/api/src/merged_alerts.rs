@@ -65,6 +65,7 @@ pub fn find(
             }
         }
     }
+
     found.into_values().map(|records| Merged { alerting, records }).collect()
 }
 

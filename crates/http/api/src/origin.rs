@@ -125,6 +125,7 @@ mod tests {
             allowed: vec!["https://dash.example".to_owned(), "http://lan:8080/".to_owned()],
             hosts: Origins::hosts("k-1", "https://farad.example/"),
         };
+
         for (host, origin, more, allowed) in [
             ("localhost:9092", "https://evil.example", vec![], false),
             ("localhost:9092", "null", vec![], false),
@@ -162,11 +163,14 @@ mod tests {
             assert_eq!(refusal.is_none(), allowed, "{host} {origin} {more:?}: {refusal:?}");
             assert_eq!(origins.refuse(&Method::GET, &headers), None, "reading is up to the browser");
         }
+
         let mut headers = HeaderMap::new();
         headers.insert(HOST, HeaderValue::from_static("evil.example"));
         assert_eq!(origins.refuse(&Method::POST, &headers), None, "no browser");
+
         headers.insert(ORIGIN, HeaderValue::from_static("https://evil.example"));
         assert!(origins.refuse(&Method::DELETE, &headers).is_some());
+
         let all = Origins { allowed: vec!["*".to_owned()], ..Origins::default() };
         assert_eq!(all.refuse(&Method::POST, &headers), None);
     }

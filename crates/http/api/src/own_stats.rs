@@ -35,6 +35,7 @@ async fn write(
     if !views.iter().filter_map(|view| view.running.as_deref()).any(reads) {
         return Ok(());
     }
+
     engine.ready().await.map_err(|error| error.to_string())?;
     let mut write = engine.write(database, retention_policy, Precision::Nano);
     {
@@ -47,6 +48,7 @@ async fn write(
         }
         lines.finish();
     }
+
     write.finish().await.map(drop).map_err(|error| error.to_string())
 }
 
@@ -60,6 +62,7 @@ fn global(server: &Server) -> [Stat; 2] {
         .with("num_enabled_tasks", enabled)
         .with("num_subscriptions", engine.subscriptions())
         .with("uptime", engine.stats().uptime.as_secs_f64());
+
     let runtime = Stat::new("runtime", [])
         .with("Alloc", process.resident_bytes)
         .with("HeapAlloc", process.resident_bytes)

@@ -6,6 +6,7 @@ pub fn cleaned(path: &str) -> Option<String> {
     if !suspect {
         return None;
     }
+
     let mut kept: Vec<&str> = Vec::new();
     for part in path.split('/') {
         match part {
@@ -16,6 +17,7 @@ pub fn cleaned(path: &str) -> Option<String> {
             part => kept.push(part),
         }
     }
+
     let mut clean = format!("/{}", kept.join("/"));
     if path.ends_with('/') && clean != "/" {
         clean.push('/');

@@ -37,6 +37,7 @@ impl Prefix {
         if self.0.is_empty() {
             return reply;
         }
+
         for (name, value) in &mut reply.headers {
             let changed = match value.to_str() {
                 Ok(path) if *name == LOCATION && path.starts_with('/') => format!("{}{path}", self.0),
@@ -47,6 +48,7 @@ impl Prefix {
             };
             *value = HeaderValue::try_from(changed).unwrap_or_else(|_| value.clone());
         }
+
         if reply.content == Content::Page {
             reply.body = self.added_to_page(String::from_utf8_lossy(&reply.body).into_owned()).into();
         }

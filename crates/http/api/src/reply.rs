@@ -106,6 +106,7 @@ impl Reply {
         let Some(second) = pieces.next() else {
             return Reply::new(StatusCode::OK, Content::Json, first);
         };
+
         let pieces = [first, second].into_iter().chain(pieces).inspect(move |_| {
             let _ = &share;
         });

@@ -77,6 +77,7 @@ fn api_routes() -> Vec<Route> {
     use api_types::*;
     use cluster::{Cluster, Members, Shards};
     use engine::status::{MemberView, ShardRecovery, StopCheck};
+
     vec![
         api(Method::POST, "/kapacitor/v1/write", write::write, "Write points as line protocol").query("db rp precision").takes_other(TEXT).done().plain_errors(),
         api(Method::POST, "/write", write::write, "Write points as line protocol, with InfluxDB's error format").query("db rp precision").takes_other(TEXT).done(),
@@ -265,6 +266,7 @@ fn router_of(routes: impl IntoIterator<Item = Route>, server: Arc<Server>) -> Ro
             router = router.route(&format!("{}{{*below}}", route.pattern), methods);
         }
     }
+
     let not_found = || async { Reply::not_found() };
     router.fallback(not_found).method_not_allowed_fallback(not_found).with_state(server)
 }
@@ -291,15 +293,18 @@ async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply 
     if *request.method() != route.method {
         return Reply::not_found();
     }
+
     let (parts, body) = request.into_parts();
     let Some(path) = unescape(parts.uri.path(), false).map(Cow::into_owned) else {
         return Reply::not_found();
     };
+
     let memory = server.body_memory.reserve();
     let reads = route.method == Method::GET && consistency::is_of_alerts(&path);
     let engine = server.engine.clone();
     let server = if reads { server.for_reading() } else { server };
     let mut call = Call { server, parts, path, body, memory };
+
     let answered = async {
         if route.method != Method::GET && consistency::is_on_call(&call.path) {
             call.server = call.server.clone().for_on_call().await?;
@@ -308,6 +313,7 @@ async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply 
         }
         Ok::<_, Reply>((route.handler)(call).await)
     };
+
     match AssertUnwindSafe(answered).catch_unwind().await {
         Ok(Ok(reply) | Err(reply)) => reply,
         Err(_) => {

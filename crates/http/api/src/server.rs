@@ -47,6 +47,7 @@ pub async fn serve(
     if server.engine.is_clustered() {
         server.log.streams().share(&server.engine, &server.settings.server.hostname);
     }
+
     let router = crate::routes::router(server.clone(), pages);
     let opentsdb_router = crate::routes::opentsdb_router(server.clone());
     let watching = tokio::spawn(watch_health(server.clone()));
@@ -57,10 +58,12 @@ pub async fn serve(
         let server = server.clone();
         tokio::spawn(async move { server.auth.prepare_logins().await })
     });
+
     let serving_grpc =
         opentelemetry.map(|listener| tokio::spawn(grpc::serve(listener, server.clone(), stopped.clone())));
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));
     let on_stop = stopped.clone();
+
     let begin = |incoming: Incoming, peer: SocketAddr, router: &Router| {
         let Some(client) = server.clients.connect(peer.ip()) else { return incoming.refuse(CLIENT_FULL) };
         let Ok(permit) = room.clone().try_acquire_owned() else { return incoming.refuse(FULL) };
@@ -70,6 +73,7 @@ pub async fn serve(
             drop(permit);
         });
     };
+
     loop {
         tokio::select! {
             () = told(&mut stopped) => break,
@@ -83,14 +87,17 @@ pub async fn serve(
             },
         }
     }
+
     drop(api);
     server.log.streams().stop();
     server.live_pages.stop();
+
     // All permits are back when the last connection has ended. The semaphore is never closed.
     let _ = room.acquire_many(CONNECTIONS_MAX).await;
     if let Some(serving) = serving_grpc {
         let _ = serving.await;
     }
+
     watching.abort();
     if let Some(making) = logins {
         making.abort();

@@ -26,6 +26,7 @@ pub fn spec(request: NewSilence) -> Result<SilenceSpec, ApiError> {
         (None, Some(duration)) => start.saturating_add(duration),
         _ => return Err(ApiError::invalid("must provide either end, a time, or duration, such as \"2h\"")),
     };
+
     let until = moment(&request.until, "until")?.unwrap_or(Time::MAX);
     let zone =
         given(request.time_zone).map(|name| time_zone(&name)).transpose().map_err(ApiError::Invalid)?;
@@ -59,6 +60,7 @@ fn offsets(zone: &TimeZone, start: Time, until: Time) -> Zone {
         let at = Time::try_from(transition.timestamp().as_nanosecond()).ok().filter(|at| *at <= horizon)?;
         Some((at, transition.offset().seconds()))
     });
+
     Zone {
         name: zone.iana_name().unwrap_or_default().to_owned(),
         offset: zone.to_offset(timestamp(start)).seconds(),

@@ -95,6 +95,7 @@ impl Server {
         let live_pages = LivePages::new(settings.timeouts.page_refresh);
         let auth = Authenticator::new(engine.clone(), settings.auth.clone());
         let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
+
         let scripts = engine.options().memory.total() / engine::SCRIPT_BYTES_MAX;
         let cpu = CpuLimiter::at_most(usize::try_from(scripts).unwrap_or(usize::MAX));
         let shared = Arc::new(Shared {

@@ -25,11 +25,13 @@ pub fn task_change(request: api_types::NewTask) -> Result<TaskChange, ApiError> 
         .into_iter()
         .map(|dbrp| Dbrp { db: dbrp.database.into(), rp: dbrp.retention_policy.into() })
         .collect();
+
     let read_vars =
         (!vars.is_null()).then(|| var_json::read(&vars)).transpose().map_err(|wrong| match wrong {
             Wrong::Shape => ApiError::InvalidJson(var_json::shape_advice(&vars)),
             Wrong::Value(text) => ApiError::Invalid(text),
         })?;
+
     Ok(TaskChange {
         id: given(id),
         kind: r#type.map(|kind| match kind {

@@ -61,12 +61,14 @@ impl TlsSettings {
         let [name, key_name] = self.names;
         let unusable = |why: String| format!("cannot use {certificate}: {why}; check {name}");
         let certificates = chain(&self.certificate).map_err(unusable)?;
+
         let key = PrivateKeyDer::from_pem_file(&self.key).map_err(|error| {
             format!(
                 "cannot load the key in {}: {error}; check {key_name}: if it is not set, the key must be in the certificate file",
                 self.key.display()
             )
         })?;
+
         let mut config = ServerConfig::builder_with_provider(Arc::new(self.provider()?))
             .with_protocol_versions(&self.versions()?)
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(certificates, key))
@@ -87,6 +89,7 @@ impl TlsSettings {
             .filter(|(version, _)| (min..=max).contains(version))
             .map(|(_, version)| version)
             .collect();
+
         if versions.is_empty() {
             return Err("[tls] min-version and max-version leave no version: TLS 1.2 and 1.3 are supported"
                 .to_owned());
@@ -103,9 +106,11 @@ impl TlsSettings {
         let is_known = |cipher: &&String| {
             known.contains(cipher) || cipher.starts_with("TLS_AES_") || cipher.starts_with("TLS_CHACHA20_")
         };
+
         if let Some(unknown) = self.ciphers.iter().find(|cipher| !is_known(cipher)) {
             return Err(format!("[tls] ciphers: {unknown} is not one of {}", known.join(", ")));
         }
+
         let is_wanted =
             |suite: &SupportedCipherSuite| suite.tls13().is_some() || self.ciphers.contains(&name(suite));
         provider.cipher_suites.retain(|suite| self.ciphers.is_empty() || is_wanted(suite));
@@ -158,6 +163,7 @@ mod tests {
             };
             assert_eq!(settings.versions().map_or(0, |versions| versions.len()), expected, "{min} to {max}");
         }
+
         let all = TlsSettings::default().provider().expect("all of them").cipher_suites.len();
         for (cipher, expected) in [
             ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", Some(4)),

@@ -33,6 +33,7 @@ pub fn shape_advice(vars: &Value) -> String {
     else {
         return r#"vars must be an object such as {"limit": {"type": "float", "value": 90}}"#.to_owned();
     };
+
     let example = match member(var, "type").map(kind) {
         Some(Err(_)) => {
             return format!(
@@ -59,15 +60,18 @@ struct Decoded<'v> {
 
 fn decode(var: &Value) -> Result<Decoded<'_>, Wrong> {
     static NULL: Value = Value::Null;
+
     if !var.is_object() && !var.is_null() {
         return Err(Wrong::Shape);
     }
+
     let kind = kind(member(var, "type").unwrap_or(&NULL))?;
     let description = match member(var, "description") {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => text.clone(),
         Some(_) => return Err(Wrong::Shape),
     };
+
     let value = member(var, "value").unwrap_or(&NULL);
     let fits = match (kind, value) {
         (_, Value::Null) => true,
@@ -112,6 +116,7 @@ fn together(var: Decoded<'_>) -> Result<Var, String> {
         (Some(VarKind::Bool), Value::Bool(_)) => value.clone(),
         (kind, value) => return Err(mismatch(kind, value)),
     };
+
     // Values without a type have failed above.
     let kind = kind.ok_or_else(|| mismatch(None, &value))?;
     Ok(Var { kind, value, description })

@@ -100,12 +100,14 @@ async fn annotations_and_the_generator_url_are_returned() {
     let server = Fixture::start(0).await;
     let source = "http://prometheus.example/graph";
     let runbook = "http://runbooks.example/down";
+
     // The second is a renewal with other annotations.
     for (summary, end) in [("first", "2100-01-01T00:00:00Z"), (&"long ".repeat(1000), "2100-01-02T00:00:00Z")]
     {
         let annotations = json!({"summary": summary, "runbook_url": runbook});
         let alert = json!([{"labels": {"alertname": "Down"}, "annotations": annotations, "generatorURL": source, "endsAt": end}]);
         assert_eq!(server.post("/api/v2/alerts", &alert.to_string()).await.status, 200);
+
         let groups = get(&server, "/api/v2/alerts/groups").await;
         let shown = &groups[0]["alerts"][0];
         assert_eq!(
@@ -144,6 +146,7 @@ async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
     let server = Fixture::start(0).await;
     let alerts = json!([{"labels": {"alertname": "A", "k8s.env": "eu-qa"}}, {"labels": {"alertname": "B"}}]);
     assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
+
     let pattern = json!({"name": "k8s.env", "value": ".*dev.*|.*test.*|.*staging.*|.*qa.*", "isRegex": true});
     let others = (0..24).map(|number| json!({"name": format!("l{number}"), "value": "x", "isEqual": false}));
     let matchers: Value = others.chain([pattern]).collect();
@@ -152,6 +155,7 @@ async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
     let created = server.post("/api/v2/silences", &silence.to_string()).await;
     let id = serde_json::from_slice::<Value>(&created.body).expect("JSON")["silenceID"].take();
     assert!(id.as_str().is_some_and(|id| uuid::Uuid::parse_str(id).is_ok()), "{}", created.text());
+
     for query in ["active=False", "filter=%22k8s.env%22%3D%22eu-qa%22"] {
         let found = get(&server, &format!("/api/v2/alerts?{query}")).await;
         assert_eq!((&found[0]["status"]["silencedBy"], &found[1]), (&json!([id]), &Value::Null), "{query}");
@@ -199,6 +203,7 @@ async fn what_is_refused() {
         silence.as_object_mut().expect("an object").extend(change.as_object().expect("an object").clone());
         silence
     };
+
     for (method, path, body, status, part) in [
         ("GET", "/alerts?filter=a", Value::Null, 400, "invalid matcher"),
         ("GET", "/silences?filter=a", Value::Null, 400, "invalid matcher"),

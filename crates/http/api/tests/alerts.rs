@@ -34,17 +34,20 @@ async fn topics_and_events() {
     });
     assert_eq!(read(&server.get(&format!("{TOPICS}/tp")).await), topic);
     assert_eq!(read(&server.get(&format!("{TOPICS}/tp/bogus")).await), topic);
+
     for (query, found) in [("", 1), ("?min-level=crit", 1), ("?pattern=t*", 1), ("?pattern=x*", 0)] {
         let list = read(&server.get(&format!("{TOPICS}{query}")).await);
         assert_eq!(list["link"]["href"], format!("{TOPICS}{query}"));
         assert_eq!(list["topics"].as_array().map(Vec::len), Some(found), "{query}");
     }
+
     let event = json!({
         "link": {"rel": "self", "href": "/kapacitor/v1/alerts/topics/tp/events/e host=c"},
         "id": "e host=c",
         "state": {"message": "m", "details": "d", "time": "1970-01-01T00:00:05Z", "duration": "2s", "level": "CRITICAL"},
     });
     assert_eq!(read(&server.get(&format!("{TOPICS}/tp/events/e%20host=c")).await), event);
+
     for (query, expected) in [
         ("min-level=warning", vec!["e host=b", "e host=c"]),
         ("min-level=warning&limit=1", vec!["e host=b"]),
@@ -56,6 +59,7 @@ async fn topics_and_events() {
             events["events"].as_array().expect("a list").iter().filter_map(|e| e["id"].as_str()).collect();
         assert_eq!(ids, expected, "{query}");
     }
+
     assert_eq!(read(&server.get(&format!("{TOPICS}/tp/handlers")).await)["handlers"], json!([]));
 }
 
@@ -65,9 +69,11 @@ async fn each_event_is_there_under_its_link() {
     let ids = ["..", "a/../b", "a//b&c=ü", "a"];
     let alerts: Vec<Value> = ids.iter().map(|id| json!({"labels": {"alertname": id}})).collect();
     assert_eq!(server.post("/api/v2/alerts", &json!(alerts).to_string()).await.status, 200);
+
     let events = read(&server.get(&format!("{TOPICS}/alertmanager/events")).await);
     let events = events["events"].as_array().expect("a list");
     assert_eq!(events.len(), ids.len());
+
     for event in events {
         let link = event["link"]["href"].as_str().expect("a link");
         assert_eq!(&read(&server.get(link).await), event, "{link}");
@@ -79,12 +85,14 @@ async fn a_large_topic_is_read_in_parts() {
     let server = alerting().await;
     let points: String = (0..=100_000).map(|host| format!("cpu,host=h{host} v=3 1\n")).collect();
     assert_eq!(server.post("/write?db=d&rp=r&precision=s", &points).await.status, 204);
+
     server.settle().await;
     for query in ["", "?limit=100001"] {
         let answer = server.get(&format!("{TOPICS}/tp/events{query}")).await;
         assert_eq!(answer.status, 400, "{query}");
         assert!(answer.text().contains("with limit and offset"), "{}", answer.text());
     }
+
     let part = read(&server.get(&format!("{TOPICS}/tp/events?offset=50000&limit=2")).await);
     assert_eq!(part["events"].as_array().map(Vec::len), Some(2));
 }
@@ -109,6 +117,7 @@ async fn what_is_not_there() {
             "{path}"
         );
     }
+
     let list = server.get(&format!("{TOPICS}/none/handlers")).await;
     let expected = "{\n    \"link\": {\n        \"rel\": \"self\",\n        \"href\": \"/kapacitor/v1/alerts/topics/none/handlers\"\n    },\n    \"topic\": \"none\",\n    \"handlers\": []\n}";
     assert_eq!(list.text(), expected);

@@ -40,6 +40,7 @@ async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: 
     );
     stream.write_all(head.as_bytes()).await.expect("sent");
     stream.write_all(body.as_bytes()).await.expect("sent");
+
     let mut buffer = [0; 8 << 10];
     let mut read = 0;
     let mut status = 0;
@@ -52,6 +53,7 @@ async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: 
         }
         read += bytes;
     }
+
     assert!((200..300).contains(&status), "{method} {path}: {status}");
     read
 }

@@ -44,6 +44,7 @@ fn case(text: &str) -> Case {
         answer: answer.trim_end().strip_suffix("```").unwrap_or_default().trim_end().to_owned(),
         part: None,
     };
+
     for line in lines.filter(|line| !line.is_empty()) {
         match line.split_once(": ").expect("a key") {
             ("headers", json) => {
@@ -74,6 +75,7 @@ fn normal(text: &str) -> String {
         (r#"throughput=\\"[\d.]+"#, r#"throughput=\"0.00"#),
         (r"\b[0-9a-f]{16}\b", "ID"),
     ];
+
     let replaced = replacements.into_iter().fold(text.to_owned(), |text, (pattern, with)| {
         regex::Regex::new(pattern).expect("a pattern").replace_all(&text, with).into_owned()
     });
@@ -150,6 +152,7 @@ fn every_route_of_kapacitor_has_a_case() {
         .map(|row: Vec<&str>| row.into_iter().filter(|part| !part.is_empty()).collect())
         .collect();
     assert_eq!(rows.len(), 77);
+
     let is_name = |part: &str| part.starts_with(|first: char| first.is_ascii_uppercase());
     for row in rows {
         let [method, pattern, _, file] = row[..] else { panic!("{row:?}") };
@@ -162,6 +165,7 @@ fn every_route_of_kapacitor_has_a_case() {
             parts.clone().count() == wanted.clone().count()
                 && parts.zip(wanted).all(|(part, wanted)| part == wanted || is_name(wanted))
         };
+
         let found = if file.ends_with(".md") {
             cases(&text).iter().any(|case| case.method == method && fits(&case.path))
         } else {
@@ -195,21 +199,25 @@ async fn check_as(server: &Fixture, headers: &[(&str, &str)], file: &str, at_lea
     let text = read(file);
     let mut parts: Vec<String> = text.split("\n### ").map(str::to_owned).collect();
     assert!(parts.len() > at_least, "{}", parts.len());
+
     let is_update = std::env::var_os("UPDATE").is_some();
     let mut id = String::new();
     for part in &mut parts[1..] {
         let case = case(part);
         let own = case.headers.iter().map(|(name, value)| (&**name, &**value));
         let headers: Vec<(&str, &str)> = headers.iter().copied().chain(own).collect();
+
         let path = case.path.replace("{id}", &id);
         if path.contains("/alerts/topics") {
             server.settle().await;
         }
+
         let answer = ended(server, &case, &path, &headers).await;
         let body: Option<Value> = serde_json::from_slice(&answer.body).ok();
         if let Some(last) = body.as_ref().and_then(|body| body["id"].as_str()) {
             id = last.to_owned();
         }
+
         let text = normal(&String::from_utf8_lossy(&answer.body));
         if is_update {
             let request = part.split("\nstatus: ").next().unwrap_or_default().trim_end();
@@ -218,13 +226,16 @@ async fn check_as(server: &Fixture, headers: &[(&str, &str)], file: &str, at_lea
             *part = format!("{request}\nstatus: {}\n{shown}", answer.status);
             continue;
         }
+
         let what = format!("{} {} {}", case.method, case.path, case.body);
         assert_eq!(answer.status, case.status, "{what}\n{text}");
+
         match &case.part {
             Some(part) => assert!(text.contains(part), "{what}\n{text}"),
             None => assert_eq!(text, case.answer, "{what}"),
         }
     }
+
     if is_update {
         fs::write(path(file), parts.join("\n### ")).expect("it is written");
     }
@@ -283,6 +294,7 @@ async fn pages_that_are_not_listed_change_nothing() {
                 (true, "/kapacitor/v1/tasks") => 200,
                 (true, _) => 204,
             };
+
             let answer = server.send("POST", path, &headers, body).await;
             assert_eq!(
                 (answer.status, answer.header(cors).is_some()),
@@ -290,6 +302,7 @@ async fn pages_that_are_not_listed_change_nothing() {
                 "{origin} {path}"
             );
         }
+
         for method in ["OPTIONS", "GET"] {
             let answer = server.send(method, "/kapacitor/v1/tasks", &headers, b"").await;
             let expected = allowed.then_some(origin);
@@ -297,6 +310,7 @@ async fn pages_that_are_not_listed_change_nothing() {
         }
         assert_eq!(server.engine.catalog().task("t").is_some(), allowed);
     }
+
     assert_eq!(server.points(), 1);
 }
 
@@ -335,5 +349,6 @@ async fn the_level_is_set() {
     ] {
         assert_eq!(server.post("/kapacitor/v1/loglevel", body).await.status, status, "{body}");
     }
+
     assert_eq!(*server.log.levels.lock(), ["DEBUG", "ERROR"]);
 }

@@ -83,9 +83,11 @@ async fn requests_without_sense() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_work_ends_when_the_client_leaves() {
     const MEMORY: u64 = 2 << 20;
+
     let server = Fixture::start_limited(0, MEMORY, u64::MAX).await;
     let doubling: String = (0..17).map(|step| format!("var a{} = a{step} + a{step}\n", step + 1)).collect();
     let script = format!("var a0 = 'xxxxxxxxxx'\n{doubling}stream|from().measurement(a17)");
+
     // All of them take minutes.
     let tasks: Vec<Value> = (0..2000).map(|id| task(&id.to_string(), &script)).collect();
     let body = json!({ "tasks": tasks }).to_string();
@@ -93,6 +95,7 @@ async fn the_work_ends_when_the_client_leaves() {
         format!("POST /kapacitor/v1/check HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n\r\n", body.len());
     let mut stream = server.connect().await;
     stream.write_all(format!("{head}{body}").as_bytes()).await.expect("sent");
+
     // The body takes memory until the request is done.
     let memory = &server.engine.options().incoming_memory;
     let becomes = async |free: bool| {

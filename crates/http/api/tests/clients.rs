@@ -23,14 +23,17 @@ async fn a_connection_too_many_is_refused() {
         stream.write_all(ping).await.expect("sent");
         assert_eq!(read_one(stream).await.status, 204);
     }
+
     let refused = read_all(server.connect().await).await;
     assert_eq!((refused.status, refused.header("Retry-After")), (429, Some("1")));
     assert_eq!(refused.header("Content-Length"), Some(&*refused.body.len().to_string()));
+
     drop(open);
     until_async("closed connections not to count", async || {
         server.get("/kapacitor/v1/ping").await.status != 429
     })
     .await;
+
     let metrics = server.get("/metrics").await;
     assert!(!metrics.text().contains("farad_http_refused_total{what=\"connections\"} 0"));
 }
@@ -40,6 +43,7 @@ async fn requests_too_many_are_refused() {
     let server = start(0, 5).await;
     let mut stream = server.connect().await;
     let write = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nm v=1";
+
     let mut refused = 0;
     while refused < 3 {
         stream.write_all(write).await.expect("sent");
@@ -50,6 +54,7 @@ async fn requests_too_many_are_refused() {
             refused += 1;
         }
     }
+
     assert!(server.points() >= 5);
 }
 

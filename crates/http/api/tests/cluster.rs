@@ -14,9 +14,11 @@ async fn alone_is_a_cluster_of_itself() {
     let status = get("").await;
     assert_eq!((&status["state"], &status["healthy"]), (&json!("standalone"), &json!(true)));
     assert_eq!((&status["problems"], &status["gossip"]), (&json!([]), &Value::Null));
+
     let members = get("/members").await;
     assert_eq!(members["members"], status["members"]);
     assert_eq!(members["members"].as_array().map(Vec::len), Some(1));
+
     let this = &members["members"][0];
     assert_eq!(
         (&this["this"], &this["status"], &this["id"]),
@@ -32,6 +34,7 @@ async fn orders_are_refused() {
     let leader = "/kapacitor/v1/cluster/leader";
     let not_clustered =
         "this server is not clustered: set [cluster] enabled = true and a shared-secret, and restart it";
+
     for (method, path, body, status, text) in [
         ("POST", members, r#"{"address": "k-2:9091"}"#, 409, not_clustered),
         ("POST", members, r#"{"ADDRESS": " k-2:9091 "}"#, 409, not_clustered),
@@ -81,6 +84,7 @@ async fn consistency_is_local_or_linearizable() {
         let answer = server.get(&format!("/kapacitor/v1/{path}")).await;
         assert_eq!(answer.status, status, "{path} {}", answer.text());
     }
+
     let answer = server.get("/kapacitor/v1/tasks?consistency=eventual").await;
     assert!(answer.text().contains("invalid consistency parameter \\\"eventual\\\""), "{}", answer.text());
 }

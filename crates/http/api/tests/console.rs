@@ -36,6 +36,7 @@ async fn an_open_page_hears_of_changes_until_the_server_stops() {
     let mut stream = server.connect().await;
     let request = b"GET /console/tasks HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n";
     stream.write_all(request).await.expect("sent");
+
     let mut heard = String::new();
     let mut hear = async |part: &str| {
         until_async(part, async || {
@@ -52,8 +53,10 @@ async fn an_open_page_hears_of_changes_until_the_server_stops() {
     };
     hear("text/event-stream").await;
     hear("0 tasks").await;
+
     let task = r#"{"id":"seen","dbrps":[{"db":"a","rp":"b"}],"script":"stream|from()"}"#;
     assert_eq!(server.post("/kapacitor/v1/tasks", task).await.status, 200);
+
     hear("1 task").await;
     server.stop.send_replace(true);
     tokio::time::timeout(LIMIT, server.serving)

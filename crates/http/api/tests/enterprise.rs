@@ -45,6 +45,7 @@ impl Meta {
             let is_right = value("password") == *self.directory.lock();
             return if is_right { (200, String::new()) } else { (401, r#"{"error":"no"}"#.to_owned()) };
         }
+
         let users = self.users.lock();
         let found: Vec<_> =
             users.as_array().into_iter().flatten().filter(|u| u["name"] == value("name")).collect();
@@ -84,6 +85,7 @@ async fn a_meta_node_knows_the_users() {
         {"name": "all", "hash": hash("d"), "permissions": {"": ["WriteData"]}},
         {"name": "nil", "hash": hash("e")},
     ]);
+
     let server = start(&Meta::follower(meta.clone().start())).await;
     for (user, method, path, status) in [
         ("u=ann&p=a", "GET", "/kapacitor/v1/users", 200),
@@ -107,10 +109,12 @@ async fn a_meta_node_knows_the_users() {
         let answer = server.send(method, &path, &[], b"m v=1 1").await;
         assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
     }
+
     assert!(server.engine.catalog().users().next().is_none(), "this server makes none of its own");
     let asked = meta.asked();
     server.get("/kapacitor/v1/tasks?u=bob&p=b").await;
     assert_eq!(meta.asked(), asked, "users are remembered");
+
     let first = meta.requests.lock()[0].to_lowercase();
     assert!(
         first.starts_with("get /user?name=ann ") && first.contains("\r\nauthorization: bearer "),
@@ -123,15 +127,19 @@ async fn passwords_may_change_or_be_in_another_directory() {
     let meta = Arc::new(Meta::default());
     let users = |hash: &str| json!([{"name": "bob", "hash": hash, "permissions": {"": ["KapacitorAPI"]}}]);
     *meta.users.lock() = users(&hash("old"));
+
     let server = start(&meta.clone().start()).await;
     let login =
         async |password: &str| server.get(&format!("/kapacitor/v1/tasks?u=bob&p={password}")).await.status;
     assert_eq!([login("old").await, login("new").await], [200, 401]);
+
     *meta.users.lock() = users(&hash("new"));
     assert_eq!([login("new").await, login("old").await], [200, 401]);
+
     *meta.users.lock() = users("");
     *meta.directory.lock() = "ldap".into();
     assert_eq!([login("x").await, login("ldap").await], [401, 200]);
+
     let asked = meta.asked();
     assert_eq!((login("ldap").await, meta.asked()), (200, asked), "it is remembered");
 }
@@ -148,14 +156,17 @@ async fn they_can_log_in_to_the_console() {
     };
     *meta.users.lock() = users(&hash("a"));
     *meta.directory.lock() = "ldap".into();
+
     // Nothing is remembered, as on a member that did not see the login.
     let server = start_remembering(&meta.clone().start(), Duration::ZERO).await;
     assert_eq!(log_in(&server, "ann", "ldap").await, None);
+
     let ann = log_in(&server, "ann", "a").await.expect("a session");
     let bob = log_in(&server, "bob", "ldap").await.expect("a session");
     let status =
         async |cookie: &str| server.send("GET", "/console/tasks", &[("Cookie", cookie)], b"").await.status;
     assert_eq!([status(&ann).await, status(&bob).await], [200, 200]);
+
     *meta.users.lock() = users(&hash("new"));
     assert_eq!([status(&ann).await, status(&bob).await], [303, 200], "a new password ends the session");
 }

@@ -112,6 +112,7 @@ impl Fixture {
         let mut options = Options { shards: 4, workers: 2, incoming_memory, ..Options::new(&path) };
         let config = Config { data_dir: path.display().to_string(), ..config };
         options.services.config = Arc::new(config);
+
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
         let backend = api::Backend::start(&engine).await;
         let listener = bind("127.0.0.1:0", "http").await.expect("a port");
@@ -119,6 +120,7 @@ impl Fixture {
         let opentelemetry = bind("127.0.0.1:0", "opentelemetry").await.expect("a port");
         let grpc = opentelemetry.address().expect("an address");
         let listener = listener.with_opentelemetry(opentelemetry);
+
         let server = pipeline::Server {
             hostname: "localhost".into(),
             cluster_id: "c".into(),
@@ -126,6 +128,7 @@ impl Fixture {
             task_master: "main".into(),
             ..pipeline::Server::default()
         };
+
         let settings = change(Settings {
             version: "1.2.3".into(),
             log_enabled: true,
@@ -148,6 +151,7 @@ impl Fixture {
             own_stats: None,
             server,
         });
+
         let log = Arc::new(Log::default());
         let (stop, stopped) = watch::channel(false);
         let serving = tokio::spawn(serve(
@@ -248,6 +252,7 @@ pub async fn read_one(stream: &mut TcpStream) -> Response {
             break;
         }
     }
+
     let mut response = parse(&bytes);
     let len = response.header("Content-Length").map_or(0, |len| len.parse().expect("a length"));
     response.body = vec![0; len];

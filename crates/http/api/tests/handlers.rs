@@ -65,11 +65,13 @@ async fn what_is_refused() {
         let (given, answer) = ask(&server, "POST", HANDLERS, body).await;
         assert_eq!((given, &answer["error"]), (status, &json!(error)), "{body}");
     }
+
     let bad = r#"{"id":"h1","kind":"log","match":"bad ((","options":{"path":"/tmp/h.log"}}"#;
     let (status, answer) = ask(&server, "POST", HANDLERS, bad).await;
     let error = answer["error"].as_str().unwrap_or_default();
     let expected = "failed to create handler: invalid match expression: ";
     assert!(status == 400 && error.starts_with(expected) && error.contains("line 1 char 7"), "{error}");
+
     let (status, answer) =
         ask(&server, "POST", "/kapacitor/v1/alerts/topics/a%20b/handlers", r#"{"id":"h1","kind":"log"}"#)
             .await;
@@ -198,6 +200,7 @@ async fn secrets_are_not_shown() {
     };
     let (status, answer) = ask(&server, "POST", HANDLERS, &pager("s3cret", json!([]))).await;
     assert_eq!((status, &answer["options"]["routing-key"]), (200, &json!("(hidden)")));
+
     let patch = r#"[{"op":"add","path":"/options/links/0","value":{"href":"http://a"}}]"#;
     for (method, body) in [("GET", ""), ("PUT", &*pager("(hidden)", json!([]))), ("PATCH", patch)] {
         let (status, answer) = ask(&server, method, &one, body).await;
@@ -206,8 +209,10 @@ async fn secrets_are_not_shown() {
         let kept = catalog.topic("tp").expect("a topic").handlers().first().expect("a handler");
         assert_eq!(kept.spec.options["routing-key"], "s3cret", "{method}");
     }
+
     let listed = server.get(HANDLERS).await;
     assert!(!listed.text().contains("s3cret"));
+
     let (status, answer) =
         ask(&server, "POST", HANDLERS, &pager("(hidden)", json!([])).replace("pager\"", "b\"")).await;
     let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret";
@@ -220,10 +225,13 @@ async fn services_are_tested() {
     let base = "/kapacitor/v1/service-tests";
     let (_, list) = ask(&server, "GET", base, "").await;
     assert_eq!(list["services"].as_array().map(Vec::len), Some(37 + 7), "Kapacitor's and our own");
+
     let (status, list) = ask(&server, "GET", &format!("{base}?pattern=pager*"), "").await;
     assert_eq!((status, &list["link"]), (200, &json!({ "rel": "self", "href": base })));
+
     let names = list["services"].as_array().expect("a list").iter().map(|test| &test["name"]);
     assert_eq!(names.collect::<Vec<_>>(), ["pagerduty", "pagerduty2"]);
+
     let slack = json!({
         "link": { "rel": "self", "href": "/kapacitor/v1/service-tests/slack" },
         "name": "slack",
@@ -233,6 +241,7 @@ async fn services_are_tested() {
         },
     });
     assert_eq!(ask(&server, "GET", &format!("{base}/slack"), "").await, (200, slack));
+
     let off = "service is not enabled; set enabled = true in [slack] of the configuration";
     let bad = "option \"level\": must be OK, INFO, WARNING or CRITICAL";
     for (method, name, body, status, answer) in [
@@ -271,6 +280,7 @@ async fn events_of_another_server_are_restored_once() {
     let server = Fixture::start(0).await;
     let path = "/kapacitor/v1/alerts/topics/cpu/events";
     let event = |id: &str, time: &str, level: &str| json!({"id": id, "state": {"time": time, "level": level, "message": "m"}});
+
     let time = "2026-01-02T15:04:05Z";
     for (events, status, expected) in [
         (
@@ -288,6 +298,7 @@ async fn events_of_another_server_are_restored_once() {
         assert_eq!(answer.status, status, "{}", answer.text());
         assert!(answer.text().contains(expected), "{expected}: {}", answer.text());
     }
+
     let shown: Value = serde_json::from_slice(&server.get(&format!("{path}/a")).await.body).expect("JSON");
     assert_eq!((&shown["state"]["level"], &shown["state"]["time"]), (&json!("CRITICAL"), &json!(time)));
     assert_eq!(server.post("/kapacitor/v1/alerts/topics/a%20b/events", r#"{"events":[]}"#).await.status, 400);

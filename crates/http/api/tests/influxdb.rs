@@ -75,14 +75,17 @@ async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
     let dbrps = json!([{"db": "d", "rp": "r"}]);
     let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": dbrps});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
     // Each timestamp is 1,000,000 seconds, which only the given precision can tell.
     let given = [("second", ""), ("millisecond", "000"), ("us", "000000"), ("nanosecond", "000000000")];
     for (precision, zeros) in given {
         let target = format!("/api/v3/write_lp?db=d%2Fr&precision={precision}&no_sync=true");
         assert_eq!(server.post(&target, &format!("m,case={precision} v=1 1000000{zeros}")).await.status, 204);
     }
+
     let inferred = given.map(|(_, zeros)| format!("m,case=auto{zeros} v=1 1700000000{zeros}")).join("\n");
     assert_eq!(server.post("/api/v3/write_lp?db=d/r", &inferred).await.status, 204);
+
     server.settle().await;
     let output = json_of(&server.get("/kapacitor/v1/tasks/t/x").await);
     let series = output["series"].as_array().expect("series");
@@ -123,6 +126,7 @@ async fn influxdb_3_writes_with_invalid_parameters_are_rejected() {
             "{response:?}"
         );
     }
+
     assert_eq!(server.points(), 0);
 }
 
@@ -134,6 +138,7 @@ async fn pings_and_queries() {
         assert_eq!((ping.status, ping.header("X-Influxdb-Version")), (204, Some("1.8.10")));
         assert_eq!(ping.header("X-Influxdb-Build"), Some("Farad"));
     }
+
     let form = [("Content-Type", "application/x-www-form-urlencoded")];
     for (target, body, status, expected) in [
         ("/query?q=CREATE%20DATABASE%20a", "", 200, r#"{"results":[{"statement_id":0}]}"#),
@@ -152,6 +157,7 @@ async fn pings_and_queries() {
         assert!(answer.text().contains(expected), "{target} {body}: {}", answer.text());
         assert!(status == 200 || json_of(&answer)["error"].is_string());
     }
+
     assert_eq!(server.get("/query?q=CREATE%20DATABASE%20a").await.status, 200);
     let long = format!("q={}", "x".repeat(100_000));
     assert_eq!(server.send("POST", "/query", &form, long.as_bytes()).await.status, 413);

@@ -45,21 +45,26 @@ async fn remote_write() {
     let task =
         json!({"id": "t", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "autogen"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
     let path = "/api/v1/prom/write?db=d&rp=autogen";
     let v2 = ("Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request");
+
     // Prometheus sends a request again when it does not hear the answer. It counts once.
     for _ in 0..2 {
         assert_eq!(server.send("POST", path, &[], &snappy(V1)).await.status, 204);
     }
+
     let answer = server.send("POST", path, &[v2], &snappy(V2)).await;
     let header = "x-prometheus-remote-write-samples-written";
     let written =
         answer.head.lines().find_map(|line| line.to_lowercase().strip_prefix(header).map(str::to_owned));
     assert_eq!((answer.status, written.as_deref()), (204, Some(": 1")));
+
     server.settle().await;
     let metrics = server.get("/metrics").await;
     let expected = "farad_node_collected_total{task=\"t\",node=\"http_out2\"} 2\n";
     assert!(metrics.text().contains(expected), "{}", metrics.text());
+
     let points = server.points();
     for (path, body, status, text) in [
         (path, V1, 400, "cannot unpack snappy"),
@@ -70,6 +75,7 @@ async fn remote_write() {
         let answer = server.send("POST", path, &[], body).await;
         assert!(answer.status == status && answer.text().contains(text), "{answer:?}");
     }
+
     assert_eq!(server.points(), points);
 }
 
@@ -80,12 +86,15 @@ async fn remote_write_takes_what_it_can() {
     let sample = &V1[V1.len() - 13..];
     let request = [V1, &field(1, &[&field(1, &long), sample].concat()), V1].concat();
     let answer = server.send("POST", "/api/v1/prom/write?db=d", &[], &snappy(&request)).await;
+
     // A status of the server's would make Prometheus send all of it again, without end.
     assert_eq!(answer.status, 400);
+
     // Prometheus logs one line.
     let why = "\"prom_metric_not_specified\": a series has tags of more than 65535 bytes";
     assert_eq!(answer.text(), format!("1 of 3 samples were rejected: {why}"));
     assert_eq!(server.points(), 2);
+
     let lost = "farad_input_lost_total{input=\"prometheus\",protocol=\"http\",address=\"\",reason=\"unreadable\"} 1\n";
     let metrics = server.get("/metrics").await;
     assert!(metrics.text().contains(lost), "{}", metrics.text());
@@ -102,6 +111,7 @@ async fn the_same_body_or_key_reaches_each_database_once() {
             json!({"id": id, "script": "stream|from()|httpOut('x')", "status": "enabled", "dbrps": dbrps});
         assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
     }
+
     let in_gzip = [("Content-Encoding", "gzip")];
     for (db, rp) in places.repeat(2) {
         let path = format!("/api/v1/prom/write?db={db}&rp={rp}");
@@ -114,6 +124,7 @@ async fn the_same_body_or_key_reaches_each_database_once() {
             assert_eq!(server.send("POST", &path, &[("Idempotency-Key", key)], b"m v=1").await.status, 204);
         }
     }
+
     server.settle().await;
     let metrics = server.get("/metrics").await;
     for (db, rp) in places {
@@ -137,6 +148,7 @@ async fn unknown_encodings_and_messages_get_415() {
         let text = String::from_utf8_lossy(&answer.body);
         assert!(answer.status == 415 && text.contains(advice), "{} {text}", answer.status);
     }
+
     assert_eq!(server.points(), 0);
     let v1 = ("Content-Type", "application/x-protobuf; proto=\"prometheus.WriteRequest\"");
     let answer = server.send("POST", remote_write, &[v1, ("Content-Encoding", "Snappy")], &snappy(V1)).await;
@@ -177,6 +189,7 @@ async fn otlp_accepts_deflate_unless_it_is_truncated_or_too_large() {
         body
     };
     let small = deflated(1);
+
     let large = deflated(2 << 20);
     for (body, status, points) in
         [(&small[..small.len() - 1], 400, 0), (&large[..], 413, 0), (&small[..], 200, 1)]
@@ -190,8 +203,10 @@ async fn otlp_accepts_deflate_unless_it_is_truncated_or_too_large() {
 async fn little_that_becomes_much_is_refused() {
     let server = Fixture::start_limited(0, 10 << 20, u64::MAX).await;
     let in_gzip = [("Content-Encoding", "gzip")];
+
     // A series with a million samples of two bytes, whose points would take 64 MB.
     let series = field(1, &[&V1[2..18], &b"\x12\0".repeat(1_000_000)].concat());
+
     // One that would fit if the request itself took nothing.
     let samples = field(1, &[&V1[2..18], &V1[V1.len() - 13..].repeat(105_000)].concat());
     let remote_write = "/api/v1/prom/write?db=d";
@@ -207,12 +222,14 @@ async fn little_that_becomes_much_is_refused() {
         assert!(answer.status == 413 && text.contains("send smaller batches"), "{} {text}", answer.status);
         assert!(!text.contains('\n'), "{text}");
     }
+
     assert_eq!(server.points(), 0);
     // What these took is free again.
     for _ in 0..20 {
         let answer = server.send("POST", "/v1/metrics", &in_gzip, &gauge(100, 20_000)).await;
         assert_eq!(answer.status, 200, "{}", answer.head);
     }
+
     assert_eq!(server.points(), 400_000);
 }
 
@@ -258,10 +275,13 @@ async fn opentelemetry() {
     let in_json = [("Content-Type", "application/json")];
     let answer = server.send("POST", "/v1/metrics", &in_json, OTLP.as_bytes()).await;
     assert_eq!((answer.status, answer.text()), (200, "{}"));
+
     let answer = server.send("POST", "/v1/metrics?db=d", &[], b"").await;
     assert_eq!((answer.status, answer.text()), (200, ""));
+
     let answer = server.send("POST", "/v1/metrics", &in_json, &OTLP.as_bytes()[1..]).await;
     assert!(answer.status == 400 && answer.text().contains("invalid JSON"), "{answer:?}");
+
     let metrics = server.get("/metrics").await;
     assert!(
         metrics

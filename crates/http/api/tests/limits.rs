@@ -11,9 +11,11 @@ async fn a_head_that_does_not_end_is_cut() {
     let mut silent = server.connect().await;
     let mut half = server.connect().await;
     half.write_all(b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\n").await.expect("sent");
+
     let mut second = server.connect().await;
     second.write_all(b"GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\n\r\n").await.expect("sent");
     assert_eq!(read_one(&mut second).await.status, 204);
+
     second.write_all(b"GET /kapacitor/v1/ping HT").await.expect("sent");
     for stream in [&mut silent, &mut half, &mut second] {
         let mut rest = Vec::new();
@@ -37,8 +39,10 @@ async fn bodies_of_tasks_are_bounded() {
     let deep = format!("{{\"vars\": {}1{}}}", "[".repeat(100_000), "]".repeat(100_000));
     let answer = server.post("/kapacitor/v1/tasks", &deep).await;
     assert_eq!((answer.status, answer.text().contains("invalid JSON")), (400, true));
+
     let long = format!("{{\"script\": \"{}\"}}", " ".repeat(17 << 20));
     assert_eq!(server.post("/kapacitor/v1/tasks", &long).await.status, 413);
+
     for body in [
         "",
         "[]",
@@ -73,6 +77,7 @@ async fn names_that_no_url_leads_to_are_refused() {
     let server = Fixture::start(0).await;
     let long = "x".repeat(70_000);
     let dbrps = json!([{"db": "d", "rp": "r"}]);
+
     let handlers = "/kapacitor/v1/alerts/topics/t/handlers";
     for (name, part) in
         [(".", "cannot be part of a URL"), ("..", "cannot be part of a URL"), (&long, "70000 bytes")]
@@ -93,8 +98,10 @@ async fn names_that_no_url_leads_to_are_refused() {
             server.send("DELETE", "/kapacitor/v1/tasks/t", &[], b"").await;
         }
     }
+
     let task = json!({"id": "t", "script": "stream|from()", "dbrps": dbrps});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
     let renamed = server.send("PATCH", "/kapacitor/v1/tasks/t", &[], br#"{"id": ".."}"#).await;
     assert_eq!(renamed.status, 400, "{}", renamed.text());
 }
@@ -128,12 +135,14 @@ async fn unfinished_heads_leave_memory_to_others() {
         Fixture::start_timed_with(1 << 20, |timeouts| timeouts.request_headers = Duration::from_secs(3))
             .await;
     let head = format!("GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\nX: {}", "x".repeat(60_000));
+
     let mut open = Vec::new();
     for _ in 0..10 {
         let mut stream = server.connect().await;
         stream.write_all(head.as_bytes()).await.expect("sent");
         open.push(stream);
     }
+
     assert_eq!(server.get("/kapacitor/v1/ping").await.status, 204, "short heads need none of it");
     let mut refused = 0;
     for mut stream in open {
@@ -145,9 +154,11 @@ async fn unfinished_heads_leave_memory_to_others() {
             refused += 1;
         }
     }
+
     assert!(refused >= 9, "{refused}");
     let metrics = server.get("/metrics").await;
     assert!(!metrics.text().contains("farad_http_refused_total{what=\"heads\"} 0"));
+
     // There is memory again, but none to keep such a large buffer while the connection is idle.
     let answer = server.raw(format!("{head}\r\n\r\n").as_bytes()).await;
     assert_eq!((answer.status, answer.header("Connection")), (204, Some("close")));

@@ -17,10 +17,12 @@ async fn files_are_loaded_when_somebody_asks() {
         serde_json::from_slice::<Value>(&answer.body).expect("JSON")
     };
     assert_eq!(load().await, json!({"files": 0, "deleted": 0, "failed": [], "warnings": []}));
+
     for (file, script) in [("good", "dbrp \"d\".\"r\"\nstream|from()"), ("bad", "stream|frm()")] {
         let path = folder.path().join(format!("tasks/{file}.tick"));
         std::fs::write(path, script).expect("written");
     }
+
     let report = load().await;
     assert_eq!((&report["files"], &report["failed"][0]["file"]), (&json!(2), &json!("tasks/bad.tick")));
     assert!(report["failed"][0]["error"].as_str().is_some_and(|error| error.contains("from")), "{report}");

@@ -36,11 +36,14 @@ impl Member {
         let files = tempfile::tempdir().expect("a folder");
         let mut options = Options { shards: 2, workers: 1, ..Options::new(&data) };
         change(&mut options);
+
         let data_dir = DataDir::open(&data).expect("a data directory");
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("an engine");
+
         // Otherwise it reconciles in the background, and may start a task that another member has just loaded once more.
         until_async("an up-to-date catalog", async || engine.ready().await.is_ok()).await;
         engine.reconcile().await;
+
         let load_dir = LoadDir::new(files.path().to_owned());
         Member { jobs: jobs::Jobs::start(&engine).await, engine, files, load_dir }
     }
@@ -74,6 +77,7 @@ impl Member {
             let does = task.template_id.as_deref().unwrap_or(endpoint);
             format!("task {} {does} {}", task.id, task.status.name())
         });
+
         let topics = catalog.topics().flat_map(|(name, topic)| {
             let defined = topic.handlers().iter().filter(|handler| handler.defined);
             defined.map(move |handler| format!("handler {name}/{}", handler.spec.id))
@@ -234,14 +238,17 @@ async fn members_load_once_and_undo_nothing() {
         member.put("tasks/low.yaml", OF_TEMPLATE);
         member.put("tasks/own.tick", &script("one"));
     }
+
     // They start together.
     futures::future::join_all(members.iter().map(Member::start)).await;
     let all = ["template limits", "task low limits enabled", "task own one enabled"];
     assert_eq!(members[0].defined(), all);
+
     for task in ["low", "own"] {
         let run = members[0].engine.catalog().run(task).cloned().expect("it runs");
         assert_eq!(run.revision, run.since, "{task} was started once");
     }
+
     // One after the other gets a new version. Those that start meanwhile have the old one.
     members[1].put("tasks/own.tick", &script("two"));
     members[1].remove("tasks/low.yaml");
@@ -249,18 +256,22 @@ async fn members_load_once_and_undo_nothing() {
     members[0].start().await;
     members[2].hang_up().await;
     known(&members).await;
+
     let now = ["template limits", "task own two enabled"];
     for member in &members {
         assert_eq!(member.defined(), now);
     }
+
     // A start leaves alone what an operator has changed, a signal does not.
     members[0].switch("own", Status::Disabled).await;
     members[1].start().await;
     assert_eq!(members[1].defined(), ["template limits", "task own two disabled"]);
+
     members[0].put("tasks/own.tick", &script("two"));
     members[0].remove("tasks/low.yaml");
     members[0].hang_up().await;
     assert_eq!(members[0].defined(), now);
+
     let has = |path: &str| members[0].engine.catalog().load_dir().definition(path).cloned();
     assert_eq!(has("tasks/own.tick"), Some(load_dir::Definition::Task("own".into())));
     assert_eq!(has("tasks/low.yaml"), None);

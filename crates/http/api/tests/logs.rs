@@ -68,20 +68,24 @@ async fn a_stream_too_many_takes_the_place_of_another() {
     // `rest` reads until the connection of the replaced stream is closed as idle.
     let server = Fixture::start_timed(|timeouts| timeouts.idle = Duration::from_millis(200)).await;
     let (mut other, _) = follow_on(server.connect_elsewhere().await, "", "*/*").await;
+
     let mut streams = Vec::new();
     for _ in 0..STREAMS_MAX {
         streams.push(follow(&server, "", "*/*").await.0);
     }
+
     publish(&server, "cpu");
     let replaced = rest(streams.remove(0)).await;
     assert!(
         replaced.len() == 1 && replaced[0].contains("this stream was closed to admit a new one"),
         "{replaced:?}"
     );
+
     let mut text = Vec::new();
     while !text.ends_with(b"task=cpu\n") {
         text.push(other.read_u8().await.expect("the only stream of its address goes on"));
     }
+
     streams.push(other);
     // The server notices by itself that a client is gone.
     drop(streams);

@@ -47,13 +47,16 @@ async fn texts() {
     let server = Fixture::start(0).await;
     assert!(server.get(&format!("{BASE}/")).await.text().contains("profile?seconds=30"));
     assert!(server.get(&format!("{BASE}/cmdline")).await.text().contains("api"));
+
     let address = texts_symbol as *const () as usize;
     let named = server.get(&format!("{BASE}/symbol?{address:#x}+x")).await;
     assert!(named.text().starts_with("num_symbols: 1\n"), "{}", named.text());
     assert!(named.text().contains("texts_symbol"), "{}", named.text());
+
     let trace = server.get(&format!("{BASE}/trace")).await;
     assert_eq!(trace.status, 501);
     assert!(trace.text().contains("debug/pprof/profile records"), "{}", trace.text());
+
     let heap = server.get(&format!("{BASE}/heap")).await;
     assert_eq!(heap.status, 501);
     assert!(heap.text().contains("report memory usage"), "{}", heap.text());

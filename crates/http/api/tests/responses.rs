@@ -19,6 +19,7 @@ async fn filled(answer_bytes_max: u64) -> Fixture {
     let script = "stream|from().measurement('m').groupBy('h')|httpOut('o')|alert().id('{{ index .Tags \"h\" }}').message('{{ index .Fields \"s\" }}').details('').crit(lambda: TRUE).topic('tp')";
     let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
+
     let text = "x".repeat(TEXT_BYTES);
     for from in (0..GROUPS).step_by(50) {
         let points: String =
@@ -68,13 +69,16 @@ async fn an_answer_that_nobody_reads_ends_when_others_wait() {
     let request = format!("GET {ENDPOINT} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     unread.write_all(request.as_bytes()).await.expect("sent");
     unread.readable().await.expect("an answer begins");
+
     let short = server.get(&format!("{EVENTS}/007")).await;
     assert_eq!(short.status, 200, "short answers need no room");
+
     let mut refused = 0;
     while server.get(EVENTS).await.status == 503 {
         refused += 1;
         assert!(refused < 5, "the memory of the first answer does not come back");
     }
+
     let mut rest = Vec::new();
     // Its end is a reset.
     let _ = unread.read_to_end(&mut rest).await;

@@ -26,6 +26,7 @@ async fn firing_to(webhook: Server, labels: &[Value]) -> (Fixture, Server) {
     }});
     let applied = server.send("PUT", "/kapacitor/v1/alerts/routes", &[], tree.to_string().as_bytes()).await;
     assert_eq!(applied.status, 200, "{}", applied.text());
+
     let alerts: Value = labels.iter().map(|labels| json!({ "labels": labels })).collect();
     assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
     (server, webhook)
@@ -84,6 +85,7 @@ async fn alerts_are_selected_by_receiver_or_topic() {
     let (server, _webhook) = firing(std::slice::from_ref(&labels)).await;
     let receivers = json!([{"name": "ops"}, {"name": "alertmanager"}]);
     assert_eq!(get(&server, "/api/v2/receivers").await, receivers);
+
     for (name, labels) in [("ops", labels), ("alertmanager", json!({}))] {
         assert_eq!(get(&server, &format!("/api/v2/alerts?receiver={name}")).await[0]["receivers"], receivers);
         let groups = get(&server, &format!("/api/v2/alerts/groups?receiver={name}")).await;
@@ -125,6 +127,7 @@ async fn reminders_and_a_refused_recovery_have_the_latest_annotations() {
     let (server, webhook) = firing_to(webhook, std::slice::from_ref(&labels)).await;
     let later = || "2100-01-01T00:00:00Z".to_owned();
     let ends: [fn() -> String; 3] = [later, later, || jiff::Timestamp::now().to_string()];
+
     for (value, end) in ["86", "94", "40"].into_iter().zip(ends) {
         let alert = json!([{"labels": labels, "annotations": {"value": value}, "endsAt": end()}]);
         assert_eq!(server.post("/api/v2/alerts", &alert.to_string()).await.status, 200);

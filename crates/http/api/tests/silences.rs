@@ -87,21 +87,26 @@ async fn an_acknowledged_alert_is_not_repeated() {
     let server = alerting(&file).await;
     write(&server, "cpu,host=a v=2 1\n").await;
     assert_eq!(told(&file, 1).await, ["WARNING"]);
+
     let body = json!({"matchers": ["id=cpu a"], "author": "ann", "comment": "mine"});
     let (status, done) = ask(&server, "POST", "/acknowledge", &body).await;
     assert_eq!((status, &done["alerts"][0]["id"]), (200, &json!("cpu a")), "{done}");
+
     write(&server, "cpu,host=a v=2 2\n").await;
     let (_, list) = ask(&server, "GET", "", &Value::Null).await;
     assert_eq!(list["alerts"][0]["acknowledged"]["author"], "ann", "{list}");
+
     let suppressed = &list["alerts"][0]["suppressed"][0];
     assert_eq!(
         (&suppressed["reason"], &suppressed["handlers"]),
         (&json!("acknowledged"), &json!({"log0": 1}))
     );
+
     write(&server, "cpu,host=a v=3 3\n").await;
     assert_eq!(told(&file, 2).await, ["WARNING", "CRITICAL"], "the repetition is missing");
     assert_eq!(ask(&server, "GET", "", &Value::Null).await.1["alerts"][0]["acknowledged"], Value::Null);
     assert_eq!(ask(&server, "POST", "/acknowledge", &json!({"matchers": ["id=x"]})).await.0, 404);
+
     for (query, expected) in [
         ("", vec!["CRITICAL", "WARNING"]),
         ("?match=host%3Da&match=level%3Dwarning", vec!["WARNING"]),
@@ -133,6 +138,7 @@ async fn what_is_refused() {
         let text = answer["error"].as_str().unwrap_or_default();
         assert!(status == 400 && text.contains(part), "{body}: {status} {text}");
     }
+
     assert_eq!(ask(&server, "GET", "?match=a", &Value::Null).await.0, 400);
 }
 

@@ -11,6 +11,7 @@ async fn two_tasks_share_an_id() {
     for task in ["one", "two"] {
         define(&server, task, "stream|from()|alert().id('same').crit(lambda: TRUE).topic('t')").await;
     }
+
     write(&server, "cpu v=1 1\n").await;
     post(&server, "/alerts/acknowledge", json!({"matchers": ["task=two"]})).await;
     for (matcher, expected) in [
@@ -24,11 +25,13 @@ async fn two_tasks_share_an_id() {
             alerts.map(|alert| json!([alert["task"], alert["acknowledged"].is_object()])).collect();
         assert_eq!(found, expected, "{matcher}");
     }
+
     assert_eq!(
         get(&server, "/kapacitor/v1/alerts/history?match=task=one&match=severity=critical").await["total"],
         1
     );
     assert!(server.get("/console").await.text().contains("2 critical"));
+
     for (task, is_acknowledged) in [("one", false), ("two", true)] {
         let page = server.get(&format!("/console/alert?topic=t&id=same&task={task}")).await;
         assert_eq!(page.text().contains("Unacknowledge"), is_acknowledged);
@@ -48,5 +51,6 @@ async fn a_new_handler_reports_the_firing_alerts_that_it_matches() {
         let response = server.post("/kapacitor/v1/alerts/topics/tp/handlers", &handler.to_string()).await;
         assert!(response.text().contains(expected), "{}", response.text());
     }
+
     assert_eq!(told(&dir.path().join("eager"), 1).await, ["CRITICAL"]);
 }

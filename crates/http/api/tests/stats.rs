@@ -20,6 +20,7 @@ async fn debug_vars() {
     let vars: Value = serde_json::from_slice(&answer.body).expect("JSON");
     assert!(answer.text().starts_with("{\n\"cluster_id\": \"c\",\n\"cmdline\": ["), "{}", answer.text());
     assert_eq!((&vars["num_tasks"], &vars["num_enabled_tasks"]), (&json!(1), &json!(1)));
+
     let find = |name: &str, tags: Value| {
         let stats = vars["kapacitor"].as_object().expect("an object").values();
         let fits = |stat: &&Value| {
@@ -30,13 +31,16 @@ async fn debug_vars() {
         assert_eq!(found.len(), 1, "{name} {tags}: {found:?}");
         found[0]["values"].clone()
     };
+
     let ingress = json!({"measurement": "m", "database": "d", "retention_policy": "r", "task_master": "main", "host": "localhost"});
     assert_eq!(find("ingress", ingress), json!({"points_received": 2}));
+
     let edge =
         |parent: &str, child: &str| json!({"task": "t", "parent": parent, "child": child, "type": "stream"});
     assert_eq!(find("edges", edge("stream", "stream0")), json!({"collected": 2, "emitted": 2}));
     assert_eq!(find("edges", edge("from1", "where2")), json!({"collected": 2, "emitted": 2}));
     assert_eq!(find("edges", edge("where2", "http_out3")), json!({"collected": 1, "emitted": 1}));
+
     let node = find(
         "nodes",
         json!({"task": "t", "node": "where2", "kind": "where", "type": "stream", "server_id": "s"}),
@@ -59,8 +63,10 @@ async fn backups_have_a_length() {
 async fn metrics() {
     let server = busy().await;
     assert_eq!(server.post("/write?db=d", "m v=1 1").await.status, 204);
+
     let answer = server.get("/metrics").await;
     assert_eq!(answer.header("Content-Type"), Some("text/plain; version=0.0.4; charset=utf-8"));
+
     let text = answer.text();
     for line in [
         "farad_build_info{version=\"1.2.3\"} 1",
@@ -75,6 +81,7 @@ async fn metrics() {
     ] {
         assert!(text.lines().any(|found| found == line), "no {line} in\n{text}");
     }
+
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let value = line.rsplit(' ').next().and_then(|value| value.parse::<f64>().ok());
         assert!(value.is_some_and(f64::is_finite), "{line}");

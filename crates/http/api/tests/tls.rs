@@ -21,6 +21,7 @@ fn write(folder: &Path, certificate: &str, key: &str) -> CertificateDer<'static>
     if !key.is_empty() {
         texts = vec![(certificate, pem.clone()), (key, secret)];
     }
+
     for (name, text) in texts {
         std::fs::write(folder.join(name), text).expect("written");
     }

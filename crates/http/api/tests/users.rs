@@ -75,6 +75,7 @@ async fn without_users_there_are_no_routes_for_them() {
         let answer = server.send(method, &format!("/kapacitor/v1{path}"), &[], body).await;
         assert_eq!(answer.status, 404, "{method} {path}");
     }
+
     assert_eq!(server.engine.catalog().users().count(), 0);
 }
 
@@ -83,6 +84,7 @@ async fn profiles_may_be_open_to_all() {
     let server = start().await;
     assert_eq!(server.get("/kapacitor/v1/debug/pprof/").await.status, 200);
     assert_eq!(server.get("/kapacitor/v1/debug/vars").await.status, 401);
+
     let closed = |settings: Settings| {
         let settings = guarded(settings);
         let auth = AuthSettings { pprof_is_open: false, ..settings.auth };
@@ -104,6 +106,7 @@ async fn who_may_no_longer_read_the_log_is_cut_off() {
         let user = r#"{"name":"ann","password":"a","permissions":["read_api"]}"#;
         let created = server.post(&format!("/kapacitor/v1/users?{admin}"), user).await;
         assert_eq!(created.status, 200, "{}", created.text());
+
         let mut streams = Vec::new();
         for credentials in ["u=ann&p=a", admin] {
             let mut stream = server.connect().await;
@@ -112,11 +115,14 @@ async fn who_may_no_longer_read_the_log_is_cut_off() {
             assert_eq!(read_one(&mut stream).await.status, 200);
             streams.push(stream);
         }
+
         let path = format!("/kapacitor/v1/users/ann?{admin}");
         assert!(server.send(method, &path, &[], change.as_bytes()).await.status < 300, "{change}");
+
         let cut = tokio::time::timeout(LIMIT, streams[0].read_to_end(&mut Vec::new())).await;
         cut.expect("it is cut off").ok();
         server.log.streams.publish(LogLine::new(tracing::Level::INFO, "later", ""));
+
         let mut line = [0; 9];
         streams[1].read_exact(&mut line).await.expect("others go on reading");
         server.send("DELETE", &path, &[], b"").await;
@@ -127,6 +133,7 @@ async fn who_may_no_longer_read_the_log_is_cut_off() {
 async fn guesses_with_new_names_do_not_hold_up_others() {
     let server = Arc::new(start().await);
     assert_eq!(server.get("/kapacitor/v1/tasks?u=admin&p=secret").await.status, 200);
+
     let (done, mut answers) = tokio::sync::mpsc::unbounded_channel();
     let guesses: Vec<_> = (0..64)
         .map(|name| {
@@ -137,13 +144,16 @@ async fn guesses_with_new_names_do_not_hold_up_others() {
             })
         })
         .collect();
+
     let mut refused = 0;
     while refused < 32 {
         let status = tokio::time::timeout(LIMIT, answers.recv()).await;
         refused += u32::from(status.expect("too many wait") == Some(429));
     }
+
     let lines: String = (0..20_000).map(|number| format!("m,host=h{number} v=1\n")).collect();
     assert_eq!(server.post("/write?db=d&u=admin&p=secret", &lines).await.status, 204);
+
     for guess in guesses.iter() {
         guess.abort();
     }

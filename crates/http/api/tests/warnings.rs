@@ -83,6 +83,7 @@ async fn files_of_the_load_directory() {
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
         std::fs::write(path, text).expect("written");
     }
+
     let load_dir = Some(Arc::new(LoadDir::new(folder.path().to_owned())));
     let server = Fixture::start_as(|settings| Settings { load_dir, ..settings }, None).await;
     let answer = server.post("/kapacitor/v1/load/reload", "").await;
@@ -91,6 +92,7 @@ async fn files_of_the_load_directory() {
         {"file": "tasks/t.tick", "warning": OFF}, {"file": "handlers/h.yaml", "warning": OFF},
     ]);
     assert_eq!(report["warnings"], expected);
+
     let failed = json!([{
         "file": "handlers/lost.yaml",
         "error": "topic is missing: specify the topic whose alerts the handler receives",

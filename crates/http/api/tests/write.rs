@@ -34,11 +34,13 @@ async fn gzip_bodies() {
         let answer = server.send("POST", "/kapacitor/v1/write?db=d", &GZIP, body).await;
         assert_eq!((answer.status, answer.text()), (status, text));
     }
+
     assert_eq!(server.points(), 2);
     // The members of one body are joined.
     let members = good.repeat(3);
     assert_eq!(server.send("POST", "/write?db=d", &GZIP, &members).await.status, 204);
     assert_eq!(server.points(), 8);
+
     for len in 1..good.len() {
         assert_eq!(server.send("POST", "/write?db=d", &GZIP, &good[..len]).await.status, 400, "{len}");
     }
@@ -53,6 +55,7 @@ async fn bodies_from_windows() {
         "script": "\ufeffstream|from().measurement('cpu').groupBy('h')|alert().crit(lambda: TRUE).topic('a')"}"#;
     let created = server.send("POST", "/kapacitor/v1/tasks", &[], &utf16(&format!("\u{feff}{task}"))).await;
     assert_eq!(created.status, 200, "{}", created.text());
+
     for (headers, body) in [
         (&[][..], "\u{feff}cpu,h=mark v=1 1\n".into()),
         (&[], b"cpu,h=crlf v=1 1\r\n".to_vec()),
@@ -62,15 +65,18 @@ async fn bodies_from_windows() {
         let response = server.send("POST", "/write?db=d&rp=r", headers, &body).await;
         assert_eq!((response.status, response.header("X-Farad-Warning")), (204, None), "{}", response.text());
     }
+
     test_support::until_async("an alert for each write", async || {
         let events = server.get("/kapacitor/v1/alerts/topics/a/events").await;
         ["mark", "crlf", "Köln", "gzip"].iter().all(|h| events.text().contains(&format!("\"cpu:h={h}\"")))
     })
     .await;
+
     let latin = server.send("POST", "/write?db=d", &[], b"cpu,h=K\xf6ln v=1 1").await;
     assert!(
         latin.status == 204 && latin.header("X-Farad-Warning").is_some_and(|text| text.contains("not UTF-8"))
     );
+
     let undeclared = server.send("POST", "/write?db=d", &[], &gzip(b"cpu v=1")).await;
     assert!(undeclared.status == 400 && undeclared.text().contains("Content-Encoding: gzip"));
 }
@@ -99,6 +105,7 @@ async fn long_bodies_let_short_requests_pass() {
             assert_eq!(server.get("/kapacitor/v1/ping").await.status, 204);
         }
     };
+
     match futures::future::select(pin!(write), pin!(pings)).await {
         Either::Left(_) => panic!("the pings had to wait"),
         Either::Right(((), write)) => assert_eq!(write.await.status, 204),
@@ -155,13 +162,16 @@ async fn chunks_are_one_body() {
         .write_all(b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
         .await
         .expect("sent");
+
     for chunk in ["m,host=", "a v=1 ", "1\nm v", "=2 2"] {
         stream.write_all(format!("{:x}\r\n{chunk}\r\n", chunk.len()).as_bytes()).await.expect("sent");
         stream.flush().await.expect("sent");
     }
+
     stream.write_all(b"0\r\n\r\n").await.expect("sent");
     assert_eq!(read_one(&mut stream).await.status, 204);
     assert_eq!(server.points(), 2);
+
     // The connection can be used again.
     stream
         .write_all(b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nm v=1")
@@ -188,6 +198,7 @@ async fn half_a_body_is_nothing() {
         let _ = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut bytes).await;
         assert!(!bytes.starts_with(b"HTTP/1.1 204"), "{request}");
     }
+
     assert_eq!(server.points(), 0);
 }
 
@@ -208,6 +219,7 @@ async fn bad_lines_refuse_all() {
     let answer = server.post("/kapacitor/v1/write?db=d", "m v=1\nbad\nm v=x").await;
     let text = "unable to parse 'bad': missing fields\nunable to parse 'm v=x': invalid boolean\n";
     assert_eq!((answer.status, answer.text()), (400, text));
+
     // Without a database the lines are only checked.
     assert_eq!(server.post("/kapacitor/v1/write", "m v=1").await.text(), "database is required\n");
     assert_eq!(
@@ -215,6 +227,7 @@ async fn bad_lines_refuse_all() {
         "unable to parse 'bad': missing fields\n"
     );
     assert_eq!(server.points(), 0);
+
     let answer = server.post("/write?db=d&precision=s&rp=a%20b", "m v=1 1").await;
     assert_eq!(answer.status, 204);
     assert_eq!(server.engine.local_ingress()[0].rp, "a b");
@@ -240,6 +253,7 @@ async fn a_body_that_never_fits_into_the_memory_is_too_large() {
         assert_eq!((answer.status, answer.header("Retry-After")), (413, None), "{}", answer.text());
         assert!(answer.text().contains("than the 100000 bytes"), "{}", answer.text());
     }
+
     // The memory is free again.
     assert_eq!(server.post("/write?db=d", &"m v=1\n".repeat(1000)).await.status, 204);
 }

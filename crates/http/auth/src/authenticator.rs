@@ -45,6 +45,7 @@ impl Authenticator {
         if name.is_empty() {
             return Err(AuthError::unauthenticated("username required"));
         }
+
         let mut user = self.user(name).await?;
         let enterprise = self.settings.enterprise.as_deref();
         let verify = async |user: Option<&User>| self.passwords.verify(user, name, password, client).await;
@@ -56,6 +57,7 @@ impl Authenticator {
             verified = verify(Some(&renewed)).await;
             user = self.user(name).await?;
         }
+
         let is_right =
             verified.map_err(|busy| AuthError::Throttled { retry_after_seconds: busy.retry_after })?;
         user.filter(|_| is_right).ok_or_else(|| AuthError::unauthenticated("authorization failed"))
@@ -74,10 +76,12 @@ impl Authenticator {
         if let Some(enterprise) = &self.settings.enterprise {
             return enterprise.user(name).await;
         }
+
         let find = || self.engine.catalog().user(name).cloned();
         if let Some(user) = find() {
             return Ok(Some(user));
         }
+
         self.engine.ready().await.map_err(AuthError::unavailable)?;
         Ok(find())
     }
@@ -97,6 +101,7 @@ impl Authenticator {
         {
             return;
         }
+
         loop {
             if self.engine.ready().await.is_ok() {
                 if self.engine.catalog().users().any(|user| user.admin) {
@@ -105,6 +110,7 @@ impl Authenticator {
                 if settings.admin_password.is_empty() {
                     return tracing::warn!("no administrator exists: set [auth] admin-password and restart");
                 }
+
                 let hash = self.passwords.hash(&settings.admin_password).await;
                 let user = User { name: FIRST_ADMIN.into(), hash, admin: true, permissions: [].into() };
                 match self.engine.create_user(user).await {
@@ -120,6 +126,7 @@ impl Authenticator {
                     Err(error) => tracing::warn!(%error, "cannot create the first administrator; retrying"),
                 }
             }
+
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }

@@ -83,6 +83,7 @@ impl Enterprise {
             let hash = passwords.hash(password).await;
             return Ok(self.remember(user, Some(hash)).checked);
         }
+
         let is_new = before.is_none_or(|before| before.user.hash != user.hash);
         Ok(is_new.then(|| self.remember(user, None).user))
     }
@@ -94,6 +95,7 @@ impl Enterprise {
         {
             return Ok(());
         }
+
         let name = tick::quote(&user.name);
         let database = tick::quote(database);
         Err(AuthError::Unauthenticated(format!(
@@ -123,6 +125,7 @@ fn converted(user: MetaUser) -> User {
             _ => None,
         });
     let permissions: BTreeSet<Permission> = permissions.collect();
+
     // There are no administrators among them, and whoever has both can get whatever one has.
     let admin = [Permission::Api, Permission::ConfigApi].iter().all(|one| permissions.contains(one));
     User { name: user.name.as_str().into(), hash: user.hash, admin, permissions }

@@ -153,6 +153,7 @@ impl Oidc {
         if !Url::parse(&settings.issuer).is_ok_and(|url| is_protected(&url)) {
             return Err("auth.oidc-issuer: must be an https URL, or an http URL on loopback".to_owned());
         }
+
         let is_callback =
             |url: Url| matches!(url.scheme(), "http" | "https") && url.path().ends_with(CALLBACK);
         if !settings.redirect_url.is_empty() && !Url::parse(&settings.redirect_url).is_ok_and(is_callback) {
@@ -160,6 +161,7 @@ impl Oidc {
                 "auth.oidc-redirect-url: must be a URL such as https://farad.example{CALLBACK}"
             ));
         }
+
         let transport = Transport::new(&settings.ca).map_err(|error| format!("auth.oidc-ca: {error}"))?;
         Ok(Some(Oidc { settings, transport, metadata: Mutex::default() }))
     }
@@ -188,22 +190,26 @@ impl Oidc {
         let client = self.client(&metadata, origin)?;
         let request = client.exchange_code(AuthorizationCode::new(code.to_owned()));
         let tokens = request.set_pkce_verifier(attempt.verifier()).request_async(&self.transport).await;
+
         // A response that cannot be parsed may contain tokens, so it is not quoted.
         let tokens = tokens.map_err(|error| match error {
             RequestTokenError::ServerResponse(error) => format!("the provider refused the code: {error}"),
             RequestTokenError::Request(error) => error.to_string(),
             _ => "the provider's token endpoint did not return an ID token".to_owned(),
         })?;
+
         // Sign-ons are rare, and without a cache the provider can rotate its keys at any time.
         let keys: id_token::Keys = self.transport.get(&metadata.jwks_uri, None).await?;
         let OidcSettings { client_id, user_claim, groups_claim, allowed_domains, .. } = &self.settings;
         let expected = id_token::Expected { issuer: &metadata.issuer, client_id, nonce: &attempt.nonce() };
         let claims = id_token::verify(&tokens.extra_fields().id_token, &keys, &expected)
             .map_err(|error| format!("the ID token is invalid: {error}"))?;
+
         // Many providers put only the subject into the ID token.
         let mut info = Value::Null;
         let needed =
             [user_claim.as_str(), groups_claim].into_iter().chain(allowed_domains.first().map(|_| "email"));
+
         if let Some(endpoint) = &metadata.userinfo_endpoint
             && needed.clone().any(|name| claim(&claims, name).is_none())
         {
@@ -212,10 +218,12 @@ impl Oidc {
                 return Err("the provider's UserInfo response is about another user".to_owned());
             }
         }
+
         let find = |name: &str| claim(&claims, name).or_else(|| claim(&info, name));
         let name = [user_claim.as_str(), "email", "sub"].into_iter().find_map(|name| find(name)?.as_str());
         let name = name.filter(|name| is_valid_name(name)).ok_or("the provider sent no valid user name")?;
         check_domain(allowed_domains, &metadata.issuer, find)?;
+
         let groups = match find(groups_claim) {
             Some(Value::Array(groups)) => {
                 groups.iter().filter_map(Value::as_str).map(str::to_owned).collect()
@@ -223,6 +231,7 @@ impl Oidc {
             Some(Value::String(group)) => vec![group.clone()],
             _ => Vec::new(),
         };
+
         let has_too_many_groups =
             claims["_claim_names"].get(groups_claim).is_some() || claims["hasgroups"] == true;
         Ok(Identity { name: name.to_owned(), groups, has_too_many_groups })
@@ -237,11 +246,13 @@ impl Oidc {
         let supports =
             |method: &str| metadata.token_endpoint_auth_methods_supported.iter().any(|one| one == method);
         let needs_body = supports("client_secret_post") && !supports("client_secret_basic");
+
         let client = Client::<EndpointNotSet>::new(ClientId::new(client_id.clone()))
             .set_auth_uri(AuthUrl::from_url(metadata.authorization_endpoint.clone()))
             .set_token_uri(TokenUrl::from_url(metadata.token_endpoint.clone()))
             .set_auth_type(if needs_body { AuthType::RequestBody } else { AuthType::BasicAuth })
             .set_redirect_uri(redirect);
+
         Ok(if client_secret.is_empty() {
             client
         } else {
@@ -254,6 +265,7 @@ impl Oidc {
         if let Some((_, metadata)) = cached.filter(|(fetched, _)| fetched.elapsed() < METADATA_TTL) {
             return Ok(metadata);
         }
+
         let issuer = self.settings.issuer.trim_end_matches('/');
         let url = Url::parse(&format!("{issuer}/.well-known/openid-configuration"));
         let url = url.map_err(|error| error.to_string())?;
@@ -264,12 +276,14 @@ impl Oidc {
                 metadata.issuer
             ));
         }
+
         let endpoints = [&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri];
         if let Some(url) =
             endpoints.into_iter().chain(&metadata.userinfo_endpoint).find(|url| !is_protected(url))
         {
             return Err(format!("the provider's endpoint {url} does not use https"));
         }
+
         *self.metadata.lock() = Some((Instant::now(), metadata.clone()));
         Ok(metadata)
     }
@@ -295,10 +309,12 @@ fn check_domain<'c>(
     if find("email_verified").is_some_and(|verified| *verified != true && *verified != "true") {
         return Err("the provider has not verified your e-mail address".to_owned());
     }
+
     let domain = match issuer.trim_end_matches('/') {
         "https://accounts.google.com" => find("hd").and_then(Value::as_str),
         _ => find("email").and_then(|address| Some(address.as_str()?.rsplit_once('@')?.1)),
     };
+
     match domain {
         Some(domain)
             if allowed.iter().any(|one| one.trim_start_matches('@').eq_ignore_ascii_case(domain)) =>
@@ -339,6 +355,7 @@ mod tests {
     #[test]
     fn only_verified_addresses_of_an_allowed_domain_sign_on() {
         use serde_json::json;
+
         let own = "https://id.example";
         let google = "https://accounts.google.com";
         for (issuer, claims, is_allowed) in [

@@ -109,24 +109,30 @@ impl Passwords {
         if is_remembered() {
             return Ok(true);
         }
+
         let address = network(client);
         let logins = self.logins((address, Some(xxh3_64(name.as_bytes()))));
         let mut next = logins.turn().await?;
+
         // The check before this one may have had the same password.
         if is_remembered() {
             return Ok(true);
         }
+
         logins.pause(&next).await;
         let strangers = self.logins((address, None));
         let mut next_stranger =
             if logins.is_known.load(Relaxed) { None } else { Some(strangers.turn().await?) };
+
         if let Some(next) = &next_stranger {
             strangers.pause(next).await;
         }
+
         let permit = self.cpu.acquire().await;
         if is_remembered() {
             return Ok(true);
         }
+
         let is_right = permit.run(|| {
             let hash = user.map_or_else(|| self.nobody.get_or_init(|| self.hash_now("")), |user| &user.hash);
             password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, hash).unwrap_or(false)
@@ -166,6 +172,7 @@ impl Passwords {
                 all.retain(|_, logins| Arc::strong_count(logins) > 1);
             }
         }
+
         let free = if client.1.is_none() { NAMES_MAX } else { 0 };
         all.entry(client).or_insert_with(|| Arc::new(Logins::new(free))).clone()
     }
@@ -237,11 +244,14 @@ mod tests {
         let here = IpAddr::from([10, 0, 0, 1]);
         let there = IpAddr::from([10, 0, 0, 2]);
         let begun = Instant::now();
+
         for guess in ["", "wrong", "Right"] {
             assert!(!passwords.verify(Some(&ann), "ann", guess, here).await.expect("its turn"));
         }
+
         // The third guess waited for 100 and 200 ms, the next one will for 400 ms more.
         assert!(begun.elapsed() >= DELAY * 3);
+
         let turn = async |client| *passwords.logins((client, Some(xxh3_64(b"ann")))).next.lock().await;
         assert!(turn(here).await >= begun + DELAY * 7);
         assert!(turn(there).await <= Instant::now(), "another client does not wait");
@@ -257,15 +267,19 @@ mod tests {
         let here = IpAddr::from([10, 0, 0, 1]);
         let there = IpAddr::from([10, 0, 0, 2]);
         assert!(passwords.verify(Some(&ann), "ann", "right", here).await.expect("its turn"));
+
         for name in 0..NAMES_MAX + 3 {
             assert!(!passwords.verify(None, &name.to_string(), "", here).await.expect("its turn"));
         }
+
         let next = async |client| *passwords.logins((client, None)).next.lock().await;
         assert!(next(here).await > Instant::now() + DELAY && next(there).await <= Instant::now());
+
         // Who has logged in from there before does not wait.
         let strangers = passwords.logins((here, None));
         let _turn = strangers.next.lock().await;
         assert!(passwords.verify(Some(&ann), "ann", "right", here).await.expect("its turn"));
+
         let waiting = vec![strangers.clone(); WAITING_MAX];
         assert!(passwords.verify(None, "new", "", here).await.is_err(), "too many wait");
         drop(waiting);

@@ -92,9 +92,11 @@ pub fn check(user: &User, method: &Method, path: &str) -> Result<(), String> {
         }
         _ => has(Permission::Api) || narrow_permission(method, path).is_some_and(has),
     };
+
     if allowed {
         return Ok(());
     }
+
     let resource = tick::quote(&format!("/api{resource}"));
     Err(format!("user {} does not have \"{privilege}\" privilege for resource {resource}", user.name))
 }
@@ -141,6 +143,7 @@ mod tests {
             let mut user =
                 User { name: "ann".into(), hash: String::new(), admin: true, permissions: [].into() };
             assert_eq!(check(&user, &method, path), Ok(()), "an administrator may do everything");
+
             user.admin = false;
             for permission in every {
                 user.permissions = [permission].into();

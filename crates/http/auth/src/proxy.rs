@@ -22,6 +22,7 @@ impl TrustedProxy {
         if addresses.is_empty() || user_header.is_empty() {
             return Err("auth.proxy-addresses and auth.proxy-user-header must be set together".to_owned());
         }
+
         let network = |text: &String| {
             text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).map_err(|_| {
                 format!(
@@ -29,10 +30,12 @@ impl TrustedProxy {
                 )
             })
         };
+
         let header = |key: &str, name: &str| {
             HeaderName::try_from(name).map_err(|_| format!("auth.{key}: {name:?} is not a header name"))
         };
         let groups_header = Some(groups_header).filter(|name| !name.is_empty());
+
         Ok(Some(TrustedProxy {
             networks: addresses.iter().map(network).collect::<Result<_, _>>()?,
             user_header: header("proxy-user-header", user_header)?,
@@ -45,18 +48,21 @@ impl TrustedProxy {
         let header = &self.user_header;
         let mut names = headers.get_all(header).iter().filter(|name| !name.is_empty());
         let Some(name) = names.next() else { return Ok(None) };
+
         let peer = peer.to_canonical();
         if !self.networks.iter().any(|network| network.contains(&peer)) {
             return Err(format!(
                 "{peer} may not send the header {header}: it is not in [auth] proxy-addresses"
             ));
         }
+
         // A proxy that appends to the client's headers instead of replacing them would let the client choose.
         let mut lists = self.groups_header.iter().flat_map(|header| headers.get_all(header));
         let list = lists.next().and_then(|list| str::from_utf8(list.as_bytes()).ok()).unwrap_or_default();
         if names.next().is_some() || lists.next().is_some() {
             return Err("the proxy must send its user and groups headers only once".to_owned());
         }
+
         let name = str::from_utf8(name.as_bytes()).ok().filter(|name| is_valid_name(name));
         let name = name.ok_or_else(|| format!("the header {header} does not contain a valid user name"))?;
         let member_of: Vec<String> = list.split(',').map(|group| group.trim().to_owned()).collect();

@@ -66,6 +66,7 @@ impl Authenticator {
             None => self.user(&name).await?.map(|user| self.begin_session(user)),
         };
         let session = unverified.and_then(|session| session.verified(token, &key, wall()));
+
         // The lifetime may have been shortened since the token was signed.
         Ok(session.filter(|session| wall() < self.end_of_life(session.begun) && !self.is_logged_out(session)))
     }
@@ -171,13 +172,16 @@ mod tests {
             hash.and_then(|hash| session(hash).verified(token, &key(secret), now)).is_some()
         };
         assert!(read(&token, "k", 199, Some("a")));
+
         for (secret, now, hash) in
             [("k", 200, Some("a")), ("k", 199, Some("b")), ("k", 199, None), ("l", 199, Some("a"))]
         {
             assert!(!read(&token, secret, now, hash), "{secret} {now} {hash:?}");
         }
+
         let longer = token.replacen("200", "900", 1);
         assert!(!read(&longer, "k", 199, Some("a")), "the time is signed");
+
         for token in ["", ".", "..", "1.2.3.4", "a.b.c.d"] {
             assert!(session("a").verified(token, &key("k"), 1).is_none(), "{token}");
         }

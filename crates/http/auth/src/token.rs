@@ -11,6 +11,7 @@ pub fn user_of(token: &str, secret: &str, now: i64) -> Result<String, String> {
     if secret.is_empty() {
         return Err("bearer tokens are disabled: [http] shared-secret is not set".to_owned());
     }
+
     let claims = verified(token, secret).map_err(|error| format!("invalid token: {error}"))?;
     let now = now as f64;
     match claims["exp"].as_f64() {
@@ -18,9 +19,11 @@ pub fn user_of(token: &str, secret: &str, now: i64) -> Result<String, String> {
         Some(end) if end > 0.0 => {}
         _ => return Err("token expiration required".to_owned()),
     }
+
     if !claims["nbf"].is_null() && claims["nbf"].as_f64().is_none_or(|begin| now < begin) {
         return Err("invalid token: Token is not valid yet".to_owned());
     }
+
     match claims["username"].as_str() {
         None => Err("username in token must be a string".to_owned()),
         Some("") => Err("token must contain a username".to_owned()),
@@ -34,16 +37,19 @@ fn verified(token: &str, secret: &str) -> Result<Value, String> {
     let [head, claims, signature] = parts[..] else {
         return Err("token contains an invalid number of segments".to_owned());
     };
+
     let malformed = || "token is malformed".to_owned();
     let decode = |part: &str| BASE64_URL_SAFE_NO_PAD.decode(part).map_err(|_| malformed());
     let json = |part: &str| serde_json::from_slice::<Value>(&decode(part)?).map_err(|_| malformed());
     let head = json(head)?;
+
     let algorithm = match head["alg"].as_str() {
         Some("HS256") => hmac::HMAC_SHA256,
         Some("HS384") => hmac::HMAC_SHA384,
         Some("HS512") => hmac::HMAC_SHA512,
         other => return Err(format!("unexpected signing method: {}", other.unwrap_or_default())),
     };
+
     let signed = &token[..token.len() - signature.len() - 1];
     hmac::verify(&hmac::Key::new(algorithm, secret.as_bytes()), signed.as_bytes(), &decode(signature)?)
         .map_err(|_| "signature is invalid".to_owned())?;
@@ -92,6 +98,7 @@ mod tests {
             let found = user_of(&signed(head, claims, secret), "s", 50);
             assert_eq!(found.as_deref().map_err(|error| &**error), expected, "{head} {claims} {secret}");
         }
+
         // The example of jwt.io.
         let foreign = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiIxMjM0NTY3ODkwIiwibmFtZSI6IkpvaG4gRG9lIiwiaWF0IjoxNTE2MjM5MDIyfQ.SflKxwRJSMeKKF2QT4fwpMeJf36POk6yJV_adQssw5c";
         assert_eq!(user_of(foreign, "your-256-bit-secret", 0), Err("token expiration required".to_owned()));

@@ -130,6 +130,7 @@ fn facts(detail: &Detail) -> Markup {
     };
     let latest = values.and_then(|chart| Some((chart, chart.points().last()?)));
     let seen = counts.and_then(|chart| chart.points().filter(|(_, count)| *count > 0.0).last());
+
     html! {
         dl.tiles {
             @if let Some((time, _)) = seen { div { dt { "Last seen" } dd { b { (moment(time)) } "or shortly before" } } }

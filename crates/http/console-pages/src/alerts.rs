@@ -224,6 +224,7 @@ fn row(alert: &Alert, group: &Group, alerts: &Alerts) -> Markup {
     let value =
         alert.values.first().filter(|(name, value)| name != POINT_COUNT && !has_number(&title, value));
     let text = short(&title, 300);
+
     html! {
         li.alert.quiet[alert.is_handled] data-level=(alert.level.name()) data-key=(address) {
             @if alerts.may_act {
@@ -261,6 +262,7 @@ mod tests {
             [true, true, false, false]
         );
         assert_eq!(["97.3%", "1", "80"].map(|value| has_number(message, value)), [true, false, false]);
+
         let alert = Alert {
             id: "cpu".into(),
             message: "cpu is CRITICAL: 4".into(),

@@ -25,18 +25,21 @@ pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
     let top = |values: &[f32]| values.iter().copied().fold(0.0, f32::max).max(1.0);
     let highest = top(points);
     let most_errors = top(errors);
+
     // Writing to a String cannot fail, here and below.
     let y = |value: Option<&f32>| height - value.unwrap_or(&0.0) / highest * (height - 1.0);
     let mut area = format!("M0 {height}L0 {:.1}", y(points.first()));
     for (at, value) in points.iter().enumerate() {
         let _ = write!(area, "L{:.1} {:.1}", (at as f32 + 0.5) * step, y(Some(value)));
     }
+
     let _ = write!(area, "L{width} {:.1}L{width} {height}Z", y(points.last()));
     let mut bars = String::new();
     for (at, value) in errors.iter().enumerate().filter(|(_, value)| **value > 0.0) {
         let tall = (value / most_errors * height).max(3.0);
         let _ = write!(bars, "M{:.1} {height}v-{tall:.1}", (at as f32 + 0.5) * step);
     }
+
     html! {
         svg.spark viewBox={ "0 0 " (width) " " (height) } preserveAspectRatio="none" role="img" aria-label=(what) {
             path.area d=(area) {}
@@ -53,10 +56,12 @@ pub fn figure(chart: &Chart) -> Markup {
     else {
         return html! {};
     };
+
     let values = || chart.points().map(|(_, value)| value);
     let [low, high] = [values().fold(f64::MAX, f64::min), values().fold(f64::MIN, f64::max)]
         .map(|value| chart::number(value, chart::unit_of(&chart.title)));
     let summary = format!("Chart of {}, between {low} and {high}", short(&chart.title, 100));
+
     html! {
         figure.plot {
             figcaption {

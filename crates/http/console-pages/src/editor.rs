@@ -59,6 +59,7 @@ pub fn highlighted(script: &str) -> Markup {
             (TokenKind::Ident, TokenKind::Pipe | TokenKind::At) => "c0",
             _ => continue,
         };
+
         let start = token.span.start as usize;
         let stop = token.span.end as usize;
         if let (Some(plain), Some(text)) = (script.get(end..start), script.get(start..stop)) {
@@ -66,6 +67,7 @@ pub fn highlighted(script: &str) -> Markup {
             end = stop;
         }
     }
+
     html! {
         @if !script.is_empty() {
             code { @for (plain, class, text) in parts { (shown(plain)) span class=(class) { (shown(text)) } } (shown(&script[end..])) }

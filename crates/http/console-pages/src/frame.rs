@@ -100,6 +100,7 @@ const VERSION: u32 = {
             _ => SCRIPTS[file - 2].content,
         };
         let bytes = content.as_bytes();
+
         let mut at = 0;
         while at < bytes.len() {
             hash = (hash ^ bytes[at] as u32).wrapping_mul(0x0100_0193);

@@ -45,6 +45,7 @@ fn lay_out(nodes: &[Node]) -> Layout {
     for (at, node) in nodes.iter().enumerate() {
         rows[at] = node.parents.iter().map(|&parent| rows[parent] + 1).max().unwrap_or(0);
     }
+
     let edges = nodes
         .iter()
         .enumerate()
@@ -53,9 +54,11 @@ fn lay_out(nodes: &[Node]) -> Layout {
         edges.map(|(parent, child)| (parent, child, Vec::new())).collect();
     let mut columns = vec![0.0; nodes.len()];
     let mut width: f32 = 0.0;
+
     for row in 0..=rows.iter().copied().max().unwrap_or(0) {
         let of_row = (0..nodes.len()).filter(|&node| rows[node] == row).map(Item::Node);
         let passing = (0..edges.len()).filter(|&edge| rows[edges[edge].0] < row && row < rows[edges[edge].1]);
+
         // Each item stands below the middle of what leads to it.
         let wanted = |item: Item| -> f32 {
             match item {
@@ -69,9 +72,11 @@ fn lay_out(nodes: &[Node]) -> Layout {
                 Item::Edge(edge) => edges[edge].2.last().copied().unwrap_or(columns[edges[edge].0]),
             }
         };
+
         let mut items: Vec<(f32, Item)> =
             of_row.chain(passing.map(Item::Edge)).map(|item| (wanted(item), item)).collect();
         items.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+
         // Siblings spread evenly around the place that they want.
         let mut next = f32::MIN;
         for at in 0..items.len() {
@@ -81,12 +86,14 @@ fn lay_out(nodes: &[Node]) -> Layout {
             let column = if begins { wanted - (siblings - 1) as f32 / 2.0 } else { next };
             let column = column.max(next);
             next = column + 1.0;
+
             match item {
                 Item::Node(node) => columns[node] = column,
                 Item::Edge(edge) => edges[edge].2.push(column),
             }
         }
     }
+
     let all = || columns.iter().copied().chain(edges.iter().flat_map(|(_, _, path)| path.iter().copied()));
     let left = all().fold(f32::MAX, f32::min);
     width = width.max(all().fold(f32::MIN, f32::max) - left + 1.0);
@@ -110,6 +117,7 @@ pub fn graph(task: &str, nodes: &[Node]) -> Markup {
     if nodes.is_empty() || nodes.len() > NODES_MAX {
         return html! {};
     }
+
     let layout = lay_out(nodes);
     let width = layout.width * STEP.0 - (STEP.0 - WIDTH) + 2.0 * MARGIN;
     let height = top(layout.rows.iter().copied().max().unwrap_or(0)) + HEIGHT + MARGIN;
@@ -151,6 +159,7 @@ fn draw_edge((parent, child, path): &(usize, usize, Vec<f32>), layout: &Layout, 
         let middle = f32::midpoint(from, to);
         line.push_str(&format!("V{from}C{} {middle} {} {middle} {} {to}", pair[0], pair[1], pair[1]));
     }
+
     let label = (
         f32::midpoint(columns[0], columns[1]) + 6.0,
         f32::midpoint(top(first) + HEIGHT, top(first + 1)) + 4.0,

@@ -67,6 +67,7 @@ mod tests {
         let float = Value::Float(1.0);
         let int = Value::Int(1);
         let truth = Value::Bool(true);
+
         let text = Value::str("x");
         for (typed, field, expected) in [
             ("90", &float, "90.0"),

@@ -63,6 +63,7 @@ pub fn node(node: &Node) -> Markup {
     let points =
         node.results.iter().flat_map(|(_, row)| row.values.iter().map(|values| Point { row, values }));
     let mut points: Vec<Point<'_>> = points.collect();
+
     // Those of different shards come one shard after the other.
     points.sort_by_key(Point::time);
     let chosen: Vec<String> = node.query.all(GROUP).map(str::to_owned).collect();
@@ -71,6 +72,7 @@ pub fn node(node: &Node) -> Markup {
             @for name in names { " " a href=(page(&["tasks", &node.task, name], &[])) { (shown(name)) } }
         }
     };
+
     html! {
         p.path { a href="/console/tasks" { "Tasks" } " / " a href=(page(&["tasks", &node.task], &[])) { (shown(&node.task)) } }
         h1 { (shown(&node.name)) }
@@ -103,6 +105,7 @@ fn periods(node: &Node) -> Markup {
         let current = (node.query.get("data") == value).then_some("true");
         html! { a.chip href=(node.address(&node.query.with("data", value))) aria-current=[current] { (shown(name)) } }
     };
+
     html! {
         p.actions.periods {
             "Show" (link("", "live output"))
@@ -115,6 +118,7 @@ fn latest(node: &Node, mut points: Vec<Point<'_>>, chosen: &[String]) -> Markup 
     if points.is_empty() {
         return html! { p.empty { "This node has not emitted anything yet. Its output will appear here." } };
     }
+
     let plots = plots_of(&points, &node.thresholds);
     points.retain(|point| chosen.is_empty() || chosen.contains(&group(point.row)));
     points.drain(..points.len().saturating_sub(ROWS_MAX));
@@ -178,6 +182,7 @@ fn plots_of(points: &[Point<'_>], thresholds: &[(String, Vec<(Level, f64)>)]) ->
         Value::Int(number) => Some(*number as f64),
         _ => None,
     };
+
     let plot = |column: &Name| {
         let mut plot = Plot::new(column);
         let levels =
@@ -190,6 +195,7 @@ fn plots_of(points: &[Point<'_>], thresholds: &[(String, Vec<(Level, f64)>)]) ->
         }
         plot
     };
+
     let mut columns = columns(points);
     columns.sort_by_key(|column| thresholds.iter().all(|(field, _)| **field != ***column));
     columns.into_iter().map(plot).filter(|plot| !plot.groups.is_empty()).take(PLOTS_MAX).collect()

@@ -18,6 +18,7 @@ pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool
         html! { @if is_task(&one.rule) { a href=(page(&["tasks", &one.rule], &[])) { (name) } } @else { (name) } }
     };
     let alert = |one: &Noise| html! { a href=(page(&["alert"], &[("id", &one.id), ("task", &one.rule)])) { (short(&one.title(), 150)) } };
+
     html! {
         p.path { a href="/console/history" { "History" } }
         h1 { "Noisy rules" }

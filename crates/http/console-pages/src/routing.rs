@@ -170,6 +170,7 @@ fn settings(own: &Settings, parent: Option<&Settings>) -> Markup {
             Some(labels) => format!("group by {}", labels.join(", ")),
         });
     }
+
     let durations =
         |of: &Settings| [("wait", of.wait), ("group interval", of.interval), ("repeat", of.repeat)];
     for (at, (name, nanos)) in durations(own).into_iter().enumerate() {
@@ -177,9 +178,11 @@ fn settings(own: &Settings, parent: Option<&Settings>) -> Markup {
             parts.push(format!("{name} {}", duration(nanos)));
         }
     }
+
     for (name, intervals) in [("muted during", &own.muted_in), ("active only during", &own.active_in)] {
         parts.extend((!intervals.is_empty()).then(|| format!("{name} {}", intervals.join(", "))));
     }
+
     html! {
         @if !parts.is_empty() {
             p.meta { (shown(&parts.join(" · "))) @if own.is_muted { " " span.badge { "muted now" } } }

@@ -93,6 +93,7 @@ fn row(task: &str, group: &Group, has_title: bool) -> Markup {
     let tags: Vec<String> = group.tags.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let name =
         if tags.is_empty() { "All series".to_owned() } else { short(&tags.join(" "), 200).into_owned() };
+
     html! {
         tr {
             th scope="row" {

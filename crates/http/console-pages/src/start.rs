@@ -147,6 +147,7 @@ fn send(start: &Start) -> Markup {
         "[[outputs.influxdb]]\n  urls = [\"{}\"]\n  database = \"telegraf\"\n  skip_database_creation = true\n",
         start.address
     );
+
     html! {
         @if start.measurements.is_empty() {
             p role="status" { "No data has arrived yet. This page updates as soon as it does." }
@@ -187,6 +188,7 @@ fn rules(start: &Start) -> Markup {
             }
         } }
     };
+
     html! {
         ul.rules {
             (card("", "Simple threshold", simple::ABOUT))
@@ -246,6 +248,7 @@ fn enable(start: &Start, rule: &Rule) -> Markup {
     let refusal = start.draft.as_ref().and_then(|draft| draft.refusal.as_ref());
     let action = start.query.on(&["start"]);
     let is_edited = script.trim() != rule.script.trim();
+
     html! {
         h2 { "Preview and enable" }
         form id=(FORM) method="post" action={ (action) "#next" } data-auto[start.is_retained] data-unsaved[is_edited] {
@@ -327,6 +330,7 @@ data
         };
         let chosen = [("db", "telegraf"), ("rp", "autogen"), ("measurement", "disk"), ("field", field.0)];
         let query = chosen.iter().chain(query).map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+
         Start {
             offers: Vec::new(),
             address: "http://k:9092".into(),
@@ -372,8 +376,10 @@ stream
         .slack()
 "#;
         assert_eq!(script, expected);
+
         let points = points.map(|point| point.replace("disk,host=test,path=test used_percent=", ""));
         assert_eq!(points, ["91", "90"], "one that causes the alert, and one that ends it");
+
         let program = tick::parse(&script).expect("valid");
         assert_eq!(tick::format(&program), script, "as tickfmt has it");
     }

@@ -125,6 +125,7 @@ pub fn table(table: &Table) -> Markup {
     let filter = table.query.get("q");
     let query = Query(vec![("q".to_owned(), filter.to_owned())]);
     let here = page(&path, &[("q", filter), ("page", table.query.get("page"))]);
+
     html! {
         p.meta { a href="/console/tables" { "Tables" } }
         h1 { "Table " (shown(&table.name)) }

@@ -17,6 +17,7 @@ pub fn shown(text: &str) -> Cow<'_, str> {
         '\u{80}'..='\u{9f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => Some('\u{fffd}'),
         _ => None,
     };
+
     if !text.chars().any(|char| picture(char).is_some()) {
         return Cow::Borrowed(text);
     }
@@ -137,6 +138,7 @@ mod tests {
         ] {
             assert_eq!(span(seconds * SECOND), expected);
         }
+
         for (number, expected) in [
             (0, "0"),
             (999, "999"),
@@ -147,6 +149,7 @@ mod tests {
         ] {
             assert_eq!(count(number), expected);
         }
+
         assert_eq!([bytes(5), bytes(2048), bytes(3 << 30)], ["5 B", "2 KiB", "3 GiB"]);
         assert_eq!([rate(0.04), rate(99.94), rate(1234.0)], ["0.0", "99.9", "1.2k"]);
         assert_eq!(

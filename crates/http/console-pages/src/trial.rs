@@ -80,6 +80,7 @@ pub fn tried(tried: &Tried) -> Markup {
         Ok(comparison) => sentence(&comparison.counts),
         Err(_) => "Not tried".to_owned(),
     };
+
     html! {
         h2 tabindex="-1" { (heading) }
         @match &tried.outcome {
@@ -95,6 +96,7 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
     let differ = || alerts.iter().filter(|one| one.difference != Difference::Same);
     let count = comparison.counts.iter().filter(|(difference, _)| **difference != Difference::Same);
     let left_out = count.map(|(_, count)| count).sum::<usize>() - differ().take(ROWS_MAX).count();
+
     html! {
         p.meta {
             "Over " (shown(data))
@@ -185,6 +187,7 @@ fn sentence(counts: &BTreeMap<Difference, usize>) -> String {
         format!("{count}{noun} {}", verb(*difference, *count))
     });
     let parts = parts.collect::<Vec<_>>().join(", ");
+
     match counts.keys().next() {
         None => "Nothing changes: neither script alerts".to_owned(),
         Some(Difference::Same) => format!("Nothing changes: {parts}"),

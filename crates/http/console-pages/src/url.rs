@@ -73,6 +73,7 @@ mod tests {
             page(&["tasks", "a/b?\"ö"], &[("q", ""), ("match", "a=b&c")]),
             "/console/tasks/a%2Fb%3F%22%C3%B6?match=a%3Db%26c"
         );
+
         let query = Query(vec![
             ("match".into(), "a=1".into()),
             ("page".into(), "3".into()),

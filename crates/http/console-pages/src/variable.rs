@@ -79,6 +79,7 @@ fn is_editable(expr: &Expr) -> bool {
         }
         kind => matches!(kind, ExprKind::Star),
     };
+
     match &expr.kind {
         ExprKind::List(items) => items.iter().all(is_plain),
         kind => !matches!(kind, ExprKind::Star),
@@ -104,6 +105,7 @@ pub fn all(script: &str, given: &BTreeMap<String, Value>) -> Vec<Variable> {
             declared.value_type.or(given.map(Value::value_type)).or(declared.default.and_then(negative))?;
         let given = given.and_then(|value| value.to_literal(Span::default()));
         let value = given.as_ref().or(declared.default)?;
+
         Some(Variable {
             name: declared.name.name.clone(),
             kind,
@@ -145,6 +147,7 @@ impl Variable {
         let text = self.typed(form).unwrap_or_else(|| self.text.clone());
         let about = format!("about-{}", self.name);
         let is_read_only = is_read_only || !self.is_editable;
+
         html! {
             div.variable {
                 label for=(name) { code { (shown(&self.name)) } }
@@ -187,6 +190,7 @@ mod tests {
         assert_eq!(Vec::from_iter(variables.iter().map(|one| &*one.text))[..3], ["90.0", "15m", " it's"]);
         assert_eq!(variables.iter().filter(|one| !one.is_editable).count(), 1);
         assert_eq!(variables.len(), 11);
+
         for one in variables.into_iter().filter(|one| one.is_editable) {
             let value = parse(one.kind, &one.text).expect("a value");
             assert_eq!(literal(&value), script[one.default.expect("a default")]);

@@ -108,6 +108,7 @@ fn alert() -> Markup {
     let name = evil();
     let status = evil();
     let error = evil();
+
     let page = console_pages::alert::alert(&console_pages::alert::Detail {
         alert: row(),
         since: 1,
@@ -145,6 +146,7 @@ fn tasks() -> Markup {
     let templates = vec![evil()];
     let counts = [1, 2, 3];
     let shown = vec![row];
+
     console_pages::tasks::tasks(&Tasks {
         query: query(),
         counts,
@@ -212,6 +214,7 @@ fn why() -> Markup {
         time: Some(time.to_owned()),
     };
     let steps = vec![api_types::Step { time: None, ..step.clone() }, step];
+
     let group = BTreeMap::from([(evil(), evil())]);
     let notes = vec![evil()];
     let why = api_types::Why { task: evil(), alert: evil(), group, steps, notes, ..Default::default() };
@@ -241,6 +244,7 @@ fn targets() -> Markup {
     let tags = vec![(evil(), format!("a{EVIL}"))];
     let shown =
         vec![console_pages::targets::Target { scraper, address, tags, member, time: 1, nanos: 1, error }];
+
     console_pages::targets::targets(&console_pages::targets::Targets {
         query: query(),
         total: 1,
@@ -321,10 +325,12 @@ fn node(history: Option<Result<History, String>>) -> Markup {
         columns: vec!["time".into(), EVIL.into(), "z".into()],
         values: vec![vec![Some(Value::Time(5)), Some(Value::str(EVIL)), Some(Value::Float(1.5))]],
     };
+
     let names = || vec![evil()];
     let parents = names();
     let children = names();
     let results = vec![(1, Arc::new(row))];
+
     console_pages::node::node(&console_pages::node::Node {
         task: evil(),
         name: evil(),
@@ -377,6 +383,7 @@ fn start(rule: &str, made: &str) -> Markup {
         tags: vec![(evil(), evil())],
         fields: vec![(evil(), Value::str(EVIL))],
     };
+
     console_pages::start::start(&Start {
         address: evil(),
         user: Some(evil()),
@@ -406,6 +413,7 @@ fn hostile_names_are_texts_on_every_page() {
         tried: Some(tried(true)),
         may_change: true,
     });
+
     for (name, content) in [
         ("tasks", tasks()),
         ("task", task()),
@@ -436,10 +444,12 @@ fn hostile_names_are_texts_on_every_page() {
         let frame = Frame { title: EVIL, place: Place::Other, user: Some(EVIL), is_live: true };
         let page = page(&frame, &content);
         assert!(page.contains("alert(1)"), "{name}: the names are not there at all");
+
         // One script is ours.
         assert_eq!(page.matches("<script").count(), 1, "{name}");
         assert_eq!(page.matches("</textarea").count(), page.matches("<textarea").count(), "{name}");
         assert!(!page.contains("\" onload=\""), "{name}: a name leaves its attribute");
+
         // The parts that the reader may send back, and the scripts, have to stay as they are.
         let shown =
             page.split("<textarea").map(|part| part.split_once("</textarea>").map_or(part, |(_, rest)| rest));
@@ -450,6 +460,7 @@ fn hostile_names_are_texts_on_every_page() {
                 })
             })
             .collect();
+
         for hidden in ['\u{1b}', '\u{202e}', '\0'] {
             assert!(!shown.contains(hidden), "{name} has {hidden:?}");
         }
@@ -464,6 +475,7 @@ fn files_of_pages_have_an_address_for_each_version() {
     );
     let (_, rest) = page.split_once("/console/assets/").expect("a file");
     let version = rest.split('/').next().expect("a version");
+
     for name in ["console.css", "console.js", "live.js", "editor.js", "complete.js", "trial.js", "icon.svg"] {
         assert!(console_pages::asset(version, name).is_some_and(|(_, is_current)| is_current), "{name}");
         assert!(console_pages::asset("other", name).is_some_and(|(_, is_current)| !is_current), "{name}");

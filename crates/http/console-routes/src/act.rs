@@ -39,6 +39,7 @@ impl Sent {
             status,
             ..NewTask::default()
         };
+
         actor.authorize(&Method::POST, "/tasks")?;
         self.server.engine.check_task(task(), &BTreeMap::new()).await?;
         actor.create_task(task()).await.map(drop)
@@ -67,6 +68,7 @@ impl Sent {
                 self.create(&id, &script, &[]).await?;
                 self.create_table_for(&script).await
             };
+
             match created.await {
                 Ok(()) => {
                     let page = self.asked.query.with("made", &id).on(&["start"]);
@@ -75,6 +77,7 @@ impl Sent {
                 Err(error) => refusal = Some(error.to_string()),
             }
         }
+
         let draft = Some(Draft { id, script, refusal });
         Ok(start::start(&self.server, &self.asked, draft, tried).await?.reply(&self.asked))
     }
@@ -88,6 +91,7 @@ impl Sent {
             None if dbrp.is_empty() => Ok(Vec::new()),
             None => Err(format!("Include the retention policy of {dbrp}, such as {dbrp}.autogen.")),
         };
+
         let vars = BTreeMap::new();
         let mut notice = String::new();
         if self.form.get("do") == "try" {
@@ -98,6 +102,7 @@ impl Sent {
             let script = script::tried(&self.server.engine, text, Some(&vars)).await?;
             return Ok(self.new_task(script, Some(tried)));
         }
+
         if self.form.get("do") != "format" {
             let created = async { self.create(id, &text, &dbrps.map_err(ApiError::Invalid)?).await };
             notice = match created.await {
@@ -106,6 +111,7 @@ impl Sent {
                 Err(error) => error.to_string(),
             };
         }
+
         let script = script::edited(&self.server.engine, text, Some(&vars), notice).await;
         Ok(self.new_task(script, None))
     }
@@ -127,6 +133,7 @@ impl Sent {
             actor.delete_task(id).await?;
             return Ok(Reply::see_other("/console/tasks"));
         }
+
         if matches!(action, "enable" | "disable") {
             let status = Some(if action == "enable" { Status::Enabled } else { Status::Disabled });
             return match actor.update_task(id, TaskChange { status, ..TaskChange::default() }).await {
@@ -135,6 +142,7 @@ impl Sent {
                 Err(error) => Err(error.into()),
             };
         }
+
         let task = self.server.engine.catalog().task(id).cloned().ok_or(TaskError::NoTask)?;
         self.edit_task(&task, action).await
     }
@@ -145,6 +153,7 @@ impl Sent {
         let text = self.form.all("script").next().map_or_else(|| task.script.clone(), lines);
         let changed = engine.check_script(|| variables::apply(task, &text, &self.form)).await?;
         let mut tried = None;
+
         let script = match action {
             "try" => {
                 tried = Some(match changed {
@@ -174,13 +183,16 @@ impl Sent {
         if self.form.get("modified") != task.modified.to_string() {
             return Err(changed_meanwhile("task"));
         }
+
         let Task { script, vars, .. } = changed.map_err(|why| format!("Not saved: {why}"))?;
         let vars = Some(vars).filter(|vars| *vars != task.vars);
         let change = TaskChange { script: given(script), vars, ..TaskChange::default() };
         self.actor.update_task(&task.id, change).await.map_err(|refusal| format!("Not saved: {refusal}"))?;
+
         if task.status == Status::Disabled {
             return Ok(());
         }
+
         // As in Kapacitor, a task continues with its old script until it is reloaded.
         let reloaded = self.actor.reload_task(&task.id, false).await;
         reloaded.map(drop).map_err(|refusal| format!("Saved, but the task is not running: {refusal}"))

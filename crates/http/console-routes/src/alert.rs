@@ -36,6 +36,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         let firing = Firing::new(server, &catalog);
         firing.get(topic, id, asked.query.get("task")).map(|found| detail(&firing, &found))
     });
+
     // A link in an old notification can outlive its alert.
     let Some(mut detail) = found else {
         let search = format!("id={}", alert_types::labels::quoted(id));
@@ -44,6 +45,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     detail.chart =
         timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
     detail.query = asked.query.clone();
+
     detail.range = match (&detail.chart, asked.query.get("range")) {
         (Some(chart), "15m") => Some(last(chart, 15 * 60_000_000_000)),
         (Some(chart), "24h") => {
@@ -53,6 +55,7 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         }
         _ => None,
     };
+
     detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, id, console_pages::alert::alert(&detail)).live())
 }
@@ -75,6 +78,7 @@ fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
     let mut annotations: Map<String, Value> =
         annotations.iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect();
     annotations.retain(|_, text| *text != state.message && *text != state.details);
+
     let silence = |id: &Name| {
         let spec = &catalog.silences().get(id)?.spec;
         Some(Silence {
@@ -84,6 +88,7 @@ fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
             until: spec.window(now).1,
         })
     };
+
     Detail {
         alert: firing.row(found),
         since: state.begun(),
@@ -115,6 +120,7 @@ fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console_pages::alerts:
             .all()
             .filter(|other| other.rule() != found.rule() || other.alert.state.id != found.alert.state.id)
     };
+
     let of_source =
         others().filter(|other| source.is_some_and(|(key, value)| other.alert.tags.get(key) == Some(value)));
     let all = distinct(of_source.chain(others().filter(|other| other.rule() == found.rule())));
@@ -132,6 +138,7 @@ fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
     let own = explained
         .iter()
         .filter(|one| topics.contains(one.topic) && one.alert.source.task == first.source.task);
+
     // The topics and the receivers that these forward to are listed instead.
     let all = own
         .flat_map(|one| &one.receivers)
@@ -152,10 +159,12 @@ fn receiver(alerting: &Alerting, one: &explain::Receiver<'_>, lost: &[&Lost], no
         _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
         _ => ("Nothing is pending.".to_owned(), ""),
     };
+
     let plan = match &one.hold {
         Some(hold) => Some(format!(" Held back: {}.", names::hold(hold))),
         None => one.due.filter(|due| *due > now).and_then(|due| describe_next(one.reason, due - now)),
     };
+
     Receiver {
         sent: one.sent.map(|sent| (sent.level, sent.at)),
         status: format!("{progress}{}", plan.unwrap_or_default()),

@@ -44,12 +44,14 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     let mut alerts =
         Alerts { query: asked.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
     let unhandled = firing.partly_handled();
+
     let mut groups: HashMap<&str, Vec<(Urgency, Found<'_>)>> = HashMap::new();
     for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
         let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
         let level = found.alert.state.level;
         alerts.counts[level as usize - 1] += 1;
         alerts.handled += usize::from(is_handled);
+
         if !(hides && is_handled) {
             let name =
                 if by.is_empty() { found.rule() } else { found.alert.tags.get(by).unwrap_or_default() };
@@ -59,12 +61,15 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
                 .push(((is_handled, Reverse(level), Reverse(found.alert.state.begun())), found));
         }
     }
+
     if alerts.counts == [0; 3] && alerts.problems.is_empty() {
         let tasks: Vec<&str> = firing.catalog.tasks().map(|task| &*task.id).collect();
         alerts.problems = search.unknown(|| firing.all().map(|found| found.subject()), &tasks);
     }
+
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_cached_key(|(name, all)| (all.iter().map(|(urgency, _)| *urgency).min(), *name));
+
     // A single group is paged by its alerts. Several share a page, so that a storm in one does not hide the others.
     let skipped = (asked.page() - 1) * LENGTH;
     let (length, rows) = match &groups[..] {
@@ -72,6 +77,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         _ => (groups.len(), 0..ROWS_MAX / groups.len().clamp(1, LENGTH)),
     };
     let on_page = groups.iter_mut().skip(skipped - rows.start).take(LENGTH);
+
     let mut tags: BTreeSet<&str> = [by].into_iter().filter(|by| !by.is_empty()).collect();
     for (name, all) in on_page {
         let total = all.len();
@@ -80,24 +86,29 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
             (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
         };
+
         if rows.end < total {
             all.select_nth_unstable_by(rows.end, order);
             all.truncate(rows.end);
         }
+
         all.sort_unstable_by(order);
         tags.extend(
             all.iter().take(TAG_SAMPLES).flat_map(|(_, found)| found.alert.tags.iter()).map(|(key, _)| key),
         );
+
         let (name, term) = match (by, *name) {
             ("", rule) => (rule.to_owned(), format!("rule={}", quoted(rule))),
             (by, "") => (format!("Without {by}"), format!("tag:{by}=\"\"")),
             (by, value) => (format!("{by}={value}"), format!("tag:{by}={}", quoted(value))),
         };
+
         let row =
             |(urgency, found): &(Urgency, Found<'_>)| Alert { is_handled: urgency.0, ..firing.row(found) };
         let shown = all.iter().skip(rows.start).map(row).collect();
         alerts.groups.push(Group { name, term, counts, shared, shown });
     }
+
     let tags = tags.into_iter().map(str::to_owned).collect();
     Alerts { search: search.text, tags, page: (asked.page(), length), ..alerts }
 }
@@ -137,6 +148,7 @@ fn selected<'a>(keys: impl Iterator<Item = &'a str>) -> Result<Vec<Selected>, Re
             level,
         }));
     }
+
     if alerts.is_empty() { Err(Reply::bad_request("Select at least one alert.")) } else { Ok(alerts) }
 }
 
@@ -147,16 +159,19 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
     if values.len() == 1 {
         return write(label, first, false, false);
     }
+
     let mut starts = first.char_indices().map(|(at, _)| &first[..at]).rev();
     let prefix = starts.find(|start| values.iter().all(|one| one.starts_with(start))).unwrap_or_default();
     for one in values.iter_mut() {
         *one = &one[prefix.len()..];
     }
+
     let first = &first[prefix.len()..];
     let mut ends = first.char_indices().map(|(at, _)| &first[at..]);
     let suffix = ends.find(|end| values.iter().all(|one| one.ends_with(end))).unwrap_or_default();
     let middles: Vec<String> =
         values.iter().map(|one| regex::escape(&one[..one.len() - suffix.len()])).collect();
+
     write(
         label,
         &format!("{}({}){}", regex::escape(prefix), middles.join("|"), regex::escape(suffix)),
@@ -175,16 +190,19 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
         has_namesakes |= all.len() > 1;
         records.extend(all.iter().filter(|one| task.as_ref().is_none_or(|task| *task == one.source.task)));
     }
+
     let mut scope = vec![one_of("topic", alerts.iter().map(|alert| &alert.topic))];
     // A tag of that name hides the label.
     if has_namesakes && records.iter().all(|one| one.tags.get("task").is_none()) {
         scope.push(one_of("task", records.iter().map(|one| &one.source.task)));
     }
+
     let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
     // The matcher goes into a URL, which proxies limit.
     if Matcher::parse(&ids).is_ok_and(|matcher| !matcher.exceeds_version_3) {
         return [vec![ids], scope].concat();
     }
+
     let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();
     let shared = tags.first().into_iter().flat_map(|first| first.iter());
     let shared = shared.filter(|(key, value)| tags.iter().all(|one| one.get(key) == Some(value)));
@@ -196,6 +214,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
     let form = &sent.form;
     let author = sent.asked.user_name();
     let comment = form.get("comment").to_owned();
+
     let matchers: Vec<String> = form.all("match").map(str::to_owned).collect();
     match sent.asked.path.first().map(String::as_str) {
         // No page has these two forms, but earlier releases offered them.
@@ -211,6 +230,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
         }
         _ => return act_on_selected(sent, author, comment).await,
     }
+
     Ok(Reply::see_other(back(form)))
 }
 
@@ -232,5 +252,6 @@ async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result
         }
         _ => return Err(Reply::not_found()),
     }
+
     Ok(Reply::see_other(back(form)))
 }

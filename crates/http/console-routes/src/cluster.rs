@@ -19,6 +19,7 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
         what: problem.what.clone(),
         advice: problem.advice.clone(),
     };
+
     let shard = |shard: &engine::status::ShardView| Shard {
         number: shard.shard,
         leader: shard.group.leader.as_ref().map_or_else(String::new, |id| status.name(id).to_owned()),
@@ -27,6 +28,7 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
         queue_bytes: shard.queue_bytes,
         series: shard.series,
     };
+
     let shown = Cluster {
         is_standalone: status.state == State::Standalone,
         problems: status.problems.iter().map(problem).collect(),
@@ -51,6 +53,7 @@ fn member(status: &ClusterStatus, member: &MemberView) -> Member {
         false if member.voter => "voter",
         false => "",
     };
+
     Member {
         name: status.name(&member.id).to_owned(),
         status: if member.silent { "no response" } else { member.status.name() },

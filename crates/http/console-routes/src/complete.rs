@@ -53,6 +53,7 @@ async fn arriving(engine: &Engine) -> Vec<Measurement> {
             one.tags.extend(known.tags.keys().map(ToString::to_string));
         }
     }
+
     all.into_values().collect()
 }
 

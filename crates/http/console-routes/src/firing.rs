@@ -160,16 +160,19 @@ impl<'c> Firing<'c> {
             .filter_map(|(name, value)| Some((condition.find(&format!("\"{name}\""))?, name, value)))
             .collect();
         values.sort_by_key(|(at, ..)| *at);
+
         let rounded = |(_, name, value): (usize, &String, &Value)| {
             let number = value.as_f64().map(|number| chart::number(number, chart::unit_of(name)));
             (name.clone(), number.unwrap_or_else(|| plain(value)))
         };
         let shares_id = found.alerting.topics.with_id(found.topic, &state.id).len() > 1;
+
         let states = [
             ("Acknowledged", alert.ack().is_some()),
             ("Silenced", !alert.silences(self.now).is_empty()),
             ("Inhibited", alert.is_inhibited()),
         ];
+
         let elapsed = if state.level == Level::Ok { 0 } else { self.now.saturating_sub(state.time).max(0) };
         console_pages::alerts::Alert {
             topic: found.topic.to_string(),

@@ -22,12 +22,14 @@ pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply>
             })
         })
     };
+
     let permit = server.cpu.acquire().await;
     let history = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let found: Vec<_> =
             catalog.history().iter().filter(|(_, change)| matches(&catalog, change)).collect();
         let shown = found.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+
         History {
             query: asked.query.clone(),
             search: search.text.clone(),
@@ -47,6 +49,7 @@ pub fn row(catalog: &Catalog, number: u64, change: &Change) -> console_pages::hi
     let lost = lost.map(|lost| format!("delivery to {} failed: {} {}", name(lost), lost.reason, lost.error));
     let silenced = (!change.silence.is_empty()).then(|| "silenced".to_owned());
     let inhibited = change.inhibited.then(|| "inhibited by another alert".to_owned());
+
     console_pages::history::Change {
         id: change.id.to_string(),
         topic: change.topics.last().map(ToString::to_string).unwrap_or_default(),

@@ -54,6 +54,7 @@ pub fn routes() -> Vec<Route> {
     let for_pages = banner.clone();
     let for_forms = banner;
     let show = move |call| show(call, for_pages.clone());
+
     vec![
         Route::new(Method::GET, "/", root),
         Route::new(Method::GET, "/console", show.clone()),
@@ -88,6 +89,7 @@ impl Asked {
         let change = call.server.auth.authorize(user.as_deref(), &Method::POST, "/tasks");
         let path = call.path.strip_prefix("/console").unwrap_or_default();
         let query = query::pairs(call.query()).map(|(name, value)| (name.into_owned(), value.into_owned()));
+
         Asked {
             path: path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect(),
             query: Query(query.collect()),
@@ -153,6 +155,7 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
     if let Some(file) = call.path.strip_prefix("/console/assets/") {
         return asset(file);
     }
+
     // Polling does not renew a session.
     if call.path == "/console/banner" {
         let notices = banner.get(BANNER_PATIENCE, notices::find(call.server.clone())).await;
@@ -162,14 +165,17 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
             console_pages::frame::banner(&notices).into_string(),
         );
     }
+
     if !api::pages::is_open_page(&call.path) {
         banner.get(PAGE_PATIENCE, notices::find(call.server.clone())).await;
     }
+
     let asked = Asked::of(&call, &banner);
     let renewed = call.parts.extensions.get::<Session>().and_then(|it| call.server.auth.renewed_token(it));
     let cookie = renewed.map(|token| cookies::set_session(&token, call.is_secure()));
     let cookie = cookie.unwrap_or_default();
     let first = page(&call.server, &asked).await;
+
     // The browser learns from a page instead of events that its session is over.
     let reply = if asked.is_update && first.as_ref().is_ok_and(|page| page.is_live) {
         let server = call.server.clone();
@@ -199,13 +205,16 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         let vars = task.map(|task| task.vars.clone()).unwrap_or_default();
         return act::check(engine, Some(&vars).filter(|_| call.param("template").is_empty()), &text).await;
     }
+
     if call.path == LOGOUT {
         return Ok(login::log_out(&call.server, &call.parts).await);
     }
+
     if call.path == COMPLETE {
         let at = call.param("at").parse().unwrap_or(usize::MAX);
         return Ok(complete::complete(&call.server.engine, &text, at).await);
     }
+
     let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
     let asked = Asked::of(&call, &banner);
     let form = Query(form.collect());
@@ -214,11 +223,13 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         Some("alerts") => form.get("do") != "resolve",
         _ => false,
     };
+
     let client = call.address();
     let is_secure = call.is_secure();
     if is_on_call {
         call.server = call.server.for_on_call().await?;
     }
+
     let sent = Sent { server: call.server.clone(), actor: call.into_actor(), asked, form, client, is_secure };
     match sent.asked.path.first().map(String::as_str) {
         Some("login") => sent.log_in().await,
@@ -233,6 +244,7 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
 
 fn asset(file: &str) -> Reply {
     use console_pages::frame::AssetKind::{Image, Script, Style};
+
     let found = file.split_once('/').and_then(|(version, name)| console_pages::asset(version, name));
     match found {
         Some((asset, true)) => {
@@ -252,6 +264,7 @@ async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     // While this member is alone, what it knows of tasks and alerts is in an engine of its own.
     let own = server;
     let server = &server.clone().for_reading();
+
     let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
     match path[..] {
         [] if start::is_fresh(server) => start::start(server, asked, None, None).await,

@@ -26,6 +26,7 @@ impl Sent {
         if !self.server.settings.auth.required {
             return Ok(Reply::see_other(back));
         }
+
         let auth = &self.server.auth;
         match auth.login(name, self.form.get("password"), self.client).await {
             Ok(user) => {
@@ -45,6 +46,7 @@ impl Sent {
                         (Reply::from(other).status, problem)
                     }
                 };
+
                 let has_sso = self.server.settings.auth.oidc.is_some();
                 Ok(pages::login(status, &Login { back, name, problem: Some(&problem), has_sso }))
             }
@@ -57,11 +59,13 @@ pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
     if matches!(proxy_user(server, parts), Ok(Some(_))) {
         return pages::anonymous(StatusCode::OK, "Log out", &console_pages::login::log_out_at_proxy());
     }
+
     let ended = match guard::session(server, parts).await {
         Ok(Some(session)) => server.auth.log_out(&session).await.map_err(|error| error.to_string()),
         Ok(None) => Ok(()),
         Err(error) => Err(error.to_string()),
     };
+
     let reply = ended.map_or_else(
         |error| {
             let text = format!(

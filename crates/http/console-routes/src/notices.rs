@@ -12,17 +12,21 @@ const NAMES_MAX: usize = 3;
 pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let server = own.clone().for_reading();
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
+
     // A problem that is over needs no action.
     let open = status.problems.iter().filter(|problem| !problem.advice.starts_with("nothing"));
+
     // Neither a trial nor another problem may hide the other.
     let trial = own.engine.trial_problem().filter(|_| own.engine.deliverer.gate().is_closed());
     let others = open.filter(|problem| Some(*problem) != trial.as_ref());
     let worst = others.min_by_key(|problem| problem.severity != Severity::Critical);
+
     let cluster = trial.iter().chain(worst).map(|problem| Notice {
         is_critical: problem.severity == Severity::Critical || Some(problem) == trial.as_ref(),
         text: problem.what.clone(),
         page: "/console/cluster",
     });
+
     let catalog = server.engine.catalog();
     let health = catalog.alerting().health(engine::clock::wall());
     let failing = health.into_iter().filter(|(_, health)| health.error().is_some());
@@ -33,6 +37,7 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
         ("Failing receivers", receivers, "/console/receivers"),
         ("Failing tasks", tasks, "/console/tasks?state=failed"),
     ];
+
     let lists = lists.into_iter().filter(|(_, names, _)| !names.is_empty()).map(|(what, names, page)| {
         let (named, more) = names.split_at(names.len().min(NAMES_MAX));
         let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };

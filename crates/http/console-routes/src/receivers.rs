@@ -55,6 +55,7 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
         }
         _ => return Err(Reply::not_found()),
     };
+
     let outcome = if is_test {
         test(sent, &entry).await?.map_or_else(Outcome::TestFailed, |()| Outcome::Delivered)
     } else {
@@ -74,6 +75,7 @@ fn list(server: &Server, asked: &Asked) -> Page {
         entry.contains(&text) && (receiver.is_empty() || entry.tree_receiver() == Some(receiver))
     });
     all.sort_by_key(Entry::section);
+
     let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
     let content = console_pages::receivers::receivers(&Receivers {
         query: asked.query.clone(),
@@ -100,6 +102,7 @@ fn find(server: &Server, asked: &Asked) -> Result<Entry, Reply> {
         }
         Target::Unused { .. } | Target::Removed { .. } => false,
     });
+
     found.ok_or_else(|| {
         Reply::error(StatusCode::NOT_FOUND, "There is no such receiver. It may have been deleted.")
     })

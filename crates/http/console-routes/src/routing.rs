@@ -37,6 +37,7 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
     let tested = (!typed.trim().is_empty()).then(|| labels(typed));
     let labels = tested.as_ref().and_then(|labels| labels.as_ref().ok());
     let ends = labels.map(|labels| routes.root.route(labels)).unwrap_or_default();
+
     let destination = |end: &&Route| Destination {
         receiver: end.receiver.to_string(),
         integrations: routes
@@ -48,12 +49,14 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
             .collect(),
         settings: settings(end, &current),
     };
+
     let inhibitions = routes.inhibit_rules.iter().map(|rule| Inhibition {
         source: rule.source.texts(),
         target: rule.target.texts(),
         equal: rule.equal.clone(),
         applies: labels.is_some_and(|labels| rule.target.matches(labels)),
     });
+
     view::Routes {
         root: route(&routes.root, &ends, &current),
         topics,

@@ -53,16 +53,19 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
     };
     let mut summary = list(server, &task.id, matchers, LENGTH).await;
     let mut problems = insight::gaps(&server.engine, &summary);
+
     let lacks = |tag: &str| summary.groups.first().is_some_and(|one| one.group.tags.get(tag).is_none());
     let ungrouped = tags.iter().filter(|(tag, _)| lacks(tag));
     problems.extend(
         ungrouped.map(|(tag, _)| format!("The alert is not grouped by {tag}, so that does not filter.")),
     );
+
     let shown = server.cpu.acquire().await.run(|| {
         let catalog = server.engine.catalog_in_turn();
         end_resolved(catalog.alerting(), task, &mut summary);
         rows(catalog.alerting(), task, &summary.groups)
     });
+
     let counts = summary.counts.iter().rev().filter(|(_, count)| **count > 0);
     let counts = counts.map(|(one, count)| (state(*one), *count)).collect();
     Some(Groups { query, problems, counts, shown })
@@ -94,6 +97,7 @@ fn firing<'a>(
     if found.is_empty() {
         return found;
     }
+
     let is_fed = |name: &str| task.nodes_feeding(name).next().is_some();
     for (name, topic) in alerting.topics.iter().filter(|(name, _)| is_fed(name)) {
         for (_, alert) in topic.firing().filter(|(_, alert)| alert.source.task == task.id) {
@@ -118,12 +122,14 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             alerting.hold(topic, alert, now).or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0))
         };
         let node = &task.graph.nodes[*node];
+
         let is_silent = is_silent(&readings.activity, now, latency);
         let period = node.downcast::<AlertNode>().map_or(0, AlertNode::pending_period);
         let thresholds = Level::ALL[1..].iter().zip(readings.thresholds);
         let title = node.definition.traced().unwrap_or_default();
         let shown =
             |value: f32| if task.graph.is_never(&title, value) { f64::INFINITY } else { value.into() };
+
         Group {
             tags: group.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             search: matchers_of(&group.tags).join(" "),
@@ -140,6 +146,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             hold: alert.and_then(hold).map(|hold| insight::names::hold(&hold)),
         }
     };
+
     // A member that has not applied an edit yet may report another script's nodes.
     let mut rows: Vec<Group> = groups.iter().filter(|one| one.node < task.names.len()).map(row).collect();
     rows.sort_by_key(|row| (!matches!(row.state, State::Firing(_)), row.hold.is_some()));

@@ -35,12 +35,14 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
     };
     let (compiled, found) = tick::re2::sharing(|| (compile(), ide::diagnostics(script)));
     let severity = if compiled.is_ok() { Severity::Warning } else { Severity::Error };
+
     let found = found.into_iter().filter(|found| found.severity == severity).map(|found| Mistake {
         span: (found.span != Span::default()).then_some((found.span.start as usize, found.span.end as usize)),
         message: with_help(found.message, found.help),
         is_warning: severity == Severity::Warning,
     });
     let mut mistakes: Vec<Mistake> = found.collect();
+
     if let (true, Err(error)) = (mistakes.is_empty(), compiled) {
         let (span, message) = match error {
             DefinitionError::Script { diagnostic, .. } => {
@@ -51,6 +53,7 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
         };
         mistakes.push(Mistake { span, message, is_warning: false });
     }
+
     Checked { mistakes, formatted: ide::format(script).ok() }
 }
 
@@ -66,6 +69,7 @@ impl Checked {
             let place = tick::position(script, start);
             (place.line, place.char)
         };
+
         self.mistakes
             .iter()
             .map(|one| Problem {
@@ -90,6 +94,7 @@ impl Checked {
                 "warning": one.is_warning,
             })
         });
+
         let highlighted = console_pages::editor::highlighted(script).into_string();
         json!({"problems": problems.collect::<Vec<_>>(), "formatted": self.formatted, "highlighted": highlighted})
     }
@@ -111,6 +116,7 @@ pub async fn edited(
         let checked = check(engine, &text, vars);
         (checked.problems(&text), checked.formatted)
     });
+
     let (problems, formatted) = match checked.await {
         Ok(checked) => checked,
         Err(error) => {

@@ -50,6 +50,7 @@ pub fn split(text: &str) -> Vec<&str> {
     let mut is_quoted = false;
     let mut is_escaped = false;
     let mut in_braces = false;
+
     let separates = |char: char| {
         is_quoted ^= char == '"' && !is_escaped;
         is_escaped = char == '\\' && !is_escaped;
@@ -92,19 +93,23 @@ impl Search {
         texts.extend(
             given("match").map(|one| Matcher::parse(one).as_ref().map_or_else(|_| one.to_owned(), text)),
         );
+
         for name in ["task", "topic"] {
             texts.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
         }
+
         texts.extend(given("level").filter_map(|level| match Level::parse(level)? {
             Level::Warning => Some("level=~WARNING|CRITICAL".to_owned()),
             Level::Critical => Some("level=CRITICAL".to_owned()),
             Level::Ok | Level::Info => None,
         }));
+
         let mut search = Search { text: texts.join(" "), terms: Vec::new(), errors: Vec::new() };
         if texts.len() > TERMS_MAX {
             search.errors.push(format!("Enter at most {TERMS_MAX} search terms."));
             return search;
         }
+
         for text in texts {
             match Term::parse(&text) {
                 Ok(term) => search.terms.push((text, term)),

@@ -43,10 +43,12 @@ pub async fn show(
             .is_some_and(|one| matches!(one.role, alert_types::Role::Deliver))
     };
     let testable = handlers.iter().filter(delivers).cloned().collect();
+
     let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
     let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, asked)).collect();
     let kind = kinds.iter().find(|(kind, _)| *kind == asked.query.get("kind")).or(kinds.first());
     let kind = kind.map_or("", |(kind, _)| kind);
+
     let setup = Setup {
         query: asked.query.with("kind", kind),
         offer: start::offer(set, &source),
@@ -73,6 +75,7 @@ pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
         }
         install_set(sent, set, &source).await
     };
+
     match installed.await {
         Ok(()) => Ok(Reply::see_other(&console_pages::url::page(&["setup"], &[("set", set.name)]))),
         Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.into_notice()?)).await?.reply(asked)),
@@ -89,15 +92,18 @@ async fn install_set(sent: &Sent, set: &Set, source: &Measurement) -> Result<(),
             sent.actor.create_template(NewTemplate { id: id.to_owned(), script: script.to_owned() }).await?;
         }
     }
+
     let dbrps: Vec<Dbrp> = source
         .policies()
         .into_iter()
         .map(|rp| Dbrp { db: source.db.as_str().into(), rp: rp.into() })
         .collect();
+
     for (id, file) in set.tasks {
         if engine.catalog().task(id).is_some() {
             continue;
         }
+
         let request = library::task_request(file).map_err(ApiError::Invalid)?;
         let task = new_task(serde_json::from_value(request.into()).map_err(ApiError::invalid)?)?;
         sent.actor

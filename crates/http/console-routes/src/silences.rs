@@ -72,12 +72,14 @@ fn find(server: &Server, id: &str) -> Result<Arc<Silence>, Reply> {
 fn list(server: &Server, asked: &Asked) -> Page {
     let now = engine::clock::wall();
     let mut all: Vec<Arc<Silence>> = server.engine.catalog().silences().iter().cloned().collect();
+
     // What happens next comes first, and of the expired ones the latest.
     all.sort_by_cached_key(|silence| match (silence.spec.state(now), silence.spec.window(now)) {
         (state @ SilenceState::Active, (_, end)) => (state, end, Reverse(0)),
         (state @ SilenceState::Pending, (start, _)) => (state, start, Reverse(0)),
         (state @ SilenceState::Expired, _) => (state, 0, Reverse(silence.spec.over_at())),
     });
+
     let states = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired];
     let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
     let silences = console_pages::silences::Silences {
@@ -145,6 +147,7 @@ fn editor(
         asks_author: asked.user.is_none(),
         may_change: asked.may(server, &Method::POST, SILENCES),
     };
+
     let Some(spec) = stored else {
         return Page::new(Place::Silences, "New silence", console_pages::silences::new(&form));
     };
@@ -159,6 +162,7 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
     let preview = preview::of(&sent.server, &lines).await;
     let is_expired = stored.is_some_and(|spec| spec.state(engine::clock::wall()) == SilenceState::Expired);
     let id = stored.map_or_else(api::silence_request::new_id, |spec| spec.id.to_string());
+
     let body = match &preview.matches {
         None => Err("Enter at least one matcher.".to_owned()),
         Some(Err(_)) => Err("Correct the matchers.".to_owned()),
@@ -173,6 +177,7 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
         }
         Some(Ok(_)) => schedule::read(&sent.form, stored),
     };
+
     let why = match body {
         Err(why) => why,
         Ok(times) => {
@@ -185,12 +190,14 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
                 ..times
             };
             let saved = async { sent.actor.put_silence(api::silence_request::spec(request)?).await };
+
             match saved.await {
                 Ok(()) => return Ok(Reply::see_other(&page(&["silences", &id], &[("saved", "yes")]))),
                 Err(error) => error.into_notice()?,
             }
         }
     };
+
     let stored = stored.filter(|_| !is_expired);
     let zone = Some(sent.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
     let fields = sent.form.with("match", &lines).with("zone", zone);

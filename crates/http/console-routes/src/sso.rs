@@ -55,10 +55,12 @@ fn sign_on<'a>(
     let origin = call.base_url();
     let client = call.address();
     let is_secure = call.is_secure();
+
     async move {
         if !error.is_empty() {
             return Err(format!("the provider reported {error} {description}").trim_end().to_owned());
         }
+
         let identity = provider.identify(attempt, &origin, &code).await?;
         let groups = identity.describe_groups();
         let session = server.auth.begin_external_session(&identity.name, identity.groups.clone());
@@ -66,6 +68,7 @@ fn sign_on<'a>(
         if !session.user.admin && session.user.permissions.is_empty() {
             return Err(format!("{name} is in no group that has a permission in [auth.groups]; {groups}"));
         }
+
         let token = server.auth.first_token(&session).await.map_err(|error| error.to_string())?;
         tracing::info!(service = "audit", user = name, %client, "single sign-on");
         Ok(cookies::set_session(&token, is_secure))

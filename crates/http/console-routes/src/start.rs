@@ -45,18 +45,22 @@ pub async fn start(
         may_change: asked.may_change,
         may_write: asked.may(server, &Method::POST, "/write"),
     };
+
     start.is_retained = start.chosen().is_some_and(|Measurement { db, rp, name, .. }| {
         let measurement = Some(name.as_str().into());
         server.jobs.retains(&Selector { db: db.as_str().into(), rp: rp.as_str().into(), measurement })
     });
+
     if !start.is_retained {
         start.trials.retain(|choice| trial::period(&choice.value).is_none());
     }
+
     if asked.query.get("made").is_empty()
         && let Some(id) = start.rule().map(|rule| rule.id)
     {
         start.query = start.query.with("id", &free(server, id));
     }
+
     let written = start.rule().map(|rule| rule.script);
     let sent = start.draft.as_ref().map(|draft| draft.script.clone());
     if let Some(written) = sent.or(written) {
@@ -65,6 +69,7 @@ pub async fn start(
             .check_script(|| script::check(engine, &written, Some(&BTreeMap::new())).problems(&written));
         start.problems = checked.await?;
     }
+
     Ok(Page::new(Place::Start, "New alert", console_pages::start::start(&start)).live())
 }
 
@@ -106,12 +111,14 @@ pub async fn measurements(server: &Server) -> Vec<Measurement> {
         name: name.to_owned(),
         ..Measurement::default()
     };
+
     for ((db, rp, name), known) in arrivals {
         let tags = known.tags.iter().map(|(tag, value)| (tag.to_string(), value.to_string())).collect();
         let fields = known.fields.into_iter().map(|(field, value)| (field.to_string(), value)).collect();
         let measurement = Measurement { tags, fields, ..named(&db, &rp, &name) };
         all.insert((db.to_string(), rp.to_string(), name.to_string()), measurement);
     }
+
     for taken in ingress.into_iter().filter(|taken| taken.points > 0) {
         let place = (taken.db, taken.rp, taken.measurement);
         let new = named(&place.0, &place.1, &place.2);

@@ -76,6 +76,7 @@ async fn save(sent: &Sent, name: &str) -> Result<Reply, Reply> {
         };
         edits.errors.push(refusal.into_notice()?);
     }
+
     Ok(editor(&sent.server, &sent.asked, name, &table, edits).reply(&sent.asked))
 }
 
@@ -101,6 +102,7 @@ fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Pa
     };
     let mut all: Vec<Summary> = tables.iter().map(summary).collect();
     all.extend(readers.into_iter().map(|(name, readers)| Summary { name, rows: None, readers }));
+
     let may_change = asked.may(server, &Method::PATCH, "/tables/");
     let content = console_pages::tables::tables(&console_pages::tables::Tables { all, refused, may_change });
     Page::new(Place::Tables, "Tables", content)
@@ -111,6 +113,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
     let filter = asked.query.get("q").to_lowercase();
     let found: Vec<&str> =
         table.keys().map(String::as_str).filter(|row| row.to_lowercase().contains(&filter)).collect();
+
     // Deleting rows may have removed the last page.
     let number = asked.page().min(found.len().div_ceil(LENGTH).max(1));
     let on_page = found.iter().copied().skip((number - 1) * LENGTH).take(LENGTH);
@@ -119,11 +122,13 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
         table.get(row).and_then(Value::as_object).into_iter().flatten().map(|(key, _)| key.as_str())
     };
     let columns: BTreeSet<&str> = names.iter().flat_map(|row| keys(row).take(CELLS_MAX)).collect();
+
     let row = |row: &str| {
         let typed = edits.typed.get(row);
         let mut shown =
             if columns.len() <= COLUMNS_MAX { columns.clone() } else { keys(row).take(CELLS_MAX).collect() };
         shown.extend(typed.into_iter().flatten().map(|(key, _)| key.as_str()));
+
         let cell = |key: &str| {
             let stored = edits::stored(table, row, key);
             let typed = typed.and_then(|typed| typed.get(key));
@@ -134,6 +139,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
                 is_invalid: typed.is_some_and(|typed| typed.is_invalid),
             }
         };
+
         Row {
             name: row.to_owned(),
             cells: shown.into_iter().map(cell).collect(),
@@ -143,6 +149,7 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
         }
     };
     let rows = names.into_iter().map(row).collect();
+
     let mut additions = edits.additions;
     additions.resize(additions.len().max(ADDITIONS), Default::default());
     let content = console_pages::tables::table(&console_pages::tables::Table {

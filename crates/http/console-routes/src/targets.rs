@@ -12,6 +12,7 @@ pub async fn targets(server: &Server, asked: &Asked) -> Page {
     all.retain(|one| {
         [&one.scraper, &one.address].into_iter().chain(one.tags.values()).any(|name| name.contains(text))
     });
+
     let is_clustered = server.engine.options().cluster.is_some();
     let target = |Scrape { scraper, address, tags, member, time, nanos, error }: Scrape| Target {
         scraper,
@@ -22,6 +23,7 @@ pub async fn targets(server: &Server, asked: &Asked) -> Page {
         nanos,
         error,
     };
+
     let targets = Targets {
         query: asked.query.clone(),
         total: all.len(),

@@ -56,6 +56,7 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let mut found: Vec<(State, &TaskView)> = views.iter().map(|view| (state(view), view)).collect();
     found
         .retain(|(state, view)| view.task.id.contains(name) && (wanted.is_empty() || wanted == state.name()));
+
     // Those that fail come first. The others keep the order of their names.
     found.sort_by_key(|(state, _)| *state != State::Fails);
     let count = |wanted: State| found.iter().filter(|(state, _)| *state == wanted).count();
@@ -64,6 +65,7 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let shown: Vec<_> = found.into_iter().skip((page - 1) * length).take(length).collect();
     let ids: Vec<String> = shown.iter().map(|(_, view)| view.task.id.to_string()).collect();
     let trends = server.engine.trends(&ids).await;
+
     let row = |(state, view): &(State, &TaskView)| Row {
         id: view.task.id.to_string(),
         state: *state,
@@ -74,6 +76,7 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let catalog = server.engine.catalog();
     let templates = catalog.templates().map(|template| template.id.to_string());
     let templates = templates.filter(|id| id.contains(name)).take(length).collect();
+
     let query = asked.query.clone();
     let may_change = asked.may_change;
     let tasks = console_pages::tasks::Tasks { query, counts, page, shown, templates, may_change };
@@ -99,6 +102,7 @@ pub async fn task(
     let ids = [id.to_owned()];
     let (trends, groups, diagnoses) =
         tokio::join!(server.engine.trends(&ids), groups, server.engine.diagnose(&view));
+
     // The script of a task that does not run is compiled for this.
     let ((nodes, details), mut warnings, variables) = server.cpu.acquire().await.run(|| {
         let warnings = view.built().map(|task| {
@@ -110,6 +114,7 @@ pub async fn task(
         (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat(), variables)
     });
     warnings.extend(diagnoses);
+
     let reasons = view.reasons().into_iter().flat_map(|(node, reasons)| {
         reasons.into_iter().map(move |reason| Reason {
             node: node.clone(),
@@ -122,6 +127,7 @@ pub async fn task(
     let mut reasons: Vec<Reason> = reasons.collect();
     reasons.sort_by_key(|reason| std::cmp::Reverse(reason.at));
     reasons.truncate(REASONS_MAX);
+
     let task = &view.task;
     let unchanged = || {
         let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
@@ -129,11 +135,13 @@ pub async fn task(
         Unsaved { script, form: Query::default(), tried: None }
     };
     let Unsaved { script, form, tried } = unsaved.unwrap_or_else(unchanged);
+
     let lost = |(change, lost): &(Change, Lost)| {
         let receiver =
             insight::names::receiver(server.engine.catalog().alerting(), &lost.topic, &lost.handler);
         (change.id.to_string(), receiver, lost.why().to_owned())
     };
+
     let shown = console_pages::task::Task {
         id: task.id.to_string(),
         state: state(&view),
@@ -173,6 +181,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
         sent,
         errors,
     };
+
     if let Some(running) = &view.running {
         let of = |at: usize| {
             let stats = view.stats(running, at);
@@ -187,6 +196,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
         };
         return (0..running.names.len()).map(of).unzip();
     }
+
     let none = Detail { collected: 0, groups: 0, takes: 0 };
     match compile_script(&view.task.script, &view.task.vars, &view.functions) {
         Ok((_, compiled)) => {
@@ -204,6 +214,7 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         server.engine.catalog().task(id).ok_or(engine::TaskError::NoTask)?;
         return Err(Reply::see_other(&console_pages::url::page(&["tasks", id], &[])));
     };
+
     // What the source has is what comes in: the nodes below it show that.
     let at = running.names.iter().skip(1).position(|node| **node == *name).ok_or_else(Reply::not_found)? + 1;
     let results = server.engine.recent(id, at).await;
@@ -212,11 +223,13 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         nodes.iter().filter(|&&node| node > 0).map(|&node| running.names[node].to_string()).collect()
     };
     let near = thresholds_near(&running.graph, Some(at)).into_iter();
+
     let history = match trial::period(asked.query.get("data")).filter(|_| !asked.is_cross_site) {
         Some(past) => Some(history(server, asked, id, name, past).await),
         None => None,
     };
     let may_try = trial::may_try(server, asked).is_ok();
+
     let shown = console_pages::node::Node {
         thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
         query: asked.query.clone(),
@@ -228,8 +241,10 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         children: names(&graph.children),
         results: results.into_iter().filter_map(|result| Some((result.since.0, result.row?))).collect(),
     };
+
     let title = format!("{name} of {id}");
     let page = Page::new(Place::Tasks, &title, console_pages::node::node(&shown));
+
     // A history is too expensive to compute for every update.
     Ok(if shown.history.is_none() { page.live() } else { page })
 }

@@ -30,6 +30,7 @@ pub async fn template(server: &Server, asked: &Asked, id: &str) -> Result<Page, 
         Some(task) => server.engine.check_script(|| declarations(&task)).await?,
         None => String::new(),
     };
+
     let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
     let script = Script { notice: notice.to_owned(), ..script::unchanged(&template.script) };
     Ok(shown(server, asked, &template, script, given, None))
@@ -80,6 +81,7 @@ async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> 
         let functions = engine.functions();
         let (_, compiled) = compile_template(&script, &functions).map_err(|error| error.to_string())?;
         let known = scripts.map(|script| compile_template(script, &functions).map(|(_, known)| known.vars));
+
         // The trial says what is wrong with a script.
         if let [Ok(saved), Ok(changed)] = &known {
             let known: BTreeSet<&str> = saved.keys().chain(changed.keys()).map(String::as_str).collect();
@@ -89,6 +91,7 @@ async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> 
                 return Err(format!("the template has no variable {name}; it has {known}"));
             }
         }
+
         let dbrps = compiled.dbrps.into_iter().map(|(db, rp)| Dbrp { db: db.into(), rp: rp.into() });
         Ok(unsaved(id, dbrps.collect(), var_json::defaults(&compiled.vars)))
     };
@@ -102,6 +105,7 @@ impl Sent {
         let text = lines(self.form.get("script"));
         let given = lines(self.form.get("given"));
         let mut tried = None;
+
         let script = match self.form.get("do") {
             "try" => {
                 tried = Some(self.try_template(&template, &text, &given).await);

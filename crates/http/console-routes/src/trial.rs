@@ -30,6 +30,7 @@ pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
     let mut recordings: Vec<&Recording> =
         catalog.recordings().map(|recording| &**recording).filter(fits).collect();
     recordings.sort_by_key(|recording| Reverse(recording.date));
+
     let of_recording = |recording: &Recording| {
         let seconds = recording.date / 1_000_000_000 * 1_000_000_000;
         let date = console_pages::text::value(&Value::Time(seconds));
@@ -38,6 +39,7 @@ pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
             name: format!("recording {} of {date}", recording.id),
         }
     };
+
     // The server keeps the points that running tasks read.
     let has_past = kind != Some(TaskKind::Stream) || catalog.runs().next().is_some();
     periods().filter(|_| has_past).chain(recordings.into_iter().map(of_recording)).collect()
@@ -94,6 +96,7 @@ impl Sent {
             Some(past) => TrialData::Last(past),
             None => TrialData::Recording(value.replacen(RECORDING, "", 1)),
         };
+
         let who = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
         let outcome = match may_try(server, &self.asked) {
             Ok(()) => {
@@ -102,6 +105,7 @@ impl Sent {
             }
             Err(why) => Err(why),
         };
+
         let shown = |compared: jobs::Comparison| Comparison {
             is_new: saved.is_none(),
             is_without_data: compared.is_without_data(),

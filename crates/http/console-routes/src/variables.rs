@@ -27,6 +27,7 @@ pub fn apply(task: &Task, script: &str, form: &Query) -> Result<Task, String> {
         let lost = || format!("The changed script has an error, or no plain value for {}.", saved.name);
         edits.push((default.ok_or_else(lost)?, variable::literal(&value)));
     }
+
     edits.sort_by_key(|(place, _)| Reverse(place.start));
     for (place, literal) in edits {
         changed.script.replace_range(place, &literal);

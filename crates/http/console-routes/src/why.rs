@@ -18,6 +18,7 @@ pub async fn why(server: &Server, asked: &Asked) -> Page {
         Ok(insight::why(&server.engine, task, &matchers, api::fields::past(query.get("at"), zone)?).await?)
     };
     let answer = if task.is_empty() { None } else { Some(ask().await.map_err(|error| error.to_string())) };
+
     let tasks =
         server.engine.catalog().tasks().take(SUGGESTIONS_MAX).map(|task| task.id.to_string()).collect();
     Page::new(

@@ -92,16 +92,19 @@ impl Reader {
             let kind = shown(list.kind);
             return Ok(Some(format!("types.db has no type {kind} with {count} values")));
         };
+
         let tags = [
             ("host", list.host),
             ("instance", list.plugin_instance),
             ("type", list.kind),
             ("type_instance", list.type_instance),
         ];
+
         let mut series = Series::new(list.plugin);
         for (key, value) in tags {
             series.tag(key, value)?;
         }
+
         if self.join {
             let fields = sources.iter().zip(values).map(|(source, value)| (&**source, Value::Float(value)));
             lines.point(&mut series, &fields.collect::<Vec<_>>(), list.time)?;
@@ -161,6 +164,7 @@ fn values(part: &[u8]) -> Option<Vec<f64>> {
     if values.len() != types.len() || !rest.is_empty() {
         return None;
     }
+
     let value = |(kind, bytes): (&u8, &[u8; 8])| match kind {
         // Gauges are in the order of x86, all others in that of the network: counter, derive, absolute.
         1 => Some(f64::from_le_bytes(*bytes)),

@@ -37,6 +37,7 @@ impl Templates {
                 filter => tree.insert(filter, template)?,
             }
         }
+
         let tags = tags.iter().map(|tag| template::tag(tag)).collect::<Result<_, _>>()?;
         Ok(Templates { tree, fallback, separator: separator.to_owned(), tags })
     }
@@ -48,6 +49,7 @@ impl Templates {
         else {
             return Err(Error::new(format!("{} is not `metric value timestamp`", shown(line))));
         };
+
         let number = value
             .parse()
             .map_err(|_| Error::new(format!("{} of {} is not a number", shown(value), shown(path))))?;
@@ -59,6 +61,7 @@ impl Templates {
                 Some(seconds(time).ok_or_else(invalid)?).filter(|time| *time != NOW)
             }
         };
+
         let (path, own_tags) = split_tags(path);
         let parts = self.tree.find(path).unwrap_or(&self.fallback).apply(path);
         let measurement = parts.measurement.join(&self.separator);
@@ -66,6 +69,7 @@ impl Templates {
         for (key, value) in &self.tags {
             series.tag(key, value)?;
         }
+
         // Those of the template come later and replace the others.
         for (key, values) in &parts.tags {
             series.tag(*key, values.join(&self.separator))?;
@@ -73,6 +77,7 @@ impl Templates {
         for (key, value) in own_tags {
             series.tag(key, value)?;
         }
+
         let field = parts.field.join(&self.separator);
         let field = if field.is_empty() { "value" } else { &field };
         lines.try_point(&mut series, &[(field, Value::Float(number))], time)

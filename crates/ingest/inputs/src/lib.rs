@@ -30,6 +30,7 @@ fn seconds(text: &str) -> Option<i64> {
         let nanos = seconds * NANOS_PER_SECOND as f64;
         return (nanos.abs() < i64::MAX as f64).then_some(nanos as i64);
     }
+
     let nanos: i64 = format!("{fraction:0<9.9}").parse().ok()?;
     let nanos = if whole.starts_with('-') { -nanos } else { nanos };
     whole.parse::<i64>().ok()?.checked_mul(NANOS_PER_SECOND)?.checked_add(nanos)

@@ -157,22 +157,27 @@ impl<'s> Lines<'s> {
         let finite = |value: &Value| !matches!(value, Value::Float(float) if !float.is_finite());
         let fields = fields.iter().map(|(field, value)| (field.trim_matches(['\\', '\t', '\0']), value));
         let mut fields = fields.filter(|(field, value)| !field.is_empty() && finite(value)).peekable();
+
         // White space, byte order marks and comments before a point count for nothing.
         let measurement = name(&series.measurement).trim_start_matches(['\t', '\0', '#', '\u{feff}']);
         if measurement.is_empty() {
             return Err(Error::Rejected("a point has no name".to_owned()));
         }
+
         if fields.peek().is_none() {
             let name = shown(measurement);
             return Err(Error::Rejected(format!("{name} has no value that is a finite number")));
         }
+
         if measurement.len() > KEY_BYTES_MAX {
             return Err(too_long(measurement));
         }
+
         let Some(sink) = &mut self.sink else { return Ok(()) };
         let start = self.text.len();
         escape(&mut self.text, measurement, b", ");
         series.tags.tags.sort_by(|(a, _), (b, _)| name(a).cmp(name(b)));
+
         let mut tags = series.tags.tags.iter().map(|(key, value)| (name(key), name(value))).peekable();
         while let Some((key, value)) = tags.next() {
             let is_last = tags.peek().is_none_or(|(next, _)| *next != key);
@@ -183,28 +188,34 @@ impl<'s> Lines<'s> {
                 escape(&mut self.text, value, b",= ");
             }
         }
+
         if self.text.len() - start > KEY_BYTES_MAX {
             self.text.truncate(start);
             return Err(too_long(measurement));
         }
+
         let mut separator = b' ';
         for (field, value) in fields {
             self.text.push(separator);
             separator = b',';
+
             // A backslash in the name of a field takes the meaning of whatever follows.
             for part in field.split('\\') {
                 escape(&mut self.text, part, b",= ");
             }
+
             // Writing to a vector cannot fail.
             let _ = match value {
                 Value::Float(value) => write!(self.text, "={value}"),
                 Value::Int(value) => write!(self.text, "={value}i"),
             };
         }
+
         match time {
             Some(time) => drop(write!(self.text, " {time}")),
             None => self.written.without_time += 1,
         }
+
         self.text.push(b'\n');
         self.written.points += 1;
         if self.text.len() >= CHUNK_BYTES {

@@ -20,10 +20,12 @@ pub fn put(line: &str, lines: &mut Lines<'_>) -> Result<(), Error> {
     else {
         return Err(Error::new(format!("{} is not `put METRIC TIME VALUE TAG=VALUE...`", shown(line))));
     };
+
     let invalid = |what| move || Error::new(format!("{}: {what}", shown(line)));
     let nanos =
         time.parse().ok().and_then(nanos).ok_or_else(invalid("the time must be seconds or milliseconds"))?;
     let value = value.parse().map_err(|_| invalid("the value is not a number")())?;
+
     let mut series = Series::new(metric);
     for word in words {
         let (key, value) = word.split_once('=').ok_or_else(invalid("a tag is written NAME=VALUE"))?;
@@ -72,6 +74,7 @@ pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> 
         }
         lines.or_reject(Err(Error::Rejected(why)))
     };
+
     if body.trim_start().starts_with('[') {
         elements(body, each)?;
     } else {

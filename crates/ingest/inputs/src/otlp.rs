@@ -91,10 +91,12 @@ impl DataPoint<'_> {
         if self.flags & NO_VALUE != 0 {
             return Ok(());
         }
+
         let mut series = Series::new(metric);
         let above = above.as_ref().map_err(Error::clone)?;
         series.tags.append(above)?;
         series.tags.append(&self.attributes)?;
+
         let mut fields: Vec<(Cow<'_, str>, Value)> = Vec::new();
         let mut add =
             |name: &'static str, value: Option<Value>| fields.extend(value.map(|value| (name.into(), value)));
@@ -108,15 +110,18 @@ impl DataPoint<'_> {
                 add("max", self.max.map(Value::Float));
             }
         }
+
         self.add_buckets(&mut fields)?;
         fields.extend(
             self.quantiles
                 .iter()
                 .map(|(quantile, value)| (quantile.to_string().into(), Value::Float(*value))),
         );
+
         if self.start > 0 && !fields.is_empty() {
             fields.push(("start_time_unix_nano".into(), Value::Int(self.start.cast_signed())));
         }
+
         let fields: Vec<(&str, Value)> = fields.iter().map(|(name, value)| (&**name, *value)).collect();
         lines.point(&mut series, &fields, (self.time > 0).then_some(self.time.cast_signed()))
     }
@@ -125,10 +130,12 @@ impl DataPoint<'_> {
     fn add_buckets(&self, fields: &mut Vec<(Cow<'_, str>, Value)>) -> Result<(), Error> {
         let counts = self.bucket_counts.len();
         let bounds = self.bounds.len();
+
         // The last bucket has no bound, and may be missing.
         if counts > 0 && counts != bounds && counts != bounds + 1 {
             return Err(Error::Rejected(format!("a histogram has {counts} buckets and {bounds} bounds")));
         }
+
         let mut total = 0_u64;
         for (number, count) in self.bucket_counts.iter().enumerate() {
             total = total.saturating_add(*count);

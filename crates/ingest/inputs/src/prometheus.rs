@@ -52,10 +52,12 @@ pub fn scrape(
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
+
         let sample = Sample { line, rest: line };
         sample.write(format, target, relabel, now, lines)?;
         samples += 1;
     }
+
     match format {
         Format::Text => Ok(samples),
         Format::OpenMetrics => Err(Error::new("the metrics are incomplete: the last line is not `# EOF`")),
@@ -85,9 +87,11 @@ impl<'a> Sample<'a> {
         for (key, value) in target {
             series.tag(&**key, &**value)?;
         }
+
         if !self.rest.starts_with('{') {
             series.measurement = self.until(&['{', ' ', '\t']).into();
         }
+
         self.skip_space();
         if self.takes('{') {
             self.labels(target, &mut series)?;
@@ -95,6 +99,7 @@ impl<'a> Sample<'a> {
         if series.measurement.is_empty() {
             return Err(self.error("the metric has no name"));
         }
+
         series.tag("__name__", series.measurement.clone())?;
         let value = self.word();
         let value: f64 = value.parse().map_err(|_| self.error("the value is not a number"))?;
@@ -109,6 +114,7 @@ impl<'a> Sample<'a> {
                 nanos.ok_or_else(|| self.error("invalid timestamp"))?
             }
         };
+
         if let Some(relabel) = relabel {
             let mut labels: BTreeMap<String, String> =
                 series.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -116,11 +122,13 @@ impl<'a> Sample<'a> {
             if !relabel(&mut labels) {
                 return Ok(());
             }
+
             series = Series::new(labels.get("__name__").cloned().unwrap_or_default());
             if let Err(error) = labels.into_iter().try_for_each(|(name, value)| series.tag(name, value)) {
                 return lines.or_reject(Err(error));
             }
         }
+
         if value.is_nan() {
             Ok(())
         } else {
@@ -135,10 +143,12 @@ impl<'a> Sample<'a> {
             if self.takes('}') {
                 return Ok(());
             }
+
             let is_quoted = self.rest.starts_with('"');
             let name =
                 if is_quoted { self.quoted()? } else { self.until(&['=', ' ', '\t', ',', '}']).into() };
             self.skip_space();
+
             if self.takes('=') {
                 self.skip_space();
                 let value = self.quoted()?;
@@ -150,6 +160,7 @@ impl<'a> Sample<'a> {
             } else {
                 return Err(self.error("a label is written NAME=\"VALUE\""));
             }
+
             self.skip_space();
             if !self.takes(',') && !self.rest.starts_with('}') {
                 return Err(self.error("labels are separated by commas and end with `}`"));
@@ -183,6 +194,7 @@ impl<'a> Sample<'a> {
         if !self.takes('"') {
             return Err(self.error("the value of a label must be quoted"));
         }
+
         let mut text = Cow::Borrowed(self.until(&['"', '\\']));
         while self.takes('\\') {
             let mut characters = self.rest.chars();
@@ -193,9 +205,11 @@ impl<'a> Sample<'a> {
                 Some(other) => text.extend(['\\', other]),
                 None => break,
             }
+
             self.rest = characters.as_str();
             text.push_str(self.until(&['"', '\\']));
         }
+
         if self.takes('"') { Ok(text) } else { Err(self.error("a quote is missing")) }
     }
 

@@ -30,6 +30,7 @@ impl<'a> Message<'a> {
                 return Ok(value);
             }
         }
+
         Err(Error::new("invalid protobuf: a number has more than 64 bits"))
     }
 

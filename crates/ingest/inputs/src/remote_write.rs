@@ -57,6 +57,7 @@ pub fn v2(body: &[u8], lines: &mut Lines<'_>) -> Result<u64, Error> {
             }
         }
     }
+
     let mut count = 0;
     for field in Message(body) {
         if let (5, Wire::Bytes(timeseries)) = field? {
@@ -138,6 +139,7 @@ fn samples(
                         _ => {}
                     }
                 }
+
                 count += 1;
                 let written = match &mut series {
                     // A stale marker, or a quantile without observations. There is no value to lose.

@@ -20,6 +20,7 @@ fn lines(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> String {
     let Written { points, dropped, rejected, rejection, .. } = lines.finish();
     let mut text = String::from_utf8(text).expect("line protocol is UTF-8");
     assert_eq!(text.lines().count() as u64, points);
+
     if dropped > 0 {
         writeln!(text, "dropped: {dropped}").expect("a string takes everything");
     }
@@ -61,12 +62,14 @@ fn collectd(settings: &[(&str, &str)], input: &str) -> String {
     for line in setting(settings, "type") {
         types.add(line);
     }
+
     let reader = Reader {
         types,
         users: Users::parse(&setting(settings, "user").join("\n")),
         security: Security::parse(setting(settings, "security").pop().unwrap_or("none")).expect("a level"),
         join: !setting(settings, "join").is_empty(),
     };
+
     let mut dropped = None;
     let text = lines(|lines| {
         dropped = reader.packet(&bytes(input), lines)?;
@@ -82,6 +85,7 @@ fn outcome(kind: &str, settings: &[(&str, &str)], input: &str) -> String {
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
     let scraped = |format| lines(|lines| scrape(input, format, &target, None, NOW, lines).map(drop));
+
     let reader = otlp::Reader { scope_attributes: !setting(settings, "scope-attributes").is_empty() };
     match kind {
         "graphite" => graphite(settings, input),
@@ -134,11 +138,13 @@ fn run(path: &Path, failed: &mut Vec<String>) -> (String, usize) {
             .iter()
             .map(|line| line[1..].trim().split_once(' ').unwrap_or((line[1..].trim(), "")))
             .collect();
+
         let input = input.join("\n").replace("LONG", &"x".repeat(70_000));
         let actual = outcome(kind, &settings, &input);
         if actual != expected {
             failed.push(format!("{head}\n  expected\n{expected}  actual\n{actual}"));
         }
+
         updated += &format!("```case {head}\n---\n{actual}```{after}");
         count += 1;
     }
@@ -159,6 +165,7 @@ fn cases() {
             failed.clear();
         }
     }
+
     assert!(failed.is_empty(), "{} cases differ:\n{}", failed.len(), failed.join("\n"));
     assert!(total > 60, "only {total} cases were found");
 }

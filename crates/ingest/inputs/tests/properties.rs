@@ -42,6 +42,7 @@ fn accepted(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Seen {
         server.feed(chunk, &mut index, &mut seen, &mut builder);
     };
     let mut lines = Lines::new(1 << 20, &mut sink);
+
     // Refusing is fine.
     let _ = parse(&mut lines);
     let points = lines.finish().points;
@@ -76,19 +77,23 @@ fn try_all(bytes: &[u8]) {
     accepted(|lines| opentsdb::points(bytes, lines).map(drop));
     accepted(|lines| remote_write::v1(bytes, lines).map(drop));
     accepted(|lines| remote_write::v2(bytes, lines).map(drop));
+
     let mut types = Types::default();
     types.add("t value:GAUGE:0:U");
     let reader = Reader { types, ..Reader::default() };
     accepted(|lines| reader.packet(bytes, lines).map(drop));
+
     let text = String::from_utf8_lossy(bytes);
     accepted(|lines| scrape(&text, Format::Text, &[("a".into(), "x".into())], None, 1, lines).map(drop));
     accepted(|lines| scrape(&text, Format::OpenMetrics, &[], None, 1, lines).map(drop));
+
     let templates =
         Templates::new(&["a.* host.measurement.field*".into()], "_", &[]).expect("a valid template");
     for line in text.lines() {
         accepted(|lines| templates.line(line, lines));
         accepted(|lines| opentsdb::put(line, lines));
     }
+
     for packed in [Packed::Plain(bytes), Packed::Gzip(bytes), Packed::Deflate(bytes), Packed::Snappy(bytes)] {
         assert!(packed.unpack(1000, &mut |_| true).map_or(true, |unpacked| unpacked.len() <= 1000));
     }
@@ -164,11 +169,13 @@ fn little_input_never_becomes_much() {
     let mut zeros =
         flate2::read::GzEncoder::new(std::io::repeat(0).take(100 << 20), flate2::Compression::best());
     zeros.read_to_end(&mut bomb).expect("memory is readable");
+
     // The header of snappy announces 4 GiB.
     let snappy = Packed::Snappy(&[0xff, 0xff, 0xff, 0xff, 0x0f, 0]);
     for packed in [Packed::Gzip(&bomb), snappy] {
         assert_eq!(packed.unpack(1 << 20, &mut |_| true), Err(Error::TooLarge(1 << 20)));
     }
+
     let mut room = 1 << 20;
     let mut reserve = |bytes| {
         let left = usize::checked_sub(room, bytes);
@@ -177,6 +184,7 @@ fn little_input_never_becomes_much() {
     };
     let unpacked = Packed::Gzip(&bomb).unpack(64 << 20, &mut reserve);
     assert_eq!(unpacked, Err(Error::NoMemory(64 << 10)), "memory is asked for before it is taken");
+
     let mut series = Series::new("m");
     series.tag("t", "x".repeat(60_000)).expect("one tag");
     let written = std::cell::Cell::new(0);
@@ -184,6 +192,7 @@ fn little_input_never_becomes_much() {
     let mut lines = Lines::new(1 << 20, &mut sink);
     let refused = (0..1000).find_map(|_| lines.point(&mut series, &[("v", Value::Int(1))], None).err());
     assert_eq!(refused, Some(Error::TooLarge(1 << 20)));
+
     drop(lines);
     assert!(written.get() <= 1 << 20);
 }
@@ -197,10 +206,12 @@ fn points_are_measured_without_writing_them() {
     for lines in [&mut measured, &mut written] {
         assert_eq!(otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines), Ok(()));
     }
+
     let measured = measured.finish();
     let written = written.finish();
     assert_eq!((measured.points, measured.bytes), (0, written.bytes));
     assert!(written.bytes > 3 * 64, "{written:?}");
+
     // Neither good points nor mistakes go on without end.
     for body in [
         format!("[{}1]", r#"{"metric":"a","timestamp":1,"value":1},"#.repeat(20_000)),
@@ -221,10 +232,12 @@ fn a_series_with_too_many_labels_costs_its_own_samples() {
     };
     let request = serde_json::json!({"timeseries": [series("a", 0), series("b", 17_000), series("c", 1)]});
     let body = encode::message("WriteRequest", &request.to_string());
+
     let mut text = Vec::new();
     let mut sink = |chunk: &[u8]| text.extend_from_slice(chunk);
     let mut lines = Lines::new(1 << 20, &mut sink);
     assert_eq!(remote_write::v1(&body, &mut lines), Ok(6));
+
     let written = lines.finish();
     assert_eq!((written.points, written.rejected), (4, 2));
     assert!(written.rejection.contains("more than 65535 bytes"), "{written:?}");

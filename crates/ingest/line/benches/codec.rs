@@ -18,6 +18,7 @@ fn entries(lines: usize, lanes: u32) -> (Vec<Entry>, u32) {
     for n in 0..lines {
         let host = n % 1000;
         let value = (n * 7919) % 9000;
+
         // Writing to a String cannot fail.
         let _ = writeln!(
             body,
@@ -28,6 +29,7 @@ fn entries(lines: usize, lanes: u32) -> (Vec<Entry>, u32) {
             1_600_000_000 + n / 1000
         );
     }
+
     let mut bench = Bench::new(lanes);
     bench.feed([body.as_bytes()], Precision::Nano).expect("the body is valid");
     let taken: Vec<_> = bench.builder.take().collect();
@@ -42,6 +44,7 @@ fn codec(criterion: &mut Criterion) {
         let (entries, series) = entries(lines, lanes);
         let mut group = criterion.benchmark_group("codec");
         group.throughput(Throughput::Elements(lines as u64)).sample_size(20);
+
         let mut out = Vec::new();
         group.bench_function(format!("encode/{name}"), |b| {
             b.iter(|| {
@@ -51,6 +54,7 @@ fn codec(criterion: &mut Criterion) {
                 }
             });
         });
+
         let encoded: Vec<Vec<u8>> = entries
             .iter()
             .map(|entry| {
@@ -59,6 +63,7 @@ fn codec(criterion: &mut Criterion) {
                 out
             })
             .collect();
+
         let mut decoder = Decoder::new();
         group.bench_function(format!("decode/{name}"), |b| {
             b.iter(|| {

@@ -62,6 +62,7 @@ fn bodies(
             noise.shuffle(round);
         }
     }
+
     let all: Vec<String> =
         order.iter().map(|n| line(measurement, n % hosts, &fields(&mut noise), n / hosts)).collect();
     all.chunks(lines).map(|lines| lines.join("\n")).collect()
@@ -97,6 +98,7 @@ fn measure(criterion: &mut Criterion, name: &str, lanes: u32, bodies: Vec<String
         points += bench.feed([body.as_bytes()], Precision::Nano).expect("the body is valid");
         bench.builder.clear();
     }
+
     let mut group = criterion.benchmark_group("line");
     group.throughput(Throughput::Elements(points)).sample_size(20);
     group.bench_function(name, |b| {
@@ -116,6 +118,7 @@ fn measure(criterion: &mut Criterion, name: &str, lanes: u32, bodies: Vec<String
 
 fn line_protocol(criterion: &mut Criterion) {
     const POINTS: usize = 50_000;
+
     let cpu = |lines, hosts, shuffled| bodies("cpu", POINTS, lines, hosts, shuffled, usual);
     measure(criterion, "5000_lines_1_shard", 1, cpu(5000, 1000, false));
     measure(criterion, "5000_lines", SHARDS, cpu(5000, 1000, false));

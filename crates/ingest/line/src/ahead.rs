@@ -61,6 +61,7 @@ impl Ahead {
                 self.keys[self.count] = Key { address, len: short, hash: hash(&rest[..len]) };
                 self.count += 1;
             }
+
             let from = len.unwrap_or(0);
             match memchr::memchr(b'\n', &rest[from..]) {
                 Some(end) => rest = &rest[from + end + 1..],

@@ -74,6 +74,7 @@ impl Builder {
                 finished.push((run.lane, run.finish(shape)));
             }
         }
+
         finished.sort_by_key(|(lane, _)| *lane);
         for (lane, run) in finished {
             match out.last_mut() {
@@ -81,6 +82,7 @@ impl Builder {
                 _ => out.push((lane, vec![run])),
             }
         }
+
         self.clear();
         out.into_iter()
     }
@@ -97,12 +99,14 @@ impl Builder {
                 }
             }
         }
+
         self.active = 0;
         self.runs.truncate(RUNS_KEPT_MAX);
         self.full = Vec::new();
         for plan in self.counted.drain(..) {
             self.counts[plan as usize] = 0;
         }
+
         if self.shaped > SHAPES_KEPT_MAX || self.shapes.len() > ORIGINS_KEPT_MAX {
             self.shapes = Vec::new();
             self.shaped = 0;
@@ -177,16 +181,19 @@ impl Builder {
         if self.shapes.len() <= origin as usize {
             self.shapes.resize_with(origin as usize + 1, || None);
         }
+
         self.shaped += usize::from(self.shapes[origin as usize].is_none());
         let shape = self.shapes[origin as usize].get_or_insert_default();
         if shape.runs.len() <= lane as usize {
             shape.runs.resize(lane as usize + 1, NONE);
         }
+
         let number = self.active;
         shape.runs[lane as usize] = number as u32;
         if self.runs.len() == number {
             self.runs.push(Run::new(router.origin(origin).clone()));
         }
+
         let rows = shape.rows_hint.min(self.rows_expected).max(ROWS_MIN);
         let run = &mut self.runs[number];
         run.origin = router.origin(origin).clone();
@@ -257,6 +264,7 @@ impl Row<'_> {
             self.current = id;
             return Some(value);
         }
+
         let equals = crate::fast::name_end(bytes, at)?;
         self.current = self.shape.find_plain(&bytes[at..equals])?;
         self.shape.follow(self.previous, self.current);

@@ -113,15 +113,18 @@ impl BadLines {
         if self.bytes >= max {
             return;
         }
+
         self.bytes += usize::from(!self.listed.is_empty());
         let text = match line.get(..max - self.bytes) {
             Some(head) if head.len() < line.len() => format!("{}...", String::from_utf8_lossy(head)),
             _ => String::from_utf8_lossy(line).into_owned(),
         };
         let mut message = format!("unable to parse '{text}': {reason}");
+
         if line.contains(&b'\r') && !line.contains(&b'\n') {
             message.push_str(" (a carriage return alone does not end a line: use LF or CRLF)");
         }
+
         self.bytes += message.len();
         self.listed.push(BadLine { number, text, message });
     }

@@ -91,6 +91,7 @@ pub(crate) fn name_end(bytes: &[u8], at: usize) -> Option<usize> {
         }
         table
     };
+
     let mut end = at;
     while !SPECIAL[usize::from(*bytes.get(end)?)] {
         end += 1;
@@ -125,9 +126,11 @@ pub(crate) fn read<R: Router>(
         }
         _ => rest(line, start, clock, &mut Unwanted)?.1,
     };
+
     if ordinal.is_some() {
         builder.count(slot.plan);
     }
+
     index.follow(id);
     Some(end)
 }
@@ -171,6 +174,7 @@ fn fields<S: Sink>(line: &[u8], start: usize, sink: &mut S) -> Option<usize> {
                 end
             }
         };
+
         match *line.get(at)? {
             b',' => at += 1,
             b' ' | b'\n' => return Some(at),

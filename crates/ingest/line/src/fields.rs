@@ -35,13 +35,16 @@ pub(crate) fn split(fields: &[u8]) -> Result<Vec<LineField<'_>>, Reason> {
         let start = (equals + 1).min(fields.len());
         let end = value_end(fields, start);
         at = end + 1;
+
         if raw.is_empty() || start == end {
             continue;
         }
+
         let value = value(&fields[start..end])?;
         let name = unescape_text(raw, b",\" =");
         out.push(LineField { plain: is_plain(raw), name, value });
     }
+
     keep_last(&mut out);
     Ok(out)
 }
@@ -49,6 +52,7 @@ pub(crate) fn split(fields: &[u8]) -> Result<Vec<LineField<'_>>, Reason> {
 /// Removes all but the last field of each name and keeps the order otherwise.
 fn keep_last(fields: &mut Vec<LineField<'_>>) {
     const FEW: usize = 16;
+
     let repeated =
         |names: &[LineField<'_>], at: usize| names[at + 1..].iter().any(|f| f.name == names[at].name);
     if fields.len() <= FEW {
@@ -59,10 +63,12 @@ fn keep_last(fields: &mut Vec<LineField<'_>>) {
         }
         return;
     }
+
     let mut last = hashbrown::HashMap::<Cow<'_, str>, usize, foldhash::fast::RandomState>::default();
     for (at, field) in fields.iter().enumerate() {
         last.insert(field.name.clone(), at);
     }
+
     if last.len() < fields.len() {
         let mut at = 0..;
         fields.retain(|field| last.get(&field.name).copied() == at.next());

@@ -141,6 +141,7 @@ impl SeriesIndex {
         if let Some(found) = self.ahead.take(rest) {
             return Some(found);
         }
+
         let mut ahead = std::mem::take(&mut self.ahead);
         ahead.look(rest, |key| self.hash(key));
         let mask = self.table.len() - 1;
@@ -148,6 +149,7 @@ impl SeriesIndex {
         for at in places() {
             prefetch(&self.table, at);
         }
+
         let entries = || places().map(|at| self.table[at].entry as usize);
         for id in entries() {
             prefetch(&self.entries, id);
@@ -155,6 +157,7 @@ impl SeriesIndex {
         for entry in entries().filter_map(|id| self.entries.get(id)) {
             prefetch(&self.keys, entry.start as usize);
         }
+
         self.ahead = ahead;
         self.ahead.take(rest)
     }
@@ -239,10 +242,12 @@ impl SeriesIndex {
         if entries.len() == entries.capacity() {
             entries.reserve_exact((entries.len() / 4).max(64));
         }
+
         let keys = &mut self.keys;
         if keys.capacity() - keys.len() < key_bytes {
             keys.reserve_exact(key_bytes.max(keys.len() / 4).max(4096));
         }
+
         if (self.entries.len() + 1) * 4 > self.table.len() * 3 {
             let size = (self.table.len() * 2).max(64);
             let old = std::mem::replace(&mut self.table, vec![FREE; size]);
@@ -315,6 +320,7 @@ mod tests {
             assert_eq!((index.slot(id).series, len), (n, 21));
             index.follow(id);
         }
+
         assert!(index.bytes() < 10_000 * (40 + 14 + 27), "{} bytes", index.bytes());
         index.clear();
         assert_eq!(index.find_line(b"cpu,host=server000001 v=1\n"), None);
@@ -331,6 +337,7 @@ mod tests {
             1 => format!("cpu,host=server{n:06} v=1\ncpu,host=other v=1\n\n# x\n"),
             _ => format!("cpu,host=server{n:06} v=1\n"),
         });
+
         for line in [lines.clone().collect::<String>(), lines.collect::<String>() + "cpu"] {
             let mut rest = line.as_bytes();
             let mut found = Vec::new();
@@ -343,6 +350,7 @@ mod tests {
                 }
                 rest = &rest[end + 1..];
             }
+
             assert_eq!(found, hosts);
         }
     }

@@ -36,6 +36,7 @@ impl Key {
             let text = |at: &Range<usize>| lossy(&line[at.clone()]);
             return TagSet::new(self.tags.iter().map(|(k, v)| (text(k), text(v))));
         }
+
         let unescaped = |text: &Range<usize>| unescape_text(&line[text.clone()], b", =");
         TagSet::new(self.tags.iter().map(|(k, v)| (unescaped(k), unescaped(v))))
     }
@@ -60,6 +61,7 @@ pub(crate) fn parse(line: &[u8]) -> Result<Key, Reason> {
     if line.first().is_none_or(|&first| first == b',') {
         return Err(Reason::MissingMeasurement);
     }
+
     let stop = delimiter(line, 0, b", ").ok_or(Reason::MissingFields)?;
     let mut key = Key { end: stop, measurement: 0..stop, tags: Vec::new() };
     while line[key.end] == b',' {
@@ -68,6 +70,7 @@ pub(crate) fn parse(line: &[u8]) -> Result<Key, Reason> {
         key.end = value.end;
         key.tags.push((name, value));
     }
+
     refuse_duplicates(line, &key.tags)?;
     if key.end > KEY_BYTES_MAX {
         return Err(Reason::KeyTooLong(key.end));

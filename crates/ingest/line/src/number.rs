@@ -28,6 +28,7 @@ pub(crate) fn read(bytes: &[u8], start: usize) -> Option<(Number, usize)> {
     let first = start + usize::from(negative);
     let (mut mantissa, mut at) = digits(bytes, first, 0);
     let whole = at - first;
+
     let mut fraction = 0;
     match *bytes.get(at)? {
         b'.' => {
@@ -39,10 +40,12 @@ pub(crate) fn read(bytes: &[u8], start: usize) -> Option<(Number, usize)> {
         b'i' => return int(mantissa, whole, negative).map(|n| (Number::Int(n), at + 1)),
         _ => {}
     }
+
     let count = whole + fraction;
     if count == 0 {
         return None;
     }
+
     if matches!(*bytes.get(at)?, b'e' | b'E') {
         at = exponent(bytes, at + 1)?;
     } else if count <= DIGITS_SAFE && mantissa <= 1 << 53 && fraction < POWERS.len() {
@@ -50,6 +53,7 @@ pub(crate) fn read(bytes: &[u8], start: usize) -> Option<(Number, usize)> {
         let value = mantissa as f64 / POWERS[fraction];
         return Some((Number::Float(if negative { -value } else { value }), at));
     }
+
     float(&bytes[start..at]).map(|value| (Number::Float(value), at))
 }
 
@@ -120,6 +124,7 @@ mod tests {
             ("12345678,xxx", Some((Number::Float(12_345_678.0), 8))),
             ("1e2 xxxxxxxx", Some((Number::Float(100.0), 3))),
         ];
+
         for (text, want) in cases {
             assert_eq!(read(text.as_bytes(), 0), want, "{text}");
         }

@@ -102,21 +102,25 @@ impl Parser {
         self.summary.bytes += chunk.len() as u64;
         builder.expect(chunk.len());
         index.begin_chunk();
+
         let mut bench = Bench { index, router, builder };
         let Some(mut rest) = self.complete_carry(chunk, &mut bench) else {
             return;
         };
+
         while !rest.is_empty() && self.fatal.is_none() {
             if let Some(len) = self.fast(rest, &mut bench).or_else(|| self.first_sight(rest, &mut bench)) {
                 rest = &rest[len..];
                 continue;
             }
+
             let blank = rest.iter().take_while(|&&byte| byte == b'\n').count();
             if blank > 0 {
                 self.lines += blank as u64;
                 rest = &rest[blank..];
                 continue;
             }
+
             let mut scan = LineScan::default();
             match scan.end(rest) {
                 Some(end) => {
@@ -150,6 +154,7 @@ impl Parser {
                 self.strict(&carry, &mut bench);
             }
         }
+
         carry.clear();
         self.carry = carry;
         let error = match self.fatal.take() {
@@ -160,6 +165,7 @@ impl Parser {
             }
             None => std::mem::take(&mut self.bad).into_error(),
         };
+
         builder.clear();
         Err(error)
     }
@@ -174,6 +180,7 @@ impl Parser {
         if self.carry.is_empty() || self.fatal.is_some() {
             return self.fatal.is_none().then_some(chunk);
         }
+
         let mut rest = chunk;
         while !rest.is_empty() {
             let len = memchr::memchr(b'\n', rest).map_or(rest.len(), |at| at + 1);
@@ -189,6 +196,7 @@ impl Parser {
                 self.carry.clear();
                 return self.fatal.is_none().then_some(rest);
             }
+
             self.check_length(self.carry.len(), self.lines + 1);
             if self.fatal.is_some() {
                 return None;
@@ -228,10 +236,12 @@ impl Parser {
         if matches!(rest.first()?, b'#' | b' ' | b'\t' | b'\n' | 0) || rest.starts_with(BYTE_ORDER_MARK) {
             return None;
         }
+
         let key_end = key::end(rest)?;
         if !is_plain_key(&rest[..key_end]) || bench.index.lookup(&rest[..key_end]).is_some() {
             return None;
         }
+
         let len = fast::check(rest, key_end, &mut self.clock)?;
         let line = &rest[..len - 1];
         let key = key::parse(line).ok()?;
@@ -273,6 +283,7 @@ impl Parser {
         if self.fatal.is_some() || line.first().is_none_or(|&first| first == b'#') {
             return;
         }
+
         self.check_encoding(line);
         // A line can end with a newline only if a backslash precedes that newline.
         let line = line.strip_suffix(b"\n").unwrap_or(line);
@@ -290,6 +301,7 @@ impl Parser {
         let key_end = known.map_or_else(|| new.as_ref().map_or(0, |key| key.end), |(_, end)| end);
         let range = strict::fields(line, key_end)?;
         let time = strict::time(line, range.end, self.clock.precision)?.unwrap_or(self.clock.now);
+
         let fields = fields::split(&line[range])?;
         if let Some(ordinal) = self.ordinal() {
             let id = match (known, new) {
@@ -300,6 +312,7 @@ impl Parser {
             bench.index.follow(id);
             bench.keep(bench.index.slot(id), time, ordinal, &fields);
         }
+
         self.point();
         Ok(())
     }
@@ -326,10 +339,12 @@ impl<R: Router> Bench<'_, R> {
         if slot.lane == LANE_NONE {
             return;
         }
+
         let mut row = self.builder.row(&slot, &*self.router);
         for field in fields.iter() {
             row.add(field);
         }
+
         let full = row.end(time, slot.series, ordinal);
         self.builder.end_row(&slot, full, &*self.router);
     }

@@ -80,6 +80,7 @@ mod tests {
             ("m", 60_000_000_000),
             ("h", 3_600_000_000_000),
         ];
+
         for (text, nanos) in cases {
             assert_eq!(Precision::parse(text).nanos(), nanos, "{text}");
         }

@@ -75,6 +75,7 @@ impl Run {
         };
         let column = &mut self.columns[at].1;
         let len = column.len();
+
         if len != row {
             if len > row {
                 return None;
@@ -89,6 +90,7 @@ impl Run {
         if self.places.len() <= id as usize {
             self.places.resize(id as usize + 1, NONE);
         }
+
         let at = self.columns.len();
         self.places[id as usize] = at as u32;
         let data = match kind {
@@ -164,6 +166,7 @@ impl Run {
                 values += 1;
             }
         }
+
         self.text_bytes = self.text_bytes.max(from.text_bytes);
         self.end_row(from.times[row], series, from.ordinals[row], values);
     }
@@ -184,6 +187,7 @@ impl Run {
             (shape.name(id).clone(), column)
         };
         let fields = self.columns.drain(..).map(named).collect();
+
         self.forget_fields();
         SourceRun {
             origin: self.origin.clone(),

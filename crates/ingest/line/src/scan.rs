@@ -25,6 +25,7 @@ impl LineScan {
                 return Some(end);
             }
         }
+
         while let Some(&byte) = bytes.get(self.at) {
             if byte == b'\n' && !self.quoted {
                 return Some(self.at);
@@ -66,6 +67,7 @@ pub(crate) fn trim(mut line: &[u8]) -> &[u8] {
     while let Some(rest) = line.strip_suffix(b"\r") {
         line = rest;
     }
+
     loop {
         line = &line[skip_space(line, 0)..];
         match line.strip_prefix(BYTE_ORDER_MARK) {
@@ -105,6 +107,7 @@ mod tests {
             ("a v=1,\"b=1\n", Some(10)),
             ("\n", Some(0)),
         ];
+
         for (text, want) in cases {
             assert_eq!(LineScan::default().end(text.as_bytes()), want, "{text:?}");
             let mut resumed = LineScan::default();

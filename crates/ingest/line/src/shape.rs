@@ -94,6 +94,7 @@ impl Shape {
             self.names[id as usize].plain |= plain;
             return id;
         }
+
         let id = self.names.len() as u32;
         self.names.push(FieldName { name: Name::from(name), plain, next: NONE });
         let Shape { names, by_name, hasher, .. } = self;

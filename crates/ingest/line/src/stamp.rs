@@ -41,6 +41,7 @@ impl Stamps {
         if count == 0 || count > DIGITS_SAFE || *bytes.get(end)? != b'\n' {
             return None;
         }
+
         let value = i64::try_from(value).ok()?;
         let time = scale(if negative { -value } else { value }, precision)?;
         self.len = end + 1 - start;
@@ -62,6 +63,7 @@ fn digits(bytes: &[u8], mut at: usize) -> (u64, usize) {
         value = value.wrapping_mul(100_000_000).wrapping_add(eight_digits(eight));
         at += 8;
     }
+
     while let Some(byte @ b'0'..=b'9') = bytes.get(at) {
         value = value.wrapping_mul(10).wrapping_add(u64::from(byte - b'0'));
         at += 1;

@@ -42,6 +42,7 @@ pub(crate) fn fields(line: &[u8], key_end: usize) -> Result<Range<usize>, Reason
         }
         at += 1;
     }
+
     if quoted {
         return Err(Reason::UnbalancedQuotes);
     }
@@ -58,6 +59,7 @@ fn value(line: &[u8], at: usize) -> Result<usize, Reason> {
     if matches!(before(1), Some(b' ' | b',')) && before(2) != Some(b'\\') {
         return Err(Reason::MissingFieldKey);
     }
+
     match line.get(at + 1) {
         None | Some(b',' | b' ') => Err(Reason::MissingFieldValue),
         Some(b'0'..=b'9' | b'.' | b'-' | b'N' | b'n') => number(line, at + 1),
@@ -78,6 +80,7 @@ fn number(line: &[u8], start: usize) -> Result<usize, Reason> {
     let mut integer = false;
     let mut decimal = false;
     let mut scientific = false;
+
     for (i, &byte) in text.iter().enumerate() {
         let exponent = i > 0 && matches!(text[i - 1], b'e' | b'E');
         match byte {
@@ -92,10 +95,12 @@ fn number(line: &[u8], start: usize) -> Result<usize, Reason> {
             _ => return Err(Reason::InvalidNumber),
         }
     }
+
     let marks = usize::from(integer) + usize::from(decimal) + usize::from(negative);
     if integer && (decimal || scientific) || text.len() <= marks {
         return Err(Reason::InvalidNumber);
     }
+
     if integer {
         integer_range(text)?;
     } else if (scientific || text.len() > FLOAT_DIGITS_SAFE) && float(text).is_none() {
@@ -162,10 +167,12 @@ pub(crate) fn time(line: &[u8], fields_end: usize, precision: Precision) -> Resu
     if text.is_empty() {
         return Ok(None);
     }
+
     let written = || String::from_utf8_lossy(text).into_owned();
     if digits.is_empty() {
         return Err(Reason::TimestampSyntax(written()));
     }
+
     let count = integer(text).ok_or_else(|| Reason::TimestampRange(written()))?;
     let time = scale(count, precision).ok_or(Reason::TimeOutOfRange)?;
     if line[end..].iter().any(|&byte| byte != b' ') {

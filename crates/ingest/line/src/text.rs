@@ -15,6 +15,7 @@ pub(crate) fn unescape<'a>(raw: &'a [u8], escaped: &[u8]) -> Cow<'a, [u8]> {
     if memchr::memchr(b'\\', raw).is_none() {
         return Cow::Borrowed(raw);
     }
+
     let mut out = Vec::with_capacity(raw.len());
     let mut at = 0;
     while let Some(&byte) = raw.get(at) {
@@ -45,6 +46,7 @@ pub(crate) fn same(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {
         return false;
     }
+
     let len = a.len();
     if len >= 8 {
         let mut at = 0;
@@ -56,6 +58,7 @@ pub(crate) fn same(a: &[u8], b: &[u8]) -> bool {
         }
         return at == len || word(a, len - 8) == word(b, len - 8);
     }
+
     if len >= 4 {
         return half(a, 0) == half(b, 0) && half(a, len - 4) == half(b, len - 4);
     }
@@ -119,6 +122,7 @@ mod tests {
             (r"a\", r" ", r"a\"),
             (r#"a\\\""#, r#"\""#, r#"a\""#),
         ];
+
         for (raw, escaped, want) in cases {
             assert_eq!(unescape_text(raw.as_bytes(), escaped.as_bytes()), want, "{raw}");
         }

@@ -61,6 +61,7 @@ fn cases() {
         out += &format!("```case{precision}\n{body}\n---\n{got}```{after}");
         count += 1;
     }
+
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(FILE, out).unwrap();
     } else {

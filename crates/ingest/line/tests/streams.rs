@@ -211,9 +211,11 @@ fn buffers_come_back() {
             bench.builder.recycle(run);
         }
     }
+
     assert!(bench.builder.spare_bytes() >= 100 * (8 + 4 + 4 + 8 + 8));
     let points = bench.write([&b"m a=1,b=2i"[..]], Precision::Second).unwrap();
     assert_eq!(points[0].time, NOW - NOW % 1_000_000_000);
+
     bench.builder.shrink();
     assert_eq!(bench.builder.spare_bytes(), 0);
 }
@@ -245,6 +247,7 @@ fn valid_lines_can_be_kept() {
                 parser.finish(&mut index, &mut router, &mut builder).unwrap_err().to_string(),
                 expected
             );
+
             let kept: Vec<i64> =
                 builder.take().flat_map(|(_, runs)| runs).flat_map(|run| run.times).collect();
             assert_eq!(kept, times);

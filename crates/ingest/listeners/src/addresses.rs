@@ -67,16 +67,19 @@ impl Addresses {
         let peers = peers_to_ask(&members, call.sender, &responded);
         let responses =
             join_all(peers.iter().map(|id| engine.membership.call(*id, call, CALL_TIMEOUT))).await;
+
         let received: Reported = peers
             .into_iter()
             .zip(responses)
             .filter_map(|(id, response)| Some((id, response.ok()?)))
             .collect();
         responded.extend(received.keys());
+
         let is_member = |id: &MemberId| members.iter().any(|member| member.id == *id);
         if let Some(generations) = self.generations.lock().get_mut(&call.influxdb) {
             generations.retain(|id, _| is_member(id));
         }
+
         let mut all = self.reported.lock();
         let reported = all.entry(call.influxdb.clone()).or_default();
         reported.retain(|id, _| is_member(id));
@@ -105,6 +108,7 @@ impl Addresses {
             // It has not responded yet. If this member needs another address than its API's, so probably does that one.
             None => uses_api_address.then(|| member.api.clone()),
         };
+
         let workers = members.iter().copied().filter(|member| !member.is_witness());
         workers.filter_map(address).collect::<BTreeSet<String>>().into_iter().collect()
     }

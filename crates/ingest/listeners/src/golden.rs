@@ -15,6 +15,7 @@ fn formats_are_unchanged() {
             encode_request::<Unsubscribe>,
             decode_request::<Unsubscribe>,
         );
+
         samples.generated("GetAddress request", encode_request::<GetAddress>, decode_request::<GetAddress>);
         samples.generated(
             "GetAddress response",

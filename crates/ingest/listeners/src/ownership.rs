@@ -64,10 +64,12 @@ impl Listeners {
         if settings.protocol != UDP {
             return self.classify(named.cluster.responder(&url(&settings.protocol)).await);
         }
+
         // The UDP ports that this member has opened are its own, whoever has the HTTP port on this machine.
         if named.cluster.sends_to_this_machine(&url("http")).await {
             return Owner::ThisCluster;
         }
+
         match named.cluster.responder(&url("http")).await {
             Responder::Unknown(_) => self.classify(named.cluster.responder(&url("https")).await),
             known => self.classify(known),
@@ -95,10 +97,12 @@ impl Listeners {
     ) -> Option<Problem> {
         let me = self.engine.host.replicated.me;
         let is_witness = self.engine.catalog().members().any(|member| member.id == me && member.is_witness());
+
         // An InfluxDB that is down is reported elsewhere.
         if is_witness || !named.cluster.has_subscriptions().await.ok()? {
             return None;
         }
+
         let address = &settings.address;
         let owner = self.owner(named, settings, address).await;
         if let Owner::Other(server) = owner {
@@ -107,19 +111,23 @@ impl Listeners {
             );
             return Some(warning(what, ADDRESS_ADVICE));
         }
+
         if settings.protocol == UDP {
             return None;
         }
+
         // Without statistics, only the ping counts.
         let sent = named.cluster.sent_to(address).await.unwrap_or_default();
         if sent.points > 0 {
             return None;
         }
+
         let why = match owner {
             Owner::Unknown(why) => format!("this server cannot verify it ({why})"),
             _ if sent.failures > 0 => "its attempts fail".to_owned(),
             _ => return None,
         };
+
         let what = format!(
             "InfluxDB {influxdb} has delivered no points to the subscription address {address}, and {why}"
         );
@@ -142,6 +150,7 @@ pub(crate) async fn name_conflict(
         .filter(|url| !url.starts_with(UDP) && matches!(owners.of(url), None | Some(Owner::Other(_))))
         .filter(|url| seen.insert(address_of(url)))
         .collect();
+
     for destination in destinations {
         if let Responder::Kapacitor { ids } = named.cluster.responder(destination).await
             && ids.iter().any(|id| name == format!("{PREFIX}{id}"))

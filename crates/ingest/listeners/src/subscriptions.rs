@@ -107,10 +107,12 @@ async fn follow_configuration(listeners: Weak<Listeners>) {
                 tokio::spawn(watch(Arc::downgrade(effects), clusters.clone(), name.clone()));
                 tokio::spawn(maintain(listeners.clone(), clusters, name));
             }
+
             if let Some(before) = before.replace(clusters.clone()) {
                 running.unsubscribe(&before, &clusters).await;
             }
         }
+
         drop(running);
         if changes.changed().await.is_err() {
             return;
@@ -126,16 +128,19 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
         if running.engine.host.is_stopping() {
             return;
         }
+
         let Some(clusters) = running.engine.host.effects.current_influx(&clusters) else { return };
         let Some(named) = clusters.get(&cluster) else { return };
         let Some(settings) = &named.subscriptions else { return };
         let interval = settings.interval;
+
         if running.engine.membership.ready(READY_TIMEOUT).await.is_err() {
             // The member does not yet know its cluster, or which member maintains the subscriptions.
             drop(running);
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
+
         if settings.with_tokens
             && let Err(error) = running.engine.make_subscription_key().await
         {
@@ -144,11 +149,13 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
+
         let call =
             GetAddress { influxdb: cluster.clone(), sender: running.engine.host.replicated.me, generation };
         let topology = running.topology(&call, settings, BTreeSet::new()).await;
         let result = running.synchronize(&cluster, named, settings).await;
         drop(running);
+
         if let Err(error) = &result {
             tracing::warn!(
                 influxdb = cluster,
@@ -156,9 +163,11 @@ async fn maintain(listeners: Weak<Listeners>, clusters: Weak<Clusters>, cluster:
                 "cannot subscribe to InfluxDB; if there is none, set enabled = false in [[influxdb]]"
             );
         }
+
         let fails = result.is_err() || !named.subscription_problems.lock().is_empty();
         let wait = if fails && !has_failed { RETRY_DELAY.min(interval) } else { interval };
         has_failed = fails;
+
         // A timeout only means that the next regular synchronization is due.
         let _ = tokio::time::timeout(wait, topology_changed(&listeners, &call, settings, &topology)).await;
     }
@@ -175,6 +184,7 @@ async fn topology_changed(
     loop {
         limits::pulse(MEMBERS_CHECK_INTERVAL).await;
         let Some(running) = listeners.upgrade() else { return };
+
         // Subscribe first, so that a change during the check causes another.
         let mut defined = running.engine.host.replicated.defined.subscribe();
         let mut members = running.engine.host.replicated.members_changed.subscribe();
@@ -183,6 +193,7 @@ async fn topology_changed(
         {
             return;
         }
+
         drop(running);
         // Otherwise the next check repeats the calls.
         if have_all_responded {
@@ -208,6 +219,7 @@ impl Listeners {
         if settings.of_each_member {
             return Topology { subscribers: self.subscribers(cluster, settings), ..Topology::default() };
         }
+
         // Read before the calls, so that a change during them causes another synchronization.
         let live = membership.peers();
         let reachable = membership.reachable();
@@ -273,10 +285,12 @@ impl Listeners {
         } else {
             problems.push(dropped_subscriptions(cluster));
         }
+
         let mut known = named.subscription_problems.lock();
         for problem in problems.iter().filter(|problem| !known.contains(problem)) {
             tracing::warn!(advice = problem.advice, "{}", problem.what);
         }
+
         *known = problems;
         Ok(())
     }
@@ -299,6 +313,7 @@ impl Listeners {
                 return Ok(Vec::new());
             }
         }
+
         let Some(existing) = named.cluster.subscriptions().await? else { return Ok(Vec::new()) };
         let places: Vec<Place> = existing.places(&settings.included, &settings.excluded).cloned().collect();
         let Some(Subscribers { id, addresses, obsolete }) = subscribers else {
@@ -306,6 +321,7 @@ impl Listeners {
             self.open_ports(cluster, &places, &existing.subscriptions);
             return Ok(Vec::new());
         };
+
         let server = &self.engine.host.options.server;
         let name = format!("{PREFIX}{}", if id.is_empty() { &server.cluster_id } else { &id });
         let owners = if wanted { self.owners(named, settings, &addresses).await } else { Owners::default() };
@@ -313,6 +329,7 @@ impl Listeners {
             named.subscribed.store(0, Relaxed);
             return Ok(vec![conflict]);
         }
+
         let mut destinations = if !wanted {
             BTreeMap::new()
         } else if is_udp {
@@ -327,9 +344,11 @@ impl Listeners {
             };
             places.into_iter().map(|place| (place.clone(), urls(&place.0))).collect()
         };
+
         for urls in destinations.values_mut() {
             urls.retain(|url| !owners.is_foreign(url));
         }
+
         let wanted = Wanted {
             name: &name,
             obsolete: &obsolete,
@@ -342,6 +361,7 @@ impl Listeners {
         };
         let changes = influx::changes(&existing, &wanted);
         named.cluster.change_subscriptions(&changes).await?;
+
         if named.subscribed.swap(changes.total, Relaxed) != changes.total && changes.total > 0 {
             let subscriptions = changes.total;
             tracing::info!(influxdb = cluster, subscriptions, "subscribed to InfluxDB");
@@ -372,6 +392,7 @@ impl Listeners {
         let catalog = self.engine.catalog();
         let own = &self.engine.host.options.server.server_id;
         let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
+
         let is_standalone = catalog.members().next().is_none();
         if is_standalone || settings.of_each_member {
             let id = if settings.of_each_member { own.clone() } else { String::new() };
@@ -381,9 +402,11 @@ impl Listeners {
                 obsolete: removed.collect(),
             });
         }
+
         if !self.engine.host.replicated.owns(&catalog, Duty::Subscriptions(cluster)) {
             return None;
         }
+
         let id = catalog.cluster().map(|cluster| cluster.id.clone()).unwrap_or_default();
         let of_members = catalog.members().map(|member| format!("{PREFIX}{}", member.uuid));
         let members: Vec<&Member> = catalog.members().collect();
@@ -400,12 +423,14 @@ impl Listeners {
         let named = clusters.get(influxdb).and_then(|named| named.subscriptions.as_ref());
         let Some(settings) = named.filter(|settings| settings.protocol == UDP) else { return Vec::new() };
         let prefix = format!("{UDP}://{}:", host_of(&settings.address));
+
         let before = |(database, policy): &Place| {
             let here =
                 |found: &&Subscription| found.database == *database && found.retention_policy == *policy;
             let urls = existing.iter().filter(here).flat_map(|found| &found.destinations);
             urls.filter_map(|url| url.strip_prefix(&prefix)?.parse().ok()).next()
         };
+
         let ports =
             self.subscription_ports.open(&self.engine, influxdb, &settings.udp, places, before).into_iter();
         ports.map(|port| port.map(|port| format!("{prefix}{port}")).unwrap_or_default()).collect()

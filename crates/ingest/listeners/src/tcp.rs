@@ -112,18 +112,21 @@ impl Lines {
             Ok(stream) => BufReader::new(stream),
             Err(error) => return self.warn(&format!("refused {peer}, which does not speak TLS: {error}")),
         };
+
         if let Some(http) = &self.http {
             // HTTP methods are upper case, telnet commands are not.
             let is_method = |bytes: &[u8]| bytes.first().is_some_and(u8::is_ascii_uppercase);
             let Some(first) = self.connections.idle(stream.fill_buf()).await else {
                 return self.warn_evicted();
             };
+
             if first.is_ok_and(is_method) {
                 // The receiver is only dropped at shutdown.
                 let _ = http.send((Box::new(stream), peer)).await;
                 return;
             }
         }
+
         self.serve(stream).await;
     }
 
@@ -143,12 +146,14 @@ impl Lines {
                         .count_unreadable(&format!("a connection ended in the middle of a line: {error}"));
                 }
             };
+
             // Only the last line of the stream may lack a newline. Other partial lines wait for more data.
             let whole = match input.iter().rposition(|byte| *byte == b'\n') {
                 _ if is_end => input.len(),
                 end => end.map_or(0, |end| end + 1),
             };
             let lines = input[..whole].split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+
             memory.release();
             memory.wait(lines.clone().count() * LINE_MEMORY + 2 * whole).await;
             let mut points = Vec::new();
@@ -162,9 +167,11 @@ impl Lines {
                     is_disconnected |= stream.write_all(response.as_bytes()).await.is_err();
                 }
             }
+
             if (!points.is_empty() && !self.write(&points).await) || is_end || is_disconnected {
                 return;
             }
+
             memory.release();
             input.drain(..whole);
             if input.len() > LINE_BYTES_MAX {
@@ -172,6 +179,7 @@ impl Lines {
                     "closed a connection: a line is longer than {LINE_BYTES_MAX} bytes"
                 ));
             }
+
             if input.len() > UNCOUNTED_LINE_BYTES && !memory.grow(input.capacity()) {
                 return self.count_unreadable("closed a connection: there is no memory for a long line");
             }
@@ -205,6 +213,7 @@ impl Lines {
                 }
                 Err(error) => self.warn(&format!("cannot write; retrying: {error}")),
             }
+
             drop(engine);
             sleep(RETRY_DELAY).await;
         }

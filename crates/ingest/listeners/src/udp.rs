@@ -84,6 +84,7 @@ impl Ports {
             if let Some(port) = open.get(&key) {
                 return Some(port.number);
             }
+
             let bound = bind(settings, before(place).unwrap_or_default()).or_else(|_| bind(settings, 0));
             match bound.and_then(|socket| Ok((socket.local_addr()?.port(), socket))) {
                 Ok((number, socket)) => {
@@ -148,9 +149,11 @@ pub(crate) fn bind(settings: &UdpSettings, port: u16) -> io::Result<UdpSocket> {
             .or_else(|_| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)))?,
         host => UdpSocket::bind((host, port).to_socket_addrs()?.collect::<Vec<_>>().as_slice())?,
     };
+
     if settings.read_buffer > 0 {
         socket2::SockRef::from(&socket).set_recv_buffer_size(settings.read_buffer)?;
     }
+
     socket.set_nonblocking(true)?;
     Ok(socket)
 }
@@ -206,6 +209,7 @@ impl Queue {
                 tracing::warn!(%error, "a datagram cannot be read");
             }
         }
+
         if !lines.is_empty() {
             self.push(lines);
         }

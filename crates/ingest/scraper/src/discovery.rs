@@ -126,6 +126,7 @@ pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<
             chosen(&config.$name, |table| (&table.id, table.enabled), service, id)?
         };
     }
+
     Ok(match service {
         "static-discovery" => static_targets::discoverer(table!(static_discovery)),
         "file-discovery" => files::discoverer(table!(file_discovery)),
@@ -173,6 +174,7 @@ fn add<T: AsRef<str>>(found: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> 
         if name.len() > NAME_BYTES_MAX {
             return Err(format!("{}… is too long for a name", &name[..name.floor_char_boundary(100)]));
         }
+
         if found.len() == TARGETS_MAX {
             return Err(format!(
                 "there are more than {TARGETS_MAX} targets: narrow the selection in the configuration"
@@ -203,11 +205,13 @@ async fn json<T: DeserializeOwned + Send + 'static>(request: RequestBuilder) -> 
     let status = answer.status();
     let mut url = answer.url().clone();
     url.set_query(None);
+
     if !status.is_success() {
         let beginning = async { Ok(http_client::beginning(answer, REASON_BYTES_MAX).await) };
         let reason = reason(&in_time(beginning).await.unwrap_or_default());
         return Err(format!("{url} returned {status}{reason}"));
     }
+
     let _turn = READING.lock().await;
     let body = in_time(http_client::body(answer, ANSWER_BYTES_MAX)).await?;
     let parsed = tokio::task::spawn_blocking(move || list::parse(&body)).await;
@@ -299,6 +303,7 @@ mod tests {
             enabled: true,
             ..Kubernetes::default()
         };
+
         let config = Config {
             consul: vec![Consul {
                 enabled: true,
@@ -320,6 +325,7 @@ mod tests {
             kubernetes: ["node", "pod", "service", "endpoints"].map(cluster).into(),
             ..Config::default()
         };
+
         for (service, id, expected) in [
             ("consul", "c", "10.0.0.1:8300 10.0.0.2:80"),
             ("marathon", "m", "m1:31001 m1:31002"),
@@ -333,6 +339,7 @@ mod tests {
             let found: Vec<String> = found.into_iter().map(|target| target.address).collect();
             assert_eq!(found.join(" "), expected, "{service} {id}");
         }
+
         for (service, id, message) in [
             ("consul", "x", "there is no [[consul]]"),
             ("gce", "g", "zone of the [[gce]] table must be set"),
@@ -344,6 +351,7 @@ mod tests {
             let refused = find(&config, service, id, Detail::Addresses).err();
             assert!(matches!(refused, Some(Missing::Invalid(error)) if error.contains(message)), "{service}");
         }
+
         assert!(matches!(find(&config, "dns", "off", Detail::Addresses), Err(Missing::Disabled)));
     }
 }

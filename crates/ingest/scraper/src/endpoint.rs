@@ -38,12 +38,14 @@ impl Endpoint {
         if !rules.apply(&mut labels) {
             return Ok(None);
         }
+
         let invalid = |why: String| format!("{discovered}: {why}");
         let get = |name: &str, default: &String| labels.get(name).unwrap_or(default).clone();
         let scheme = get("__scheme__", &table.scheme);
         if !["http", "https"].contains(&&*scheme) {
             return Err(invalid(format!("__scheme__ is {scheme:?}: use http or https")));
         }
+
         let given = labels.get("__address__").ok_or_else(|| invalid("__address__ is empty".to_owned()))?;
         let address = with_port(given, &scheme);
         if [&discovered, &with_port(&discovered, &scheme), &address]
@@ -52,6 +54,7 @@ impl Endpoint {
         {
             return Ok(None);
         }
+
         let duration =
             |name: &str, default: Duration| match labels.get(name).map(|text| (text, parse_duration(text))) {
                 None => Ok(default),
@@ -60,6 +63,7 @@ impl Endpoint {
             };
         let interval = duration("__scrape_interval__", table.scrape_interval)?;
         let timeout = duration("__scrape_timeout__", table.scrape_timeout)?;
+
         let path = get("__metrics_path__", &table.metrics_path);
         let mut params = table.params.clone();
         for (name, value) in
@@ -71,6 +75,7 @@ impl Endpoint {
                 None => values.push(value.clone()),
             }
         }
+
         labels.retain(|name, _| !name.starts_with("__"));
         labels.entry("instance".to_owned()).or_insert_with(|| address.clone());
         Ok(Some(Endpoint { address, tags: labels, scheme, path, params, interval, timeout }))
@@ -81,6 +86,7 @@ impl Endpoint {
         if address.contains(['/', '?', '#', '@']) {
             return Err("the address is not HOST:PORT".to_owned());
         }
+
         let mut url = Url::parse(&format!("{scheme}://{address}")).map_err(|error| error.to_string())?;
         // Adds the slash at the beginning where it is missing.
         url.set_path(&self.path);
@@ -109,18 +115,22 @@ fn initial_labels(table: &Scraper, Target { address, mut labels }: Target) -> La
         ("__scrape_interval__".to_owned(), format_duration(table.scrape_interval)),
         ("__scrape_timeout__".to_owned(), format_duration(table.scrape_timeout)),
     ];
+
     let params = table.params.iter();
     defaults.extend(
         params.filter_map(|(name, values)| Some((format!("__param_{name}"), values.first()?.clone()))),
     );
+
     if table.kubernetes_tags {
         let tag = |(tag, label): &(&str, &str)| Some(((*tag).to_owned(), labels.get(*label)?.clone()));
         defaults.extend(KUBERNETES_TAGS.iter().filter_map(tag));
     }
+
     labels.retain(|name, value| !value.is_empty() || !name.starts_with("__"));
     for (name, value) in defaults.into_iter().filter(|(_, value)| !value.is_empty()) {
         labels.entry(name).or_insert(value);
     }
+
     labels.insert("__address__".to_owned(), address);
     labels
 }
@@ -182,6 +192,7 @@ mod tests {
         ] {
             assert_eq!(shown(&table, labels), expected);
         }
+
         let get = |labels| endpoint(&table, labels).expect("valid").expect("kept");
         let own = get("__scrape_interval__=5s __scrape_timeout__=2s");
         assert_eq!(
@@ -189,6 +200,7 @@ mod tests {
             (5, 2, "web:80".to_owned())
         );
         assert_ne!(get("__param_target=a").key(&table), get("__param_target=b").key(&table));
+
         for labels in ["__scheme__=ftp", "__scrape_interval__=0s", "__scrape_timeout__=soon"] {
             let error = endpoint(&table, labels).expect_err(labels);
             assert!(error.starts_with("web: __sc"), "{error}");
@@ -217,6 +229,7 @@ mod tests {
             - target_label: __address__
               replacement: exporter:9115
         ";
+
         let table =
             Scraper { relabel_configs: rules.into(), metrics_path: "/probe".into(), ..Scraper::default() };
         assert_eq!(shown(&table, ""), "http://exporter:9115/probe?target=web instance=web");

@@ -93,6 +93,7 @@ impl Scraped {
         let Scraper { name, target_limit, .. } = &job.table;
         let mut targets = job.endpoints(targets);
         let found = targets.len();
+
         // All members of a cluster leave out the same targets.
         targets
             .truncate(usize::try_from(*target_limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX));
@@ -104,6 +105,7 @@ impl Scraped {
                 "some targets are not scraped: raise target-limit"
             );
         }
+
         self.targets.retain(|target, (task, _)| {
             // A task that has ended, because of a mistake in this program, begins anew.
             let stays = !task.is_finished() && targets.binary_search(target).is_ok();
@@ -112,6 +114,7 @@ impl Scraped {
             }
             stays
         });
+
         let mut left_out = 0;
         for target in targets {
             if self.targets.contains_key(&target) {
@@ -124,6 +127,7 @@ impl Scraped {
             let task = self.tasks.spawn(scrape_regularly(job.clone(), target.clone()));
             self.targets.insert(target, (task, place));
         }
+
         if left_out > 0 {
             let scraped = self.targets.len();
             tracing::warn!(
@@ -133,6 +137,7 @@ impl Scraped {
                 "some targets are not scraped: the server has too little memory, or too few open files, for more"
             );
         }
+
         while self.tasks.try_join_next().is_some() {}
     }
 }
@@ -141,28 +146,34 @@ impl Scraped {
 async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
     let interval = endpoint.interval.max(Duration::from_millis(1));
     let key = endpoint.key(&job.table);
+
     // Targets are spread over the interval, each always at the same place.
     let share = xxh3_64(key.as_bytes()) as f64 / u64::MAX as f64;
     let mut ticks = interval_at(Instant::now() + interval.mul_f64(share), interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut labels: Vec<(String, String)> = endpoint.tags.clone().into_iter().collect();
     if !endpoint.tags.contains_key("job") {
         // Points have no tag `job`, but as in Kapacitor that of a metric becomes `exported_job`.
         labels.push(("job".to_owned(), String::new()));
     }
+
     let Some(result) = job.engine.upgrade().map(|engine| engine.host.targets.add()) else { return };
     loop {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
+
         // A member that does not know its cluster yet cannot tell whose target it is.
         let is_own = engine.ready().await.is_ok() && engine.scrapes(&key);
         let member = engine.options().server.hostname.to_string();
+
         // A slow target must not keep the engine from ending.
         drop(engine);
         if !is_own {
             *result.lock() = None;
             continue;
         }
+
         let time = engine::clock::wall();
         let begun = Instant::now();
         let error = job.scrape(&endpoint, &labels).await.err().unwrap_or_default();
@@ -170,6 +181,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
             let instance = endpoint.tags.get("instance");
             tracing::warn!(scraper = job.table.name, instance, error, "cannot scrape a target");
         }
+
         *result.lock() = Some(Scrape {
             scraper: job.table.name.clone(),
             address: endpoint.address.clone(),
@@ -195,6 +207,7 @@ impl Job {
                 Err(error) => errors.push(error),
             }
         }
+
         if let Some(example) = errors.first() {
             tracing::warn!(
                 scraper,
@@ -205,6 +218,7 @@ impl Job {
         } else if endpoints.is_empty() && found > 0 && !self.rules.is_empty() {
             tracing::warn!(scraper, found, "relabel-configs drops all targets");
         }
+
         endpoints.sort();
         endpoints.dedup();
         endpoints
@@ -219,6 +233,7 @@ impl Job {
         let answer = tokio::time::timeout(limit, self.get(endpoint, &mut is_short)).await;
         let took = begun.elapsed().as_secs_f64();
         let Some(engine) = self.engine.upgrade() else { return Ok(()) };
+
         let answer = answer.unwrap_or_else(|_| {
             Err(if is_short {
                 format!("within {limit:?} there was no memory for the response: other targets are using it")
@@ -226,9 +241,11 @@ impl Job {
                 format!("no response within {limit:?}")
             })
         });
+
         if is_short {
             engine.inputs.count_without_memory("scraper");
         }
+
         let written = match &answer {
             Ok((format, body, _)) => {
                 // The parser rejects a body that is not text.
@@ -240,6 +257,7 @@ impl Job {
             Err(_) => Ok(()),
         };
         let failed = answer.map(drop).and(written);
+
         if failed.is_err() {
             self.write(&engine, labels, now, took, None).await?;
         }
@@ -259,9 +277,11 @@ impl Job {
             .header(ACCEPT, FORMATS)
             .header(ACCEPT_ENCODING, "gzip")
             .header("X-Prometheus-Scrape-Timeout-Seconds", endpoint.timeout.as_secs_f64().to_string());
+
         if !username.is_empty() {
             request = request.basic_auth(username, Some(password));
         }
+
         if !bearer_token_file.is_empty() {
             let token = files::read_text(bearer_token_file, files::BYTES_MAX);
             let token = token.map_err(|error| format!("cannot read {bearer_token_file}: {error}"))?;
@@ -269,10 +289,12 @@ impl Job {
         } else if !bearer_token.is_empty() {
             request = request.bearer_auth(bearer_token);
         }
+
         let answer = http_client::send(request).await.map_err(|error| http_client::root_cause(&error))?;
         if !answer.status().is_success() {
             return Err(format!("it returned {}", answer.status()));
         }
+
         let content_type = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let format = Format::of(content_type.unwrap_or_default());
         let (body, share) = self.memory.body(answer, is_short).await?;
@@ -285,6 +307,7 @@ impl Job {
         let Some(first) = text.lines().find(is_long) else { return text };
         let metric = first.split(['{', ' ']).next().unwrap_or_default();
         let count = text.lines().filter(is_long).count();
+
         tracing::warn!(
             scraper = self.table.name,
             instance,
@@ -292,6 +315,7 @@ impl Job {
             count,
             "dropped samples with labels of more than {SAMPLE_BYTES_MAX} bytes"
         );
+
         engine.inputs.count("scraper", 0, count as u64);
         text.lines().filter(|line| !is_long(line)).flat_map(|line| [line, "\n"]).collect::<String>().into()
     }
@@ -321,9 +345,11 @@ impl Job {
                 Some((format, text)) => scrape(text, format, labels, relabel, now, &mut lines)?,
                 None => 0,
             };
+
             let up = f64::from(u8::from(answer.is_some()));
             let report =
                 [("up", up), ("scrape_duration_seconds", took), ("scrape_samples_scraped", samples as f64)];
+
             let relabelled = relabel.map(|_| ("scrape_samples_post_metric_relabeling", kept.get() as f64));
             for (name, value) in report.into_iter().chain(relabelled) {
                 let mut series = Series::new(name);
@@ -333,9 +359,11 @@ impl Job {
                 }
                 lines.point(&mut series, &[("value", Value::Float(value))], Some(now))?;
             }
+
             Ok::<_, inputs::Error>(lines.finish())
         };
         let written = tokio::task::block_in_place(parse).map_err(|error| error.to_string())?;
+
         write.finish().await.map_err(|error| error.to_string())?;
         engine.inputs.count("scraper", written.points, written.dropped);
         if written.rejected > 0 {
@@ -386,8 +414,10 @@ mod tests {
             ..Scraper::default()
         };
         let job = job(table, 1);
+
         let address = server.address().to_string();
         assert!(get(&job, &address).await.is_err_and(|error| error.starts_with("cannot read")));
+
         for token in ["first", "rotated"] {
             std::fs::write(&path, format!("{token}\n")).expect("written");
             get(&job, &address).await.expect("a response");
@@ -410,16 +440,20 @@ mod tests {
                 .collect::<Vec<_>>()
                 .join(" ")
         };
+
         let targets = |names: &str| names.split(' ').map(|name| Target::from(name.to_owned())).collect();
         let table =
             Scraper { target_limit: 3, blacklist: vec!["a".into(), "b:80".into()], ..Scraper::default() };
         let job = job(table, 4);
         let mut scraped = Scraped::default();
         let mut other = Scraped::default();
+
         scraped.update(&job, targets("f e d c b a"));
         assert_eq!(addresses(&scraped), "c d e", "a scraper has the first of its targets");
+
         other.update(&job, targets("g h i"));
         assert_eq!(addresses(&other), "g", "all scrapers together have as many as the memory has room for");
+
         scraped.update(&job, targets("e"));
         other.update(&job, targets("g h i"));
         assert_eq!(addresses(&scraped) + &addresses(&other), "eg h i", "places come back");
@@ -432,6 +466,7 @@ mod tests {
             ("GET /moved HTTP", 200, "m 1\n"),
             ("GET /circle HTTP", 301, "/circle"),
         ];
+
         let url =
             fake::serve(answers.map(|(start, status, body)| (start.to_owned(), status, body.to_owned())));
         let instance = url.replace("http://", "");
@@ -439,11 +474,13 @@ mod tests {
         let found = job(Scraper { metrics_path: "metrics".into(), params, ..Scraper::default() }, 1);
         let body = get(&found, &instance).await.expect("metrics");
         assert_eq!(body, b"m 1\n");
+
         let circle = job(Scraper { metrics_path: "/circle".into(), ..Scraper::default() }, 1);
         let mut refused = Vec::new();
         for instance in [&*instance, "user@host:80", "host:80/path"] {
             refused.push(get(&circle, instance).await.expect_err("no metrics"));
         }
+
         let bad = "the address is not HOST:PORT";
         assert_eq!(refused, ["too many redirects", bad, bad]);
     }

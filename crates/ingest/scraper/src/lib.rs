@@ -46,17 +46,20 @@ fn prepare(config: &Config, table: &Scraper) -> Result<Prepared, String> {
     let rules = Rules::parse("relabel-configs", &table.relabel_configs).map_err(wrong)?;
     let metric_rules =
         Rules::parse("metric-relabel-configs", &table.metric_relabel_configs).map_err(wrong)?;
+
     let detail = match rules.is_empty() {
         true if table.kubernetes_tags => Detail::Names,
         true => Detail::Addresses,
         false if rules.mention("__meta_kubernetes_service_annotation") => Detail::ServiceAnnotations,
         false => Detail::Labels,
     };
+
     let discoverer = match discovery::find(config, &table.discoverer_service, &table.discoverer_id, detail) {
         Ok(discoverer) => Some(discoverer),
         Err(Missing::Disabled) => None,
         Err(Missing::Invalid(error)) => return Err(wrong(error)),
     };
+
     Ok(Prepared {
         table: table.clone(),
         client: job::client(table).map_err(wrong)?,
@@ -82,6 +85,7 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
         // Scrapers whose settings are the same go on.
         let wanted: BTreeMap<String, &Scraper> =
             enabled(&config).map(|table| (settings(&config, table), table)).collect();
+
         running.retain(|settings, task| {
             let stays = wanted.contains_key(settings);
             if !stays {
@@ -89,10 +93,12 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
             }
             stays
         });
+
         for (settings, table) in wanted {
             if running.contains_key(&settings) {
                 continue;
             }
+
             let name = &table.name;
             let service = &table.discoverer_service;
             match prepare(&config, table) {
@@ -104,6 +110,7 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
                 Err(error) => tracing::error!(error, "cannot start a scraper"),
             }
         }
+
         while tasks.try_join_next().is_some() {}
         if configuration.changed().await.is_err() {
             return;

@@ -72,18 +72,21 @@ impl Memory {
         let invalid = |error: std::io::Error| format!("cannot decompress the response: {error}");
         let mut body = Vec::new();
         let mut share = Share::default();
+
         while let Some(chunk) = answer.chunk().await.map_err(|error| http_client::root_cause(&error))? {
             let Some(decoder) = &mut decoder else {
                 self.reserve(&chunk, &mut share, is_short).await?;
                 body.extend_from_slice(&chunk);
                 continue;
             };
+
             for piece in chunk.chunks(GZIP_PIECE_BYTES) {
                 decoder.write_all(piece).map_err(invalid)?;
                 self.reserve(decoder.get_ref(), &mut share, is_short).await?;
                 body.append(decoder.get_mut());
             }
         }
+
         if let Some(decoder) = decoder {
             let rest = decoder.finish().map_err(invalid)?;
             self.reserve(&rest, &mut share, is_short).await?;
@@ -110,6 +113,7 @@ impl Memory {
                 *is_short = false;
             }
         }
+
         if share.bytes > self.large_bytes_max {
             *is_short = true;
             return Err(format!(
@@ -139,6 +143,7 @@ mod tests {
             answer("/large", mib + 1),
             answer("/huge", 2 * mib + 1),
         ]);
+
         let client = http_client::get_client(&http_client::Tls::default(), "").expect("a client");
         let memory = Memory::new(4 << 20, 0);
         let read = async |path: &str, is_short: &mut bool| {
@@ -148,14 +153,17 @@ mod tests {
         let mut is_short = false;
         let (body, first) = read("/large", &mut is_short).await.expect("there is room");
         assert_eq!((body.len(), is_short), (mib + 1, false));
+
         test_support::until_async("a second large response to wait for memory", async || {
             let read = timeout(Duration::from_millis(300), read("/large", &mut is_short)).await;
             assert!(read.is_err(), "a second large response waits");
             is_short
         })
         .await;
+
         let small = read("/small", &mut is_short).await.expect("there is room for small ones");
         assert!(!is_short);
+
         drop((first, small));
         read("/large", &mut is_short).await.expect("there is room again");
         let error = read("/huge", &mut is_short).await.err().expect("too large");
@@ -176,6 +184,7 @@ mod tests {
             let answer = client.get(server.url()).send().await.expect("a response");
             memory.body(answer, &mut false).await.map(|(body, _)| body)
         };
+
         let text: String = (0..10_000).map(|number| format!("m {number}\n")).collect();
         assert!(read(&text, 0).await == Ok(text.clone().into_bytes()));
         assert!(read(&text, 20).await.is_err_and(|error| error.starts_with("cannot decompress")));

@@ -112,6 +112,7 @@ impl Rule {
     /// Checks the rule and returns its pattern, which must match whole values.
     fn compile(&self) -> Result<Regex, String> {
         use Action::{DropEqual, HashMod, KeepEqual, Lowercase, Replace, Uppercase};
+
         let needs_target =
             matches!(self.action, Replace | KeepEqual | DropEqual | Lowercase | Uppercase | HashMod);
         if needs_target && self.target_label.is_empty() {
@@ -120,6 +121,7 @@ impl Rule {
         if matches!(self.action, HashMod) && self.modulus == 0 {
             return Err("hashmod needs a modulus above 0".to_owned());
         }
+
         tick::re2::check_syntax(&self.regex)
             .and_then(|()| tick::re2::compile(&format!("^(?s:{})$", self.regex)))
             .map_err(|error| format!("invalid regex: {error}"))
@@ -133,6 +135,7 @@ impl Rule {
             regex.captures(value)?.expand(template, &mut expanded);
             Some(expanded)
         };
+
         match self.action {
             Action::Keep => return regex.is_match(&value),
             Action::Drop => return !regex.is_match(&value),

@@ -26,26 +26,32 @@ impl Changes {
         if self.every.is_some() && self.cron.is_some() {
             return Err("cannot specify both every and cron".to_owned());
         }
+
         let tokens = tokens(script)?;
         let (option, members) = record(&tokens)?;
         let mut new: Vec<(&str, Option<String>)> = Vec::new();
         new.extend(self.name.as_ref().map(|name| ("name", Some(quote(name)))));
+
         if let Some(every) = &self.every {
             duration(every).map_err(|why| format!("every: {why}"))?;
             new.extend([("every", Some(every.clone())), ("cron", None)]);
         }
+
         if let Some(cron) = &self.cron {
             new.extend([("cron", Some(quote(cron))), ("every", None)]);
         }
+
         if let Some(offset) = &self.offset {
             let zero =
                 duration(offset.trim_start_matches('-')).map_err(|why| format!("offset: {why}"))? == (0, 0);
             new.push(("offset", Some(offset.clone()).filter(|_| !zero)));
         }
+
         let numbers = [("concurrency", self.concurrency), ("retry", self.retry)];
         new.extend(numbers.into_iter().filter_map(|(name, number)| Some((name, Some(number?.to_string())))));
         let mut kept: Vec<(&str, String)> =
             members.iter().map(|member| (member.name, script[member.value_range()].to_owned())).collect();
+
         for (name, value) in new {
             let place = kept.iter().position(|(known, _)| *known == name);
             match (place, value) {
@@ -55,6 +61,7 @@ impl Changes {
                 (None, None) => {}
             }
         }
+
         let open = tokens[option + 3];
         let close = tokens[option + 4..].iter().find(|token| token.depth == open.depth);
         let close = close.map_or(script.len(), |close| close.start);
@@ -88,8 +95,10 @@ mod tests {
             let changed = changes.apply(script).expect("valid");
             assert_eq!(changed, format!("// a\noption task = {expected}\n\nfrom( bucket:\"b\" )"));
         }
+
         let both = Changes { every: given("1h"), cron: given("* * * * *"), ..Changes::default() };
         assert_eq!(both.apply(script), Err("cannot specify both every and cron".to_owned()));
+
         let wrong = Changes { every: given("1h} x"), ..Changes::default() };
         assert!(wrong.apply(script).is_err(), "a value cannot leave its place");
     }

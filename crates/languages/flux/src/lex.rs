@@ -80,6 +80,7 @@ pub fn quote(text: &str) -> String {
             char => quoted.push(char),
         }
     }
+
     quoted.push('"');
     quoted
 }
@@ -89,12 +90,14 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
     let mut tokens: Vec<Token<'_>> = Vec::new();
     let mut open: Vec<usize> = Vec::new();
     let mut at: usize = 0;
+
     let wrong = |at: usize, what: &str| {
         let before = &bytes[..at];
         let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
         let column = 1 + before.iter().rev().take_while(|byte| **byte != b'\n').count();
         format!("error @{line}:{column}: {what}")
     };
+
     while let Some(&byte) = bytes.get(at) {
         let end = match byte {
             b' ' | b'\t' | b'\r' | b'\n' => {
@@ -111,6 +114,7 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
             byte if is_word(byte) => find(bytes, at, |byte| !is_word(byte)),
             _ => at + 1,
         };
+
         let kind = match byte {
             b'"' => Kind::Text,
             b'/' if end > at + 1 => Kind::Regex,
@@ -118,6 +122,7 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
             byte if is_word(byte) => Kind::Word,
             byte => Kind::Sign(byte),
         };
+
         if matches!(kind, Kind::Sign(b')' | b']' | b'}')) {
             let begin = open.pop().map(|begin| bytes[begin]);
             let expected = begin.map(|begin| if begin == b'(' { b')' } else { begin + 2 });
@@ -125,12 +130,14 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
                 return Err(wrong(at, &format!("nothing is open that {} closes", char::from(byte))));
             }
         }
+
         tokens.push(Token { kind, text: &script[at..end], start: at, depth: open.len() });
         if matches!(kind, Kind::Sign(b'(' | b'[' | b'{')) {
             open.push(at);
         }
         at = end;
     }
+
     match open.last() {
         Some(&begin) => Err(wrong(begin, &format!("{} is never closed", char::from(bytes[begin])))),
         None => Ok(tokens),

@@ -38,9 +38,11 @@ pub(crate) fn record<'t, 's>(tokens: &'t [Token<'s>]) -> Result<(usize, Vec<Memb
     };
     let mut found = (0..tokens.len()).filter(is_task);
     let option = found.next().ok_or(NO_OPTIONS)?;
+
     if found.next().is_some() {
         return Err("multiple task options defined".to_owned());
     }
+
     if !tokens[option + 3].is_sign(b'{') {
         let found = tokens[option + 3].text;
         return Err(format!("task option expected to be object literal, but found {found:?}"));
@@ -55,11 +57,13 @@ impl Options {
         let (_, members) = record(&tokens)?;
         let find = |name: &str| members.iter().find(|member| member.name == name);
         let failed = |name: &str| format!("failed to parse field '{name}' in task options");
+
         let text = |name: &str| match find(name).map(|member| member.value) {
             Some([value]) => value.value().map(Some).ok_or_else(|| failed(name)),
             Some(_) => Err(failed(name)),
             None => Ok(None),
         };
+
         let number = |name: &str, max: u32| {
             let Some(member) = find(name) else { return Ok(1) };
             let [value] = member.value else { return Err(failed(name)) };
@@ -70,10 +74,12 @@ impl Options {
                 Err(_) => Err(failed(name)),
             }
         };
+
         let name = text("name")?.ok_or("missing required option: name")?;
         if name.is_empty() {
             return Err("name required".to_owned());
         }
+
         let (every, cron) = match (find("every").map(|member| member.value), text("cron")?) {
             (Some(_), Some(_)) => return Err("cannot use both cron and every in task options".to_owned()),
             (None, None) => return Err("missing required option: cron or every".to_owned()),
@@ -82,6 +88,7 @@ impl Options {
             (None, Some(cron)) => (String::new(), cron),
         };
         schedule(&every, &cron).map_err(|why| why.to_string())?;
+
         let offset = match find("offset") {
             None => 0,
             Some(member) => offset(member.value).ok_or_else(|| failed("offset"))??,
@@ -125,6 +132,7 @@ mod tests {
             retry: 1,
         };
         assert_eq!(read("{name: \"a\", every: 1h30m}"), Ok(hourly.clone()));
+
         let all =
             "{\n\"name\": \"a\", // x\ncron: \"0 3 * * *\", offset: -1d2h,concurrency: 5, retry: 10,\n}";
         let daily = Options {
@@ -160,6 +168,7 @@ mod tests {
         ] {
             assert_eq!(read(options), Err(expected.to_owned()), "{options}");
         }
+
         assert_eq!(Options::read("from(bucket: \"b\")"), Err(NO_OPTIONS.to_owned()));
         let wrong = read("{name: \"a\", cron: \"often\"}").expect_err("no cron expression");
         assert!(wrong.starts_with("cron invalid: "), "{wrong}");

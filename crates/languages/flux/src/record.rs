@@ -30,6 +30,7 @@ pub(crate) fn members<'t, 's>(tokens: &'t [Token<'s>], open: usize) -> (Vec<Memb
     let inside = &tokens[open + 1..];
     let len = inside.iter().position(|token| token.depth == depth).unwrap_or(inside.len());
     let parts = inside[..len].split(|token| token.depth == depth + 1 && token.is_sign(b','));
+
     let members = parts.filter_map(|part| match part {
         [name, colon, value @ ..] if colon.is_sign(b':') && !value.is_empty() => {
             Some(Member { name: name.text.trim_matches('"'), start: name.start, value })

@@ -29,6 +29,7 @@ pub(crate) fn duration(text: &str) -> Result<(i64, i64), String> {
         let unit = &rest[digits..];
         let unit = &unit[..unit.find(|c: char| c.is_ascii_digit()).unwrap_or(unit.len())];
         let add = |to: i64, unit: i64| count.checked_mul(unit).and_then(|more| to.checked_add(more));
+
         let sum = match (unit, UNITS.iter().find(|(name, _)| *name == unit)) {
             ("mo", _) => add(months, 1).map(|months| (months, nanos)),
             ("y", _) => add(months, MONTHS_OF_YEAR).map(|months| (months, nanos)),
@@ -47,6 +48,7 @@ pub fn schedule(every: &str, cron: &str) -> Result<Schedule, String> {
     if let Some(every) = cron.trim().strip_prefix("@every ") {
         return schedule(every.trim(), "");
     }
+
     let timing = match every {
         "" => Timing { cron: cron.to_owned(), ..Timing::default() },
         _ => match duration(every)? {

@@ -44,21 +44,26 @@ pub fn sent(
         if pair[0].kind != Kind::Word || !CALLS.contains(&pair[0].text) || !pair[1].is_sign(b'(') {
             continue;
         }
+
         let (arguments, close) = members(&tokens, at + 1);
         let is_own = arguments.iter().any(|one| PLACE.contains(&one.name) || one.name.starts_with("bucket"));
+
         // Such as sql.from().
         if !is_own {
             continue;
         }
+
         let find = |name: &str| arguments.iter().find(|argument| argument.name == name);
         places.push(PLACE.map(|name| match find(name) {
             Some(argument) => text_of(argument.value, &tokens),
             None => Some(String::new()),
         }));
+
         let kept = arguments.iter().filter(|argument| !PLACE.contains(&argument.name));
         let kept: Vec<&str> = kept.map(|argument| &script[argument.start..argument.end()]).collect();
         edits.push((pair[1].end(), tokens[close].start, kept.join(", ")));
     }
+
     let mut sent = Sent::default();
     places.sort();
     places.dedup();
@@ -75,6 +80,7 @@ pub fn sent(
         // InfluxDB asks the others itself.
         _ => edits.clear(),
     }
+
     edits.extend(succeeded.and_then(|time| last_success(&tokens, time)));
     edits.sort();
     let mut end = 0;
@@ -87,6 +93,7 @@ pub fn sent(
         sent.query.push_str(&text);
         end = to;
     }
+
     sent.query.push_str(&script[end..]);
     sent.written = Written::of(&sent.query)?;
     Ok(sent)
@@ -104,12 +111,14 @@ fn with_secrets(script: &str, secrets: &BTreeMap<String, String>) -> Result<Stri
             && call[3].is_sign(b'(')
             && call[4].is_word("key")
             && call[7].is_sign(b')');
+
         if let Some(secret) = call[6].value().filter(|_| is_call).and_then(|key| secrets.get(&key)) {
             out.push_str(&script[end..call[0].start]);
             out.push_str(&quote(secret));
             end = call[7].end();
         }
     }
+
     out.push_str(&script[end..]);
     Ok(out)
 }
@@ -158,6 +167,7 @@ mod tests {
             made(script),
             Sent { query: query.into(), host: "http://h:8086".into(), ..Sent::default() }
         );
+
         let script = "import \"influxdata/influxdb/secrets\"\nt = secrets.get(key: \"T\")\ninfluxdb.from(bucket: \"a\", host: \"http://h\", token: t, org: \"o\")";
         let made = made(script);
         assert_eq!((&*made.host, &*made.token, &*made.org), ("http://h", "a$\"b", "o"));

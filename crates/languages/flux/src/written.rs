@@ -27,11 +27,13 @@ impl Written {
             _ => None,
         };
         let Some((bucket, pipe)) = bucket.zip(pipe(&tokens[..to])) else { return Ok(None) };
+
         // Behind the call another statement may begin.
         let is_last = tokens.get(close + 1).is_none_or(|next| next.kind == Kind::Word);
         if !is_last || tokens[to].depth > 0 || tokens.iter().any(|token| token.is_word("yield")) {
             return Ok(None);
         }
+
         let query = format!("{}{}", &script[..pipe.start], &script[tokens[close].end()..]);
         Ok(Some(Written { bucket, query }))
     }
@@ -61,6 +63,7 @@ mod tests {
             let script = format!("b = \"a/b\"\nfrom(bucket: \"x\") {call}\nc = 1");
             assert_eq!(Written::of(&script), Ok(Some(expected.clone())), "{call}");
         }
+
         for script in [
             "from(bucket: \"x\")",
             "from(bucket: \"x\") |> to(bucket: \"a\") |> mean()",

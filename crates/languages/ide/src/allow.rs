@@ -22,6 +22,7 @@ impl Allowed {
             let codes = codes.split([' ', ',']).map(str::trim).filter(|word| !word.is_empty());
             let codes = codes.take_while(|word| word.starts_with('V') && word[1..].parse::<u16>().is_ok());
             let codes = codes.map(str::to_owned);
+
             let is_code = !line.trim().is_empty() && !line.trim_start().starts_with("//");
             if is_code {
                 has_code = true;

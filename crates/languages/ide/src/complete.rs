@@ -74,6 +74,7 @@ pub fn complete(text: &str, offset: usize, arriving: &[Measurement]) -> Completi
     if cursor.is_in_comment || (cursor.tokens.is_empty() && text.len() > tick::MAX_SCRIPT_BYTES) {
         return Completions { replaces, items: Vec::new() };
     }
+
     let last = cursor.tokens.last().copied();
     if let Some(last) = last.filter(|last| last.kind == TokenKind::Error) {
         let quote = quote(&cursor, last);
@@ -82,19 +83,23 @@ pub fn complete(text: &str, offset: usize, arriving: &[Measurement]) -> Completi
         let items = quote.map(|quote| names(text, last.span, &cursor, quote, arriving));
         return Completions { replaces, items: items.unwrap_or_default() };
     }
+
     let is_operand = |kind| {
         use TokenKind::{Duration, Number, RBracket, RParen, Reference, Regex, String};
         matches!(kind, Duration | Number | RBracket | RParen | Reference | Regex | String)
     };
+
     if last.is_some_and(|last| last.span.end == here && is_operand(last.kind)) {
         // Only a link or an operator can follow.
         return Completions { replaces, items: Vec::new() };
     }
+
     let is_word = |kind| matches!(kind, TokenKind::Ident | TokenKind::Var | TokenKind::Dbrp);
     if let Some(last) = last.filter(|last| last.span.end == here && is_word(last.kind)) {
         replaces.start = last.span.start;
         cursor.tokens.pop();
     }
+
     let before = cursor.tokens.len().wrapping_sub(1);
     let items = if cursor.is_link(before) {
         cursor.receiver(before).map(|receiver| members(&receiver, cursor.kind(before))).unwrap_or_default()
@@ -123,6 +128,7 @@ fn member(receiver: &Receiver, link: Link, name: &str) -> Completion {
         }
         _ => CompletionKind::Property,
     };
+
     let (detail, about) = call.unwrap_or_default();
     Completion { detail, about, ..Completion::new(kind, name) }
 }
@@ -133,14 +139,17 @@ pub fn describe_member(receiver: &Receiver, link: Link, name: &str) -> Option<(S
         let node = manual::NODES.get(name)?;
         return Some((node.entry.call.to_owned(), node.entry.text.clone()));
     }
+
     let option = open_handler(receiver).and_then(|kind| option(kind, name));
     if let Some(about) = option {
         return Some((format!("{name}(…)"), about.to_owned()));
     }
+
     let node = receiver.recorder.builder.nodes().get(receiver.object.0 as usize)?;
     if let Some(entry) = manual::property(node.kind.name, name) {
         return Some((entry.call.to_owned(), entry.text.clone()));
     }
+
     let kind = handler_of(name)?;
     Some((format!("{name}()"), kind.about.to_owned()))
 }
@@ -183,6 +192,7 @@ fn words(text: &str, cursor: &Cursor<'_>) -> Vec<Completion> {
             ..Completion::new(CompletionKind::Variable, &var.name.name)
         });
     }
+
     if cursor.is_in_lambda() {
         items.extend(lambda::functions().map(|function| Completion {
             detail: signatures(function),
@@ -194,6 +204,7 @@ fn words(text: &str, cursor: &Cursor<'_>) -> Vec<Completion> {
         );
         return items;
     }
+
     let keywords: &[&str] = match cursor.tokens.last() {
         None => &["stream", "batch", "var", "dbrp"],
         _ if cursor.open_call().is_some() => &["lambda:", "TRUE", "FALSE", "stream", "batch"],
@@ -233,14 +244,17 @@ fn names(
     if quote == '\'' && !is_measurement && !names_fields(call) {
         return Vec::new();
     }
+
     let escaped = |name: &str| name.replace(quote, &format!("\\{quote}"));
     let item = |(name, detail): (&str, String)| Completion {
         detail,
         ..Completion::new(CompletionKind::Field, escaped(name))
     };
+
     if is_measurement {
         return arriving.iter().take(NAMES_MAX).map(|one| item((&one.name, String::new()))).collect();
     }
+
     // A quote without its end would turn what follows in the line inside out.
     let (before, after) = text.split_at(open.start as usize);
     let script = format!("{before}x{}", after.find('\n').map_or("", |end| &after[end..]));
@@ -252,6 +266,7 @@ fn names(
         let fields = one.fields.iter().map(move |name| (&**name, format!("field of {}", one.name)));
         fields.chain(one.tags.iter().map(move |name| (&**name, format!("tag of {}", one.name))))
     });
+
     let mut seen = BTreeSet::new();
     let of_script = known.iter().map(|name| (*name, String::new()));
     let of_data: Vec<_> = of_data.filter(|(name, _)| seen.insert(*name)).collect();

@@ -42,6 +42,7 @@ impl<'a> Cursor<'a> {
         for token in &mut tokens {
             token.span = Span { start: shift(token.span.start), end: shift(token.span.end) };
         }
+
         tokens.retain(|token| token.kind != TokenKind::Eof);
         let is_in_comment = tokens
             .last()
@@ -135,9 +136,11 @@ impl<'a> Cursor<'a> {
                     }
                 }
             }
+
             if self.kind(at) != Some(TokenKind::Ident) {
                 return None;
             }
+
             match at.checked_sub(1) {
                 Some(before) if self.is_link(before) => at = before.checked_sub(1)?,
                 _ => return Some(at),

@@ -39,6 +39,7 @@ pub fn diagnostics(text: &str) -> Vec<Diagnostic> {
         help: error.help.clone(),
     });
     let mut found: Vec<Diagnostic> = errors.collect();
+
     if found.is_empty() {
         let allowed = Allowed::of(text);
         let warnings =
@@ -51,6 +52,7 @@ pub fn diagnostics(text: &str) -> Vec<Diagnostic> {
             help: Some(warning.help),
         }));
     }
+
     found.sort_by_key(|found| (found.span.start, found.span.end, found.code));
     found.dedup();
     found.truncate(DIAGNOSTICS_MAX);

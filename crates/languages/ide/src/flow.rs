@@ -106,6 +106,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
     let mut shape = input.clone();
     let name = |otherwise: &str| step.text("as").unwrap_or(otherwise).to_owned();
     let first = || step.call.texts().next().unwrap_or_default().to_owned();
+
     let float = Some(Type::new(Ty::Float));
     match step.kind {
         "from" | "where" | "sample" | "shift" | "log" | "httpOut" | "barrier" | "changeDetect"
@@ -148,6 +149,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
                     shape.set(field, None);
                 }
             }
+
             for property in ["levelTag", "idTag"] {
                 for tag in step.text(property) {
                     shape.tags.add(tag);
@@ -185,6 +187,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
                 ("fallsTo", "time_to_threshold"),
             ];
             let asked = optional.into_iter().filter(|(property, _)| step.property(property).is_some());
+
             for field in asked.map(|(_, field)| field).chain(["value", "slope"]) {
                 shape.set(field, Some(Type::new(Ty::Float)));
             }
@@ -218,6 +221,7 @@ fn evaluated(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Shape {
     for ((expr, shape), name) in lambdas(step, input, by).iter().zip(&names) {
         seen.set(name, type_of(expr, &shape.types, &mut Vec::new()));
     }
+
     let tags = texts("tags").unwrap_or_default();
     let kept = match texts("keep") {
         // All fields.
@@ -225,10 +229,12 @@ fn evaluated(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Shape {
         Some(kept) => Some(kept),
         None => Some(names.iter().copied().filter(|name| !tags.contains(name)).collect()),
     };
+
     if let Some(kept) = kept {
         seen.types.retain(|name, _| kept.contains(&name.as_str()));
         seen.fields = Names::only(kept);
     }
+
     for tag in tags.iter() {
         seen.tags.add(tag);
     }
@@ -244,6 +250,7 @@ fn joined(step: &Step, parents: &[&Shape], by: Option<&GroupBy>) -> Shape {
         shape.fields.join(parent.fields.prefixed(&prefix));
         shape.types.extend(parent.types.iter().map(|(name, ty)| (format!("{prefix}{name}"), *ty)));
     }
+
     // Other points may be filled with nulls or other numbers.
     if step.property("fill").is_some() {
         shape.types.clear();
@@ -255,6 +262,7 @@ fn joined(step: &Step, parents: &[&Shape], by: Option<&GroupBy>) -> Shape {
 fn queried(step: &Step, by: Option<&GroupBy>) -> Shape {
     const FUNCTIONS: [&str; 11] =
         ["count", "sum", "mean", "median", "mode", "spread", "stddev", "first", "last", "min", "max"];
+
     let mut shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
     let select = step.call.texts().next().and_then(|text| influxql::parse(text).ok());
     let Some(select) = select else { return Shape::any() };
@@ -265,12 +273,14 @@ fn queried(step: &Step, by: Option<&GroupBy>) -> Shape {
             }
             _ => None,
         };
+
         let name = match (&field.alias, &field.expr, function) {
             (Some(alias), ..) => alias.as_str(),
             (None, Column::Column { name, .. }, _) => name,
             (None, _, Some(function)) => function,
             _ => return Shape::any(),
         };
+
         // InfluxDB writes the float 5.0 as 5, so that no type is certain.
         shape.set(name, None);
     }

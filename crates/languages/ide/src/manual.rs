@@ -52,6 +52,7 @@ fn read(page: &'static str) -> BTreeMap<&'static str, Node> {
     for chapter in page.split("\n## ").skip(1) {
         let mut sections = chapter.split("\n### ");
         let properties = |text: &'static str| text.lines().filter_map(|line| row(line, "| `."));
+
         // Properties above the first node of a chapter are those of all its nodes.
         let shared: Vec<Entry> = sections.next().into_iter().flat_map(properties).collect();
         for section in sections {
@@ -59,9 +60,11 @@ fn read(page: &'static str) -> BTreeMap<&'static str, Node> {
             let properties: Vec<Entry> = properties(body).chain(shared.iter().cloned()).collect();
             let functions =
                 body.lines().filter_map(|line| row(line, "| `")).filter(|entry| !entry.call.starts_with('.'));
+
             for entry in functions {
                 nodes.insert(entry.name(), Node { entry, properties: properties.clone() });
             }
+
             let entry = Entry { call: example_call(title, body), text: text(body) };
             if !entry.call.is_empty() {
                 nodes.insert(title, Node { entry, properties });
@@ -99,6 +102,7 @@ fn text(body: &str) -> String {
             (Some(_), Some(_)) => block = None,
             _ => {}
         }
+
         if block != Some("points") && !line.starts_with("| ") && !line.starts_with("|--") {
             text.push_str(line);
             text.push('\n');
@@ -129,10 +133,12 @@ mod tests {
             wrong.extend(
                 described.difference(&there).map(|name| format!("{}.{name} does not exist", kind.name)),
             );
+
             if node.entry.text.is_empty() && !kind.name.ends_with("Autoscale") {
                 wrong.push(format!("{} has no text", kind.name));
             }
         }
+
         assert!(wrong.is_empty(), "docs/manual/rules/nodes.md:\n{}", wrong.join("\n"));
         assert!(property("window", "quiet").is_some());
     }

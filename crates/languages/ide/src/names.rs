@@ -82,6 +82,7 @@ mod tests {
         let mut left = Names::any();
         left.remove("old");
         left.add("new");
+
         let mut both = left.prefixed("l.");
         both.join(Names::only(["sum"]).prefixed("r."));
         for (name, expected) in [

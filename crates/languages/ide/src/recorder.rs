@@ -120,6 +120,7 @@ impl Recorder {
         if link == Link::Property {
             return self.steps[at].properties.push(call);
         }
+
         let others = args.iter().filter_map(|arg| match arg.value {
             Value::Object(other) => self.step(other),
             _ => None,
@@ -128,6 +129,7 @@ impl Recorder {
         for &parent in &parents {
             self.steps[parent].is_read = true;
         }
+
         let node = made.0 as usize;
         let is_deadman = call.is(deadman::KIND.name);
         let kind = if is_deadman { deadman::KIND.name } else { self.builder.nodes()[node].kind.name };
@@ -166,6 +168,7 @@ impl Host for Recorder {
             }
             return Ok(Value::Object(UNKNOWN));
         }
+
         match self.builder.call(receiver, link, member, args, call_span) {
             Ok(Value::Object(made)) => {
                 self.record(receiver, link, member, args, made);
@@ -196,9 +199,11 @@ impl Host for Recorder {
             self.probed.set(Some(object));
             return false;
         }
+
         if object == UNKNOWN {
             return true;
         }
+
         // Any name can be that of a user-defined function.
         let has = match link {
             Link::Dynamic => !self.has_refused.get(),

@@ -37,18 +37,22 @@ pub fn evaluate(parsed: &mut Parsed, task_type: TaskType) -> Recorder {
         for error in recorder.errors.drain(..) {
             add(errors, error);
         }
+
         let Err(error) = result else { return recorder };
         if recorder.probed.get().is_some() {
             return recorder;
         }
+
         let within = |span: Span| span.start <= error.span.start && error.span.end <= span.end;
         let at = program.statements.iter().position(|statement| within(statement.span));
+
         // Each statement after the last possible node has the same mistake.
         let is_whole = error.code == own_codes::PIPELINE;
         let is_consequence = error.code == codes::UNDEFINED && mentions(&error, lost);
         if !is_consequence {
             add(errors, error);
         }
+
         let Some(at) = at.filter(|_| errors.len() < ERRORS_MAX && !is_whole) else { return recorder };
         if let StatementKind::Declaration { name, .. } | StatementKind::TypeDeclaration { name, .. } =
             program.statements.remove(at).kind
@@ -84,6 +88,7 @@ impl<'a> Script<'a> {
             }
         };
         let recorder = evaluate(&mut parsed, task_type);
+
         let Parsed { program, mut errors, .. } = parsed;
         let steps = &recorder.steps;
         let nodes = recorder.builder.nodes();
@@ -93,6 +98,7 @@ impl<'a> Script<'a> {
                 Diagnostic::plain(own_codes::PIPELINE, Span::default(), why).with_help("add a node: |from()"),
             );
         }
+
         let invalid = (0..nodes.len()).filter_map(|at| {
             let why = recorder.builder.validate(at).err()?;
             Some(Diagnostic::plain(own_codes::PIPELINE, place(steps, at), why))
@@ -102,13 +108,16 @@ impl<'a> Script<'a> {
             Value::Lambda(expr) => Lambda::compile(expr, FunctionSet::Task).err(),
             _ => None,
         });
+
         for error in invalid.chain(wrong).take(ERRORS_MAX) {
             add(&mut errors, error);
         }
+
         let by = groupings(nodes);
         if errors.is_empty() && !has_open_variables(&program) {
             errors.extend(unbuildable(&program, steps, nodes, &by));
         }
+
         let groups = groups(steps, &by);
         Script { text, program, errors, steps: recorder.steps, groups }
     }
@@ -167,16 +176,19 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
         // In a sideload, what is no URL is the name of an endpoint.
         step.property("endpoint").is_some() || step.text("source").is_some_and(|source| !source.contains(':'))
     });
+
     // A missing schedule is reported before the databases are looked at.
     let lacks_schedule = |node: &GraphNode| {
         let step = steps.iter().find(|step| step.call.name.span == node.span);
         step.is_some_and(|step| step.duration("every").is_none() && step.text("cron").is_none())
     };
+
     let needs_more = |node: &GraphNode| match node.kind.name {
         "httpPost" | "sideload" => has_endpoint,
         "query" => dbrps.is_empty() && !lacks_schedule(node),
         _ => false,
     };
+
     let task = Name::from("task");
     let server = Server::default();
     let build = |(at, node): (usize, &GraphNode)| {
@@ -186,6 +198,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
             let help = "convert the batches to points with |trickle() or a function such as |mean()";
             return Some(Diagnostic::plain(own_codes::START, place(steps, at), why).with_help(help));
         }
+
         let parents: Vec<GroupBy> = node.parents.iter().map(|&parent| by[parent].clone()).collect();
         let cx = Build {
             task: &task,
@@ -202,6 +215,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
         let why = node.definition.build(&cx).err()?;
         Some(Diagnostic::plain(own_codes::START, place(steps, at), why))
     };
+
     nodes
         .iter()
         .enumerate()

@@ -29,6 +29,7 @@ pub fn parse(text: &str) -> Parsed {
                 if is_too_long {
                     return parsed;
                 }
+
                 // A mistake at the start of a statement is often the missing end of the one before.
                 let start = statement_start(&source, at);
                 let before = start.checked_sub(1).map(|before| statement_start(&source, before));
@@ -37,9 +38,11 @@ pub fn parse(text: &str) -> Parsed {
                     Some(before) if start == at && !is_blank(before, start) => (before, start),
                     _ => (start, statement_end(&source, at)),
                 };
+
                 if is_blank(from, to) {
                     return parsed;
                 }
+
                 parsed.lost.extend(declared(&source[from..to]));
                 let blank = source[from..to].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' });
                 let blank: String = blank.collect();
@@ -99,6 +102,7 @@ mod tests {
                 "{text}"
             );
         }
+
         assert!(parse("var a = )\nvar b = a").lost.contains("a"));
     }
 }

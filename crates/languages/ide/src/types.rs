@@ -66,21 +66,25 @@ fn binary(
     flaws: &mut Vec<(Span, Flaw)>,
 ) -> Option<Type> {
     use BinaryOp::{Add, Div, Mod, Mul, Sub};
+
     let is_math = matches!(op, Add | Sub | Mul | Div | Mod);
     let is_literal = |side: &Expr| matches!(side.kind, ExprKind::Int { .. });
     let has_fraction = |side: &Expr| matches!(side.kind, ExprKind::Float(value) if value.fract() != 0.0);
     let is_cut = |at: usize| of[at].is_some_and(|side| side.is_cut);
+
     // Only an integer can be multiplied by one, so a quotient of fields that is must be one.
     let must_be_cut = |at: usize| {
         of[at].is_none()
             && of[1 - at].is_some_and(|other| other.ty == Ty::Int)
             && is_quotient(sides[at], types)
     };
+
     if (op == Mul && (is_cut(0) || is_cut(1) || must_be_cut(0) || must_be_cut(1)))
         || (!is_math && (is_cut(0) && has_fraction(sides[1]) || is_cut(1) && has_fraction(sides[0])))
     {
         flaws.push((span, Flaw::Cut));
     }
+
     let [Some(left), Some(right)] = of else {
         return (!is_math).then_some(Type::new(Ty::Bool));
     };
@@ -89,6 +93,7 @@ fn binary(
         flaws.push((span, Flaw::NoValue { what }));
         return None;
     };
+
     let divides =
         op == Div && (left.ty, right.ty) == (Ty::Int, Ty::Int) && !sides.iter().all(|side| is_literal(side));
     Some(Type { ty, is_cut: is_math && (divides || left.is_cut || right.is_cut) })
@@ -114,11 +119,13 @@ fn function(span: Span, name: &str, args: &[Option<Type>], flaws: &mut Vec<(Span
     };
     let mut results =
         function.signatures.iter().filter(|signature| fits(signature.args)).map(|found| found.result);
+
     let Some(ty) = results.next() else {
         let args: Vec<&str> = args.iter().map(|arg| arg.map_or("?", |arg| arg.ty.name())).collect();
         flaws.push((span, Flaw::NoValue { what: format!("{name}({})", args.join(", ")) }));
         return None;
     };
+
     let is_cut = name == "float" && args.iter().flatten().any(|arg| arg.is_cut);
     results.all(|other| other == ty).then_some(Type { ty, is_cut })
 }

@@ -147,6 +147,7 @@ pub(crate) fn check(script: &Script<'_>) -> Vec<Warning> {
     if script.steps.len() > STEPS_MAX {
         return Vec::new();
     }
+
     let flow = Flow { script, inputs: flow::inputs(script) };
     let of_rule = |rule: &Rule| {
         let mut found = Found { code: rule.code, warnings: Vec::new() };

@@ -24,6 +24,7 @@ fn diagnostics(text: &str) -> String {
             writeln!(shown, "  {help}").unwrap();
         }
     }
+
     if shown.is_empty() { "none\n".to_owned() } else { shown }
 }
 
@@ -33,11 +34,13 @@ fn completions(text: &str, at: usize) -> String {
         ide::Measurement { name: name.to_owned(), fields: names(&fields), tags: names(&["host"]) }
     });
     let found = ide::complete(text, at, &arriving);
+
     let mut shown = String::new();
     for item in found.items.iter().take(ITEMS_MAX) {
         let detail = item.detail.lines().next().unwrap_or_default();
         writeln!(shown, "{}", format!("{:?} {} {detail}", item.kind, item.name).trim_end()).unwrap();
     }
+
     if found.items.len() > ITEMS_MAX {
         writeln!(shown, "and {} more", found.items.len() - ITEMS_MAX).unwrap();
     }
@@ -86,6 +89,7 @@ fn run(text: &str) -> String {
             (Some(_), None) => continue,
             (None, None) => {}
         }
+
         result = result + line + "\n";
     }
     result
@@ -98,6 +102,7 @@ fn cases() {
         if path.file_name().unwrap() == "proof.md" {
             continue;
         }
+
         let text = std::fs::read_to_string(&path).unwrap();
         let result = run(&text);
         if std::env::var_os("UPDATE").is_some() {

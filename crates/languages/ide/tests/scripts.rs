@@ -29,6 +29,7 @@ static SCRIPTS: LazyLock<Vec<Found>> = LazyLock::new(|| {
     let mut scripts = Vec::new();
     files(&root(), &mut paths);
     paths.sort();
+
     for path in paths {
         let text = std::fs::read_to_string(&path).unwrap();
         let name = path.strip_prefix(root()).unwrap().display().to_string();
@@ -36,6 +37,7 @@ static SCRIPTS: LazyLock<Vec<Found>> = LazyLock::new(|| {
             scripts.push((name, text));
             continue;
         }
+
         let blocks = text.split("\n```tick").skip(1).filter_map(|block| block.split_once('\n'));
         for (line, (_, block)) in blocks.enumerate() {
             scripts
@@ -68,6 +70,7 @@ fn errors_are_those_of_the_server() {
             _ => {}
         }
     }
+
     assert!(wrong.is_empty(), "{wrong}");
 }
 
@@ -94,6 +97,7 @@ fn the_manual_has_no_warnings() {
             }
         }
     }
+
     assert!(wrong.is_empty(), "{wrong}");
 }
 

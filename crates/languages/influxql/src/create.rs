@@ -28,6 +28,7 @@ pub fn count_creations(query: &str) -> Option<usize> {
             _ if words.len() < 2 => return None,
             _ => {}
         }
+
         if is_last {
             return Some(count);
         }

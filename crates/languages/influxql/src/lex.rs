@@ -69,6 +69,7 @@ impl<'a> Lexer<'a> {
                 return Ok(pattern);
             }
         }
+
         Err(self.error(start, "the regular expression has no closing / in its line"))
     }
 
@@ -111,6 +112,7 @@ impl<'a> Lexer<'a> {
             self.take(|char| char.is_ascii_digit());
             return Token::Float(&self.source[start..self.offset]);
         }
+
         if self.take(char::is_alphanumeric).is_empty() {
             return Token::Integer(&self.source[start..self.offset]);
         }
@@ -137,6 +139,7 @@ impl<'a> Lexer<'a> {
             };
             text.push(char);
         }
+
         Err(self.error(start, format!("the string has no closing {quote} in its line")))
     }
 }

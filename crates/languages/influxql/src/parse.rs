@@ -29,10 +29,12 @@ pub fn parse(source: &str) -> Result<Select, Error> {
     if source.len() > MAX_QUERY_BYTES {
         return Err(Error::new(source, 0, format!("the query is longer than {MAX_QUERY_BYTES} bytes")));
     }
+
     let lexer = Lexer { source, offset: 0 };
     let mut parser = Parser { lexer, token: Token::End, start: 0, expected: Vec::new(), depth: 0 };
     parser.advance()?;
     parser.expect("SELECT")?;
+
     let select = parser.select()?;
     while parser.accept(";")? {}
     match parser.token {
@@ -133,6 +135,7 @@ impl<'a> Parser<'a> {
             }
             _ => return Err(self.unexpected(kind)),
         };
+
         self.advance()?;
         Ok(name)
     }

@@ -65,6 +65,7 @@ impl Display for Tail<'_> {
             let start = if select.group_by.time.is_some() { ", " } else { " GROUP BY " };
             write!(f, "{start}{}", List(&select.group_by.tags))?;
         }
+
         match select.fill {
             Fill::Null => {}
             Fill::None => f.write_str(" fill(none)")?,
@@ -75,18 +76,22 @@ impl Display for Tail<'_> {
             }
             Fill::Number(value) => write!(f, " fill({})", Expr::Float(value))?,
         }
+
         if select.descending {
             f.write_str(" ORDER BY time DESC")?;
         }
+
         let counts = [
             ("LIMIT", select.limit),
             ("OFFSET", select.offset),
             ("SLIMIT", select.series_limit),
             ("SOFFSET", select.series_offset),
         ];
+
         for (keyword, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
             write!(f, " {keyword} {count}")?;
         }
+
         match &select.time_zone {
             Some(zone) => write!(f, " tz({})", quote(zone, '\'')),
             None => Ok(()),
@@ -121,6 +126,7 @@ impl Display for Measurement {
             (None, Some(policy)) => write!(f, "{}.", name(policy))?,
             (None, None) => {}
         }
+
         match &self.name {
             Name::Exact(exact) => f.write_str(&name(exact)),
             Name::Regex(pattern) => write!(f, "/{pattern}/"),

@@ -38,6 +38,7 @@ impl Select {
                 Source::Subquery(select) => select.is_integer(name, integer_fields),
             })
         };
+
         let mut repeats: BTreeMap<String, usize> = BTreeMap::new();
         let (wildcards, named): (Vec<_>, Vec<_>) =
             self.fields.iter().partition(|field| has_wildcard(&field.expr));
@@ -50,6 +51,7 @@ impl Select {
                 return is_integer(&field.expr, "", &is_source_integer);
             }
         }
+
         // `max(*)` makes `max_FIELD` of each field. The longest prefix is the one that made the column.
         let expanded = wildcards.into_iter().filter_map(|field| {
             let prefix = match &field.expr {

@@ -18,6 +18,7 @@ fn outcome(shown: &str, query: &str) -> Result<String, Error> {
     let select = parse(query)?;
     let printed = select.to_string();
     assert_eq!(parse(&printed), Ok(select.clone()), "{printed}");
+
     Ok(match shown {
         "printed" => printed + "\n",
         "range" => select.prepare(false).text(START, STOP) + "\n",
@@ -45,6 +46,7 @@ fn cases() {
         updated += &format!("```case {shown}\n{query}\n---\n{actual}```{after}");
         count += 1;
     }
+
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(FILE, updated).expect("the cases are writable");
     } else {

@@ -17,6 +17,7 @@ fn deep_nesting_is_refused() {
         let error = parse(&(start.to_owned() + &repeated.repeat(10_000))).expect_err(repeated);
         assert!(error.message.contains("nests deeper"), "{repeated}: {error}");
     }
+
     let deepest = MAX_NESTING - 1;
     let query = format!("SELECT {}a{} FROM m", "-f(".repeat(deepest / 2), ")".repeat(deepest / 2));
     assert_eq!(parse(&query).map(|select| select.to_string().len()), Ok(query.len() + 4));

@@ -100,6 +100,7 @@ fn statement(source: BoxedStrategy<Source>) -> impl Strategy<Value = Select> {
     let reading = (fields, into, vec(source, 1..3), option::of(expr(0)));
     let counts = any::<[u64; 4]>();
     let writing = (group_by(), fill(), any::<bool>(), counts, option::of(name()));
+
     (reading, writing).prop_map(|((fields, into, sources, condition), writing)| {
         let (group_by, fill, descending, counts, time_zone) = writing;
         let [limit, offset, series_limit, series_offset] = counts;

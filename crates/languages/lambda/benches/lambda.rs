@@ -32,6 +32,7 @@ fn run(rows: usize, sparse: bool) -> Rows {
     for i in 0..rows {
         if sparse && i % 3 == 0 { maybe.push_missing() } else { maybe.push_float(i as f64) }
     }
+
     let field = |name: &str, column: Column| Field { name: name.into(), column: Arc::new(column) };
     Rows {
         origins: OriginColumn::One(origin()),
@@ -53,6 +54,7 @@ fn lambdas(c: &mut Criterion) {
     let groups: Vec<u32> = (0..ROWS).map(|i| (i % SERIES) as u32).collect();
     let mut group = c.benchmark_group("lambda");
     group.throughput(Throughput::Elements(ROWS as u64));
+
     for source in [
         "\"usage\" > 99.9",
         "100.0 - \"usage\"",
@@ -72,6 +74,7 @@ fn lambdas(c: &mut Criterion) {
         let mut errors = Errors::new();
         let mut column = Column::default();
         let mut truths = Vec::new();
+
         group.bench_function(source, |b| {
             b.iter(|| {
                 errors.clear();
@@ -94,6 +97,7 @@ fn short_runs(c: &mut Criterion) {
     let table = table();
     let env = Env::utc(0);
     let rows = run(1, false);
+
     let mut group = c.benchmark_group("one row");
     for source in ["\"usage\" > 99.9", "\"sig\" > 30.0 AND \"state_duration\" > 10", "\"host\" == 'a'"] {
         let expr = tick::parse_lambda(source).expect("the sources are valid");
@@ -101,6 +105,7 @@ fn short_runs(c: &mut Criterion) {
         let mut binding = Binding::default();
         let mut errors = Errors::new();
         let mut truths = Vec::new();
+
         group.bench_function(source, |b| {
             b.iter(|| {
                 let input = Input::new(black_box(&rows), &table, &env);

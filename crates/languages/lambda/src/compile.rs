@@ -62,6 +62,7 @@ pub(crate) fn compile(expr: &Expr, set: FunctionSet) -> Result<Compiled, Diagnos
     for (number, slot) in references.values_mut().enumerate() {
         *slot = number;
     }
+
     let mut compiler = Compiler {
         set,
         references: &references,
@@ -72,12 +73,14 @@ pub(crate) fn compile(expr: &Expr, set: FunctionSet) -> Result<Compiled, Diagnos
         shares_slots: false,
     };
     let root = compiler.node(expr)?;
+
     let sorted: Vec<Name> = references.keys().cloned().collect();
     let mut names = sorted.clone();
     if compiler.reads_time {
         names.push("time".into());
         names.sort();
     }
+
     Ok(Compiled {
         root,
         references: sorted.into(),
@@ -106,6 +109,7 @@ fn collect(
         let message = format!("expression nests more than {MAX_HEIGHT} levels deep; split it into several");
         return Err(Diagnostic::plain(codes::TOO_DEEP, expr.span, message));
     }
+
     let mut below = |expr: &Expr| collect(expr, set, depth + 1, found);
     match &expr.kind {
         ExprKind::Reference(name) => {
@@ -202,6 +206,7 @@ impl Compiler<'_> {
         let left = within("left node", self.node(left))?;
         let right = within("right node", self.node(right))?;
         let types = (left.constant_type(), right.constant_type());
+
         let checked = left.is_dynamic() || right.is_dynamic();
         if !checked
             && let (Some(l), Some(r)) = types
@@ -214,6 +219,7 @@ impl Compiler<'_> {
                 None => diagnostic,
             });
         }
+
         let constant = match types {
             _ if !ops::is_math(op) => Some(crate::types::Ty::Bool),
             (Some(l), Some(r)) => ops::result(op, l, r),
@@ -228,9 +234,11 @@ impl Compiler<'_> {
         for (i, arg) in call.args.iter().enumerate() {
             args.push(within(format_args!("{} argument", i + 1), self.node(arg))?);
         }
+
         if function.name == "now" {
             self.reads_now = true;
         }
+
         let slot = match function.body {
             Body::Stateful(stateful) => self.slot(stateful),
             _ => 0,
@@ -282,6 +290,7 @@ fn quotes_hint(op: BinaryOp, left: &Node, right: &Node) -> Option<String> {
         Node::Const(Const::Str(text)) => Some(text.clone()),
         _ => None,
     };
+
     match (op, text(left), text(right)) {
         (BinaryOp::Match | BinaryOp::NotMatch, _, Some(pattern)) => {
             Some(format!("write the pattern between slashes: /{}/", pattern.replace('/', "\\/")))

@@ -103,6 +103,7 @@ impl fmt::Display for ArgumentsError {
         let args = || self.call.args.iter().zip(self.types.iter());
         let missing: Vec<String> =
             args().filter(|(_, ty)| **ty == Ty::Missing).map(|(arg, _)| arg.to_string()).collect();
+
         let name = self.call.function.name;
         if !missing.is_empty() {
             let (noun, verb) = if missing.len() > 1 { ("arguments", "are") } else { ("argument", "is") };
@@ -115,6 +116,7 @@ impl fmt::Display for ArgumentsError {
                 names.join(", ")
             );
         }
+
         let got: Vec<String> = args().map(|(arg, ty)| format!("{arg}: {ty}")).collect();
         let available: Vec<String> = self.call.function.signatures.iter().map(|s| s.to_string()).collect();
         write!(

@@ -24,6 +24,7 @@ fn collect_required<'a>(node: &'a Node, found: &mut BTreeMap<&'a str, &'a str>) 
         Node::Binary(binary) => binary,
         _ => return false,
     };
+
     match (binary.op, &binary.left, &binary.right) {
         // A type check of the right side could fail before the left side is evaluated.
         (BinaryOp::And, left, right) if !binary.checked => {

@@ -50,6 +50,7 @@ fn call_type(call: &Arc<Call>, types: &dyn Types) -> Result<Ty, EvalError> {
             *place = ty;
         }
     }
+
     match found.get(..call.args.len()).and_then(|types| call.function.result(types)) {
         Some(ty) => Ok(ty),
         None => Err(wrong_arguments(call, types)),
@@ -75,6 +76,7 @@ pub(crate) fn operand_types(binary: &Binary, types: &dyn Types) -> Result<(Ty, T
     if ops::result(binary.op, left, right).is_some() {
         return Ok((left, right));
     }
+
     for (ty, node, is_left) in [(left, &binary.left, true), (right, &binary.right, false)] {
         if ty == Ty::Missing
             && let Some(name) = node.reference()
@@ -82,6 +84,7 @@ pub(crate) fn operand_types(binary: &Binary, types: &dyn Types) -> Result<(Ty, T
             return Err(EvalError::MissingOperand { left: is_left, name: name.clone() });
         }
     }
+
     Err(EvalError::mismatch(binary.op, left, right))
 }
 

@@ -14,6 +14,7 @@ pub(crate) const TEXT_BYTES_MAX: usize = 16 << 20;
 pub fn result(op: BinaryOp, left: Ty, right: Ty) -> Option<Ty> {
     use BinaryOp::*;
     use Ty::*;
+
     let numeric = |ty| matches!(ty, Int | Float);
     match op {
         And | Or => (left == Bool && right == Bool).then_some(Bool),
@@ -113,6 +114,7 @@ fn compare(op: BinaryOp, left: &Val<'_>, right: &Val<'_>) -> Result<bool, EvalEr
     if result(op, left.ty(), right.ty()).is_none() {
         return Err(mismatch(op, left, right));
     }
+
     let ordering = match (left, right) {
         (Val::Str(text), Val::Regex(regex)) => {
             return Ok(regex.is_match(text) == (op == BinaryOp::Match));
@@ -130,6 +132,7 @@ fn compare(op: BinaryOp, left: &Val<'_>, right: &Val<'_>) -> Result<bool, EvalEr
 
 fn math<'a>(op: BinaryOp, left: Val<'a>, right: Val<'a>) -> Result<Val<'a>, EvalError> {
     use BinaryOp::*;
+
     let zero = || EvalError::DivisionByZero;
     Ok(match (op, left, right) {
         (Add, Val::Float(a), Val::Float(b)) => Val::Float(a + b),

@@ -109,6 +109,7 @@ impl<'a> Evaluation<'a> {
         if binary.checked && !ops::is_math(binary.op) {
             operand_types(binary, self)?;
         }
+
         match binary.op {
             BinaryOp::And | BinaryOp::Or => {
                 let left = self.boolean(&binary.left, state)?;
@@ -133,6 +134,7 @@ impl<'a> Evaluation<'a> {
                 *place = value;
             }
         }
+
         let args = &mut args[..call.args.len().min(MAX_ARGS)];
         match call.function.body {
             Body::Stateful(stateful) => {

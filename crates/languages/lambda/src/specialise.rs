@@ -20,9 +20,11 @@ pub(crate) fn specialise(root: &Node, goal: Goal, types: &dyn Types) -> Program 
         Goal::Value => infer::check_value(root, types).map(|_| ()),
         Goal::Truth => infer::type_of(root, types).and_then(|_| infer::check_bool(root, types)),
     };
+
     if let Err(error) = checked {
         return Program::Fail(error);
     }
+
     let specialiser = Specialiser { types };
     match specialiser.node(root) {
         Ok(typed) => Program::Columns(typed),
@@ -74,10 +76,12 @@ impl Specialiser<'_> {
         if ty == Ty::Missing {
             return Err(NoColumns);
         }
+
         let operand = self.node(operand)?;
         if ty == Ty::Bool {
             return Ok(negation(operand));
         }
+
         let free = operand.free;
         let stateful = operand.stateful;
         Ok(Typed { ty, free, stateful, kind: Kind::Neg(Box::new(operand)) })
@@ -91,6 +95,7 @@ impl Specialiser<'_> {
         {
             return Ok(Typed::fail(Ty::Bool, error));
         }
+
         let side = |node| {
             if logical { self.boolean(node) } else { self.node(node) }
         };
@@ -99,6 +104,7 @@ impl Specialiser<'_> {
         let Some(ty) = ops::result(binary.op, left.ty, right.ty) else {
             return Err(NoColumns);
         };
+
         let numeric = |ty| matches!(ty, Ty::Float | Ty::Int | Ty::Bool | Ty::Duration);
         let free =
             left.free && right.free && numeric(left.ty) && numeric(right.ty) && !divides(binary.op, &right);
@@ -117,6 +123,7 @@ impl Specialiser<'_> {
                 args.push(self.node(arg)?);
             }
         }
+
         let ty = call.function.result(&types).ok_or(NoColumns)?;
         if ty == Ty::Regex {
             return Err(NoColumns);
@@ -124,6 +131,7 @@ impl Specialiser<'_> {
         if matches!(call.function.body, Body::IsPresent) && args.is_empty() {
             return Ok(Typed::leaf(Ty::Bool, Kind::Bool(false)));
         }
+
         let own = matches!(call.function.body, Body::Stateful(_));
         let stateful = own || args.iter().any(|arg| arg.stateful);
         let cheap = matches!(call.function.body, Body::Float1(_) | Body::Float2(_) | Body::IsPresent);

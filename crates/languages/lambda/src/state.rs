@@ -117,6 +117,7 @@ impl Slot {
         let Slot::Spread { min, max } = self else {
             return 0.0;
         };
+
         // These are comparisons so that a NaN changes neither bound.
         if x < *min {
             *min = x;
@@ -172,6 +173,7 @@ mod tests {
         assert_ne!(draw(7), draw(8));
         assert!(draw(7).iter().all(|n| (0..10).contains(n)));
         assert!((0..10).all(|n| draw(7).contains(&n)));
+
         let mut state = State::default();
         assert_eq!(state.slot(&layout, 0).rand(Some(0), 7), 0);
         assert!(state.slot(&layout, 0).rand(Some(-5), 7) >= 0);

@@ -18,10 +18,12 @@ pub(crate) fn verb_float(x: f64) -> String {
     if x == 0.0 || !x.is_finite() {
         return plain_float(x);
     }
+
     let scientific = format!("{x:e}");
     let Some((mantissa, exponent)) = scientific.split_once('e') else {
         return scientific;
     };
+
     match exponent.parse::<i32>() {
         Ok(exponent) if !(-4..6).contains(&exponent) => {
             let sign = if exponent < 0 { '-' } else { '+' };
@@ -44,9 +46,11 @@ pub(crate) fn parse_float(text: &str) -> Result<f64, NotNumber> {
         let value = parse_hex_float(&unsigned[2..])?;
         return Ok(if text.starts_with('-') { -value } else { value });
     }
+
     if unsigned.eq_ignore_ascii_case("nan") && unsigned.len() != text.len() {
         return Err(NotNumber::Syntax);
     }
+
     let value: f64 = text.parse().map_err(|_| NotNumber::Syntax)?;
     let named = unsigned.starts_with(['i', 'I']);
     if value.is_infinite() && !named { Err(NotNumber::Range) } else { Ok(value) }
@@ -58,10 +62,12 @@ fn parse_hex_float(text: &str) -> Result<f64, NotNumber> {
     let plain: Cow<'_, str> = if text.contains('_') { text.replace('_', "").into() } else { text.into() };
     let (digits, exponent) = plain.split_once(['p', 'P']).ok_or(NotNumber::Syntax)?;
     let exponent: i32 = exponent.parse().map_err(|_| NotNumber::Syntax)?;
+
     let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
     if whole.len() + part.len() == 0 {
         return Err(NotNumber::Syntax);
     }
+
     let mut mantissa = 0u64;
     let mut dropped = 0i32;
     for c in whole.chars().chain(part.chars()) {
@@ -74,6 +80,7 @@ fn parse_hex_float(text: &str) -> Result<f64, NotNumber> {
             dropped = dropped.saturating_add(4);
         }
     }
+
     let shift = i32::try_from(part.len()).unwrap_or(i32::MAX / 8).saturating_mul(4);
     let exponent = exponent.saturating_add(dropped).saturating_sub(shift);
     let value = libm::ldexp(mantissa as f64, exponent);
@@ -109,6 +116,7 @@ mod tests {
             (f64::NEG_INFINITY, "-Inf", "-Inf"),
             (f64::NAN, "NaN", "NaN"),
         ];
+
         for (x, plain, verb) in cases {
             assert_eq!((plain_float(*x).as_str(), verb_float(*x).as_str()), (*plain, *verb));
         }
@@ -133,9 +141,11 @@ mod tests {
             ("0xé", Err(NotNumber::Syntax)),
             (" 1", Err(NotNumber::Syntax)),
         ];
+
         for (text, want) in cases {
             assert_eq!(parse_float(text), *want, "{text}");
         }
+
         assert!(parse_float("NaN").is_ok_and(f64::is_nan));
         assert_eq!(parse_int("-12"), Ok(-12));
         assert_eq!(parse_int("9223372036854775808"), Err(NotNumber::Range));

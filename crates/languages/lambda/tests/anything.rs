@@ -66,6 +66,7 @@ fn fitting() -> impl Strategy<Value = String> {
 
 fn of_type(ty: lambda::Ty) -> &'static [&'static str] {
     use lambda::Ty;
+
     match ty {
         Ty::Float => &["\"x\"", "0.0", "-0.0", "1.0 / 0.0", "0.0 / 0.0", "-1.5", "1000000000000000000000.0"],
         Ty::Int => &["\"y\"", "0", "1", "-1", "9223372036854775807", "-9223372036854775807 - 1", "5"],

@@ -56,7 +56,9 @@ fn node(want: Want, below: &[BoxedStrategy<String>]) -> BoxedStrategy<String> {
     let call = |name: &'static str, args: Vec<BoxedStrategy<String>>| {
         args.prop_map(move |args| format!("{name}({})", args.join(", "))).boxed()
     };
+
     const ORDER: &[&str] = &["==", "!=", "<", "<=", ">", ">="];
+
     match want {
         Want::Float => prop_oneof![
             2 => leaf(want),
@@ -162,6 +164,7 @@ fn point(tidy: bool) -> impl Strategy<Value = Point> {
     let rest = (any::<bool>(), any::<bool>(), text(), int());
     let odd = (anything(), 0u8..4, 0u8..4, 0u8..20, anything());
     let labels = (text(), 0i64..1_000_000);
+
     (numbers, rest, odd, labels).prop_map(move |(numbers, rest, odd, (tag, time))| {
         let mut fields = vec![
             ("f".to_owned(), Value::Float(numbers.0)),
@@ -172,14 +175,17 @@ fn point(tidy: bool) -> impl Strategy<Value = Point> {
             ("c".to_owned(), Value::Bool(rest.1)),
             ("s".to_owned(), Value::str(&rest.2)),
         ];
+
         let mut tags = vec![("t", tag.as_str())];
         let mut results = vec![("d".to_owned(), Value::Duration(rest.3))];
         let (x, sparse, both, drop, r) = odd;
         results.push(("r".to_owned(), if tidy { Value::Float(numbers.0) } else { r }));
         fields.push(("x".to_owned(), if tidy { Value::Float(numbers.1) } else { x }));
+
         if sparse > 0 {
             fields.push(("sparse".to_owned(), Value::Float(numbers.1)));
         }
+
         if !tidy {
             if both == 1 {
                 fields.push(("both".to_owned(), Value::str(&rest.2)));
@@ -190,8 +196,10 @@ fn point(tidy: bool) -> impl Strategy<Value = Point> {
             if both == 2 {
                 fields.push(("n".to_owned(), Value::Null));
             }
+
             fields.retain(|(name, _)| drop > 3 || name.as_bytes()[0] % 4 != drop);
         }
+
         Point { tags: TagSet::new(tags), fields, time, results }
     })
 }
@@ -238,18 +246,21 @@ proptest! {
 fn random_expressions_mostly_have_results() {
     use proptest::strategy::ValueTree;
     use proptest::test_runner::TestRunner;
+
     let mut runner = TestRunner::deterministic();
     let env = Env::utc(0);
     let mut compiled = 0;
     let mut with_result = 0;
     let mut with_error = 0;
     let mut stateful = 0;
+
     for _ in 0..300 {
         let source = expression().new_tree(&mut runner).expect("a tree").current();
         let points = prop::collection::vec(point(true), 8).new_tree(&mut runner).expect("a tree").current();
         let Ok(lambda) = compile(&source, FunctionSet::Task) else {
             continue;
         };
+
         compiled += 1;
         stateful += usize::from(lambda.is_stateful());
         let how = How { groups: &[0; 8], active: None, truth: false, as_series: true, env: &env };
@@ -257,6 +268,7 @@ fn random_expressions_mostly_have_results() {
         with_result += usize::from(outcomes.iter().any(|outcome| matches!(outcome, Some(Ok(_)))));
         with_error += usize::from(outcomes.iter().any(|outcome| matches!(outcome, Some(Err(_)))));
     }
+
     assert!(compiled > 200, "{compiled} of 300 compile");
     assert!(with_result > 100 && with_error > 30 && stateful > 30, "{with_result} {with_error} {stateful}");
 }

@@ -22,6 +22,7 @@ fn point() -> Point {
         ("c", Value::Bool(false)),
         ("e", Value::str("")),
     ];
+
     Point {
         tags: TagSet::new([("t1", "tagv"), ("host", "a")]),
         fields: fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
@@ -106,12 +107,14 @@ fn matches(got: &Result<Outcome, String>, want: &str) -> bool {
             Ok(Ok(_)) => false,
         };
     }
+
     if let Some(text) = want.strip_prefix("define 500: Failed to compile 0 expression: ") {
         // Our hints follow Kapacitor's text.
         let hint =
             |error: &str| error.strip_prefix(text).map(|hint| hint.is_empty() || hint.starts_with("; "));
         return got.as_ref().is_err_and(|error| hint(error).unwrap_or(false));
     }
+
     let Ok(Ok(value)) = got else { return false };
     if let Some((_, number)) = want.split_once("unsupported value: ") {
         let Value::Float(value) = value else {
@@ -124,6 +127,7 @@ fn matches(got: &Result<Outcome, String>, want: &str) -> bool {
             _ => false,
         };
     }
+
     serde_json::from_str(want).is_ok_and(|want| same_value(value, &want))
 }
 
@@ -139,12 +143,14 @@ fn answers_are_those_of_kapacitor() {
             fenced = !fenced;
             continue;
         }
+
         let Some((source, want)) = line.split_once(" | ").filter(|_| fenced) else {
             continue;
         };
         let source = source.trim();
         let want = want.trim();
         cases += 1;
+
         let got = compile(source, FunctionSet::Task).map(|lambda| outcome(&lambda, &point, false, &env));
         let different = DIFFERENT.iter().find(|(part, _)| want.contains(part) || source.contains(part));
         let right = match different {
@@ -152,10 +158,12 @@ fn answers_are_those_of_kapacitor() {
             Some((_, Some(text))) => matches!(&got, Ok(Err(error)) if error.contains(text)),
             None => matches(&got, want),
         };
+
         if !right {
             wrong.push(format!("{source}\n  want {want}\n  got  {got:?}"));
         }
     }
+
     assert!(cases > 1500, "only {cases} cases were read");
     assert!(wrong.is_empty(), "{} of {cases} differ:\n{}", wrong.len(), wrong.join("\n"));
 }

@@ -71,6 +71,7 @@ fn filters_want_a_boolean() {
             Err("error calling \"strSubstring\": start index 2 is beyond stop index 1 in strSubstring"),
         ),
     ];
+
     let env = Env::utc(0);
     for (source, want) in cases {
         let want = want.map(Value::Bool).map_err(str::to_owned);
@@ -102,6 +103,7 @@ fn values_have_the_type_of_the_expression() {
         ("float('0x1p-2')", Ok(Value::Float(0.25))),
         ("duration(\"i\", 1s) / 2", Ok(Value::Duration(3_500_000_000))),
     ];
+
     let env = Env::utc(0);
     for (source, want) in cases {
         let Err("refused") = want else {
@@ -129,6 +131,7 @@ fn functions_remember_per_lambda() {
         ("\"x\" > 1.5 AND count() > 1", &["Bool(false)", "Bool(false)", "Bool(true)", "Bool(true)"]),
         ("if(\"x\" > 2.5, count(), 0)", &["Int(0)", "Int(2)", "Int(0)", "Int(4)"]),
     ];
+
     for (source, want) in cases {
         let points: Vec<Point> = x.iter().map(|x| point(&[("x", x.clone())], &[])).collect();
         let env = Env::utc(0);
@@ -150,6 +153,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
     assert_eq!(counts[0], Some(Ok(Value::Int(1))));
     assert!(matches!(&counts[1], Some(Err(text)) if text.contains("operator * for type string")));
     assert_eq!(counts[2], Some(Ok(Value::Int(2))));
+
     // An error during evaluation does not undo what was already counted.
     let counts = agree(
         &task("count() + if(\"x\" > 1.5, 0, 1 / 0)"),
@@ -163,6 +167,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
 #[test]
 fn nested_lambdas_count_for_themselves() {
     use tick::ast::{BinaryOp, Expr, ExprKind, Span};
+
     let count = tick::parse_lambda("count()").expect("a call");
     let wrap = |kind| Expr { span: Span::default(), comment: None, kind };
     let sum = wrap(ExprKind::Binary {
@@ -174,6 +179,7 @@ fn nested_lambdas_count_for_themselves() {
         multiline: false,
     });
     let lambda = Lambda::compile(&sum, FunctionSet::Task).expect("two counts");
+
     let points = vec![point(&[], &[]); 3];
     let env = Env::utc(0);
     let how = How { groups: &[0; 3], active: None, truth: false, as_series: true, env: &env };
@@ -205,12 +211,14 @@ fn times_are_read_on_the_servers_clock() {
         ("unixNano(now())", 1_700_000_000_000_000_000),
         ("minute(\"time\") + month(\"time\") + year(\"time\")", 13 + 11 + 2023),
     ];
+
     for (source, want) in cases {
         let lambda = task(source);
         assert_eq!(outcome(&lambda, &sample(), false, &env), Ok(Value::Int(want)), "{source}");
         assert_eq!(lambda.reads_time(), source.contains("\"time\""));
         assert!(lambda.references().is_empty());
     }
+
     for time in [i64::MIN, 0, i64::MAX] {
         let point = Point { time, ..sample() };
         assert!(outcome(&task("year(\"time\")"), &point, false, &env).is_ok());
@@ -245,6 +253,7 @@ fn what_never_works_is_refused_with_the_task() {
         ),
         ("somewhere > 1", "unknown identifier \"somewhere\"", "somewhere"),
     ];
+
     for (source, want, at) in cases {
         let expr = tick::parse_lambda(source).unwrap_or_else(|error| panic!("{source}: {error}"));
         let error = Lambda::compile(&expr, FunctionSet::Task).expect_err(source);
@@ -292,6 +301,7 @@ fn match_expressions_ask_the_event() {
             Err("Cannot call function \"changed\" with args (1: int), available signatures are [()]."),
         ),
     ];
+
     let event = Event(TagSet::new([("host", "a"), ("time", "late")]));
     for (source, want) in cases {
         let lambda = compile(source, FunctionSet::Match).unwrap_or_else(|error| panic!("{source}: {error}"));
@@ -299,8 +309,10 @@ fn match_expressions_ask_the_event() {
             lambda.eval_bool(&event, &mut State::default(), &Env::utc(0)).map_err(|error| error.to_string());
         assert_eq!(got, want.map_err(str::to_owned), "{source}");
     }
+
     let refused = compile("level() > WARNIN", FunctionSet::Match).expect_err("no such level");
     assert_eq!(refused, "unknown identifier \"WARNIN\"; did you mean \"WARNING\"?");
+
     let lambda = compile("level() > 1", FunctionSet::Match).expect("a match expression");
     let error = lambda.eval_bool(&sample(), &mut State::default(), &Env::utc(0)).expect_err("no event");
     assert_eq!(error.to_string(), "error calling \"level\": only an event of an alert has an answer");
@@ -322,6 +334,7 @@ fn tags_alone_can_decide_a_filter() {
         ("\"host\" == 'a' AND unixNano(now()) > 1", None),
         ("\"host\" > 1", None),
     ];
+
     for (source, want) in cases {
         assert_eq!(task(source).fold_tags(&none, &tags), *want, "{source}");
     }
@@ -341,6 +354,7 @@ fn texts_cannot_grow_without_bound() {
             "error calling \"regexReplace\": the text grows beyond 16 MiB",
         ),
     ];
+
     for (source, want) in cases {
         let error = outcome(&task(source), &point, false, &env).expect_err(source);
         assert!(error.starts_with(want), "{source}: {error}");
@@ -363,6 +377,7 @@ fn long_expressions_fit_the_stack() {
 #[test]
 fn deep_trees_fit_the_stack() {
     use tick::ast::{Call, Expr, ExprKind, Ident, Span};
+
     let wrap = |kind| Expr { span: Span::default(), comment: None, kind };
     let nest = |levels: usize| {
         let mut expr = wrap(ExprKind::Reference("f".to_owned()));
@@ -377,11 +392,14 @@ fn deep_trees_fit_the_stack() {
         }
         expr
     };
+
     let env = Env::utc(0);
     let lambda = Lambda::compile(&nest(490), FunctionSet::Task).expect("deep, but not too deep");
     assert_eq!(outcome(&lambda, &sample(), false, &env), Ok(Value::Float(2.5)));
+
     let text = point(&[("f", Value::str("text"))], &[]);
     assert!(outcome(&lambda, &text, false, &env).is_err());
+
     let error = Lambda::compile(&nest(600), FunctionSet::Task).expect_err("too deep");
     assert_eq!(error.code, lambda::codes::TOO_DEEP);
 }

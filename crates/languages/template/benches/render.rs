@@ -41,6 +41,7 @@ fn render(criterion: &mut Criterion) {
                     });
                 });
             }
+
             criterion.bench_function(&format!("{mode}_{name}_evaluated"), |bench| {
                 bench.iter(|| {
                     out.clear();

@@ -20,12 +20,14 @@ impl Marked {
                 url.push_str(text);
                 continue;
             }
+
             // URL parsers resolve `%2E%2E` too, so dots cannot be encoded.
             let text = if in_query { text.to_owned() } else { without_dot_segments(text) };
             if origin == Origin::UrlEncoded {
                 url.push_str(&text);
                 continue;
             }
+
             let in_host = slashes <= 2 && !in_query;
             url.push_str(&escape_where(&text, |at, c| match c {
                 '?' | '#' | '+' | '\\' | ' ' => true,
@@ -64,5 +66,6 @@ fn without_dot_segments(path: &str) -> String {
             _ => text.to_owned(),
         }
     }
+
     replace(path, &["/", "%2F", "%2f"])
 }

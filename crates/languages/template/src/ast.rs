@@ -168,6 +168,7 @@ impl fmt::Display for Pipe {
             let sign = if self.assign { "=" } else { ":=" };
             write!(f, "{} {sign} ", self.decl.join(", "))?;
         }
+
         for (index, command) in self.cmds.iter().enumerate() {
             if index > 0 {
                 f.write_str(" | ")?;

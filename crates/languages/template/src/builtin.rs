@@ -21,6 +21,7 @@ pub(crate) fn call<'a>(function: Function, args: &[Value<'a>], html: bool, max: 
         None => (&Value::Nil, args),
     };
     let second = rest.first().unwrap_or(&Value::Nil);
+
     Ok(match function {
         Function::And | Function::Or | Function::Call | Function::Slice | Function::Extended(_) => Value::Nil,
         Function::Index => return index(first, rest),
@@ -68,6 +69,7 @@ fn position(index: &Value<'_>, len: usize) -> Result<usize, String> {
             }
         },
     };
+
     match usize::try_from(number) {
         Ok(position) if position <= len => Ok(position),
         _ => Err(format!("index out of range: {number}")),
@@ -78,6 +80,7 @@ fn index<'a>(item: &Value<'a>, indexes: &[Value<'a>]) -> Outcome<'a> {
     if matches!(item, Value::Nil) {
         return Err("index of untyped nil".into());
     }
+
     let mut item = item.clone();
     for index in indexes {
         item = match &item {
@@ -100,6 +103,7 @@ fn index<'a>(item: &Value<'a>, indexes: &[Value<'a>]) -> Outcome<'a> {
                         return Err(format!("value has type {kind}; should be string"));
                     }
                 };
+
                 map.get(key).unwrap_or_else(|| match map.element() {
                     Element::Text => Value::from(""),
                     Element::Any => Value::Nil,
@@ -118,9 +122,11 @@ pub(crate) fn slice<'a>(args: &[Value<'a>], boxed: Option<usize>) -> Outcome<'a>
         None | Some((Value::Nil, _)) => return Err("slice of untyped nil".into()),
         Some(parts) => parts,
     };
+
     if indexes.len() > 3 {
         return Err(format!("too many slice indexes: {}", indexes.len()));
     }
+
     let (len, capacity) = match item {
         Value::Str(_) | Value::Safe(..) if indexes.len() == 3 => {
             return Err("cannot 3-index slice a string".into());
@@ -130,12 +136,14 @@ pub(crate) fn slice<'a>(args: &[Value<'a>], boxed: Option<usize>) -> Outcome<'a>
         other => return Err(format!("can't slice item of type {}", other.type_name())),
     };
     let mut bounds = [0, len, capacity];
+
     for (at, (bound, index)) in bounds.iter_mut().zip(indexes).enumerate() {
         if boxed == Some(at + 1) {
             return Err("cannot index slice/array with type interface {}".into());
         }
         *bound = position(index, capacity)?;
     }
+
     let [from, to, end] = bounds;
     if from > to {
         return Err(format!("invalid slice index: {from} > {to}"));
@@ -143,6 +151,7 @@ pub(crate) fn slice<'a>(args: &[Value<'a>], boxed: Option<usize>) -> Outcome<'a>
     if indexes.len() == 3 && to > end {
         return Err(format!("invalid slice index: {to} > {end}"));
     }
+
     Ok(match item {
         Value::List(span) => Value::List(span.part(from, to)),
         Value::Str(text) => Value::Str(cut(text, from, to)),

@@ -65,10 +65,12 @@ fn equal(first: &Value<'_>, second: &Value<'_>) -> Result<bool, String> {
     if integers(left, right) {
         return Ok(wide(first) == wide(second));
     }
+
     if left != right {
         let nil = matches!(first, Value::Nil) || matches!(second, Value::Nil);
         return if nil { Ok(false) } else { Err(incompatible(first, second)) };
     }
+
     match (first, second) {
         (Value::Bool(first), Value::Bool(second)) => Ok(first == second),
         (Value::Float(first), Value::Float(second)) => Ok(first == second),
@@ -95,10 +97,12 @@ fn structs(first: &dyn Object, second: &dyn Object, depth: usize) -> Option<bool
     if depth > DEPTH_MAX {
         return Some(false);
     }
+
     let right = fields(second, second.shape())?;
     if first.type_name() != second.type_name() {
         return Some(false);
     }
+
     let left = fields(first, first.shape())?;
     for (left, right) in left.iter().zip(&right) {
         match (left, right) {
@@ -168,6 +172,7 @@ pub(crate) fn lt(first: &Value<'_>, second: &Value<'_>) -> Result<bool, String> 
     if left != right {
         return Err(incompatible(first, second));
     }
+
     match left {
         Kind::Float => Ok(float(first) < float(second)),
         Kind::Text => Ok(first.text() < second.text()),

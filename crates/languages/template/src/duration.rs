@@ -16,6 +16,7 @@ pub(crate) fn round(nanos: i64, step: i64) -> i64 {
     if step <= 0 {
         return nanos;
     }
+
     let rest = (nanos % step).unsigned_abs();
     let down = nanos - nanos % step;
     if rest + rest < step as u64 {

@@ -38,6 +38,7 @@ impl<'r> State<'r, '_> {
         let Some((first, args)) = command.args.split_first() else {
             return self.fail("empty command");
         };
+
         let given = Given { args, last };
         match first {
             Arg::Field(..) | Arg::Chain(..) | Arg::Variable(..) => self.operand(dot, first, given),
@@ -84,12 +85,14 @@ impl<'r> State<'r, '_> {
                 let Some(index) = found else {
                     return self.fail(format_args!("undefined variable: {name}"));
                 };
+
                 self.charge((self.vars.len() - index) / 64)?;
                 // The value is taken out while it is copied, because copying needs `self` to count
                 // the work.
                 let value = std::mem::replace(&mut self.vars[index].value, Value::Nil);
                 let copy = self.copy(&value);
                 self.vars[index].value = value;
+
                 let boxed = self.vars[index].boxed;
                 let value = copy?;
                 if fields.is_empty() {
@@ -97,6 +100,7 @@ impl<'r> State<'r, '_> {
                     self.boxed = boxed;
                     return Ok(value);
                 }
+
                 self.fields(dot, (value, boxed), arg, fields, given)
             }
             Arg::Chain(_, inner, fields) => {
@@ -126,6 +130,7 @@ impl<'r> State<'r, '_> {
             boxed = is_entry(&receiver, ident);
             receiver = next;
         }
+
         let value = self.field(dot, last, arg, given, &receiver, boxed)?;
         self.boxed = is_entry(&receiver, last);
         Ok(value)
@@ -146,6 +151,7 @@ impl<'r> State<'r, '_> {
             let result = extension.call_method(name, &values, built);
             return result.or_else(|why| self.fail(format_args!("error calling {name}: {why}")));
         }
+
         match receiver {
             Value::Nil if boxed => {
                 return self.fail(format_args!("nil pointer evaluating interface {{}}.{name}"));
@@ -156,6 +162,7 @@ impl<'r> State<'r, '_> {
                     self.check_arity(name, 0, 0, &given)?;
                     return Ok(value);
                 }
+
                 if let Some(value) = object.field(name) {
                     if !given.is_empty() {
                         return self
@@ -163,6 +170,7 @@ impl<'r> State<'r, '_> {
                     }
                     return Ok(value);
                 }
+
                 if is_embedded(object.shape(), name) {
                     let kind = receiver.type_name();
                     return self.fail(format_args!("{name} is an unexported field of struct type {kind}"));
@@ -184,6 +192,7 @@ impl<'r> State<'r, '_> {
                 }
             }
         }
+
         let kind = if boxed { "interface {}" } else { receiver.type_name() };
         self.fail(format_args!("can't evaluate field {name} in type {kind}"))
     }
@@ -210,13 +219,16 @@ impl<'r> State<'r, '_> {
                 return self.fail(format_args!("function {name} has 3 return values; should be 1 or 2"));
             }
         }
+
         let mut values = Vec::with_capacity(want);
         for (written, parameter) in given.args.iter().zip(method.parameters) {
             values.push(self.typed_argument(dot, written, *parameter)?);
         }
+
         if let (Some(last), Some(parameter)) = (given.last, method.parameters.last()) {
             values.push(self.validate(last, *parameter, false)?);
         }
+
         match (method.call)(receiver, &values) {
             Some(Value::Time(time)) => Ok(Value::Time(method::in_zone(name, time, self.zone))),
             Some(value) => Ok(value),
@@ -240,6 +252,7 @@ impl<'r> State<'r, '_> {
             return self
                 .fail(format_args!("wrong number of args for {name}: want at least {least} got {got}"));
         }
+
         if most != usize::MAX && count != least {
             return self.fail(format_args!("wrong number of args for {name}: want {least} got {count}"));
         }
@@ -258,6 +271,7 @@ impl<'r> State<'r, '_> {
         if matches!(function, Function::And | Function::Or) {
             return self.and_or(dot, function == Function::Or, given);
         }
+
         let (values, boxed) = self.arguments(dot, function, &given)?;
         let result = match function {
             Function::Call => {
@@ -274,6 +288,7 @@ impl<'r> State<'r, '_> {
             },
             _ => builtin::call(function, &values, self.html, self.limits.output_bytes),
         };
+
         match result {
             Ok(value) => {
                 self.charge_text(value.text().map_or(0, str::len))?;
@@ -281,9 +296,11 @@ impl<'r> State<'r, '_> {
                     // A list stays in memory until the end of the rendering.
                     self.charge(built.len() / 2)?;
                 }
+
                 if let (Some(marker), Some(text)) = (&mut self.marker, value.text()) {
                     marker.called(function, given.args.first(), &values, text);
                 }
+
                 if let (Some(marker), Function::Extended(name), Some((extension, _))) =
                     (&mut self.marker, function, self.extension)
                 {
@@ -319,6 +336,7 @@ impl<'r> State<'r, '_> {
                 boxed = Some(index);
             }
         }
+
         if let Some(last) = &given.last {
             let last = last.clone();
             values.push(match function {
@@ -326,6 +344,7 @@ impl<'r> State<'r, '_> {
                 _ => last,
             });
         }
+
         self.boxed = false;
         Ok((values, boxed))
     }
@@ -337,6 +356,7 @@ impl<'r> State<'r, '_> {
             Some(value) => value,
         };
         let kind = value.type_name();
+
         let name = match (callee, value.text()) {
             (Some(arg), _) => arg.to_string(),
             (None, Some(text)) => text.to_owned(),
@@ -396,6 +416,7 @@ impl<'r> State<'r, '_> {
         let hex = (unsigned.starts_with("0x") || unsigned.starts_with("0X"))
             && text.starts_with('0')
             && !text.contains(['p', 'P']);
+
         let fractional = text.contains(['.', 'e', 'E', 'p', 'P']);
         match (number.float, number.int) {
             (Some(float), _) if fractional && !hex && !text.starts_with('\'') => Ok(Value::Float(float)),
@@ -443,6 +464,7 @@ impl<'r> State<'r, '_> {
                 | (Parameter::Duration, Value::Duration(_))
                 | (Parameter::Time, Value::Time(_))
         );
+
         match value {
             value if fits => Ok(value),
             Value::Nil if boxed => {

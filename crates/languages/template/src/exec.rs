@@ -196,6 +196,7 @@ impl<'r> State<'r, '_> {
         if !action.pipe.decl.is_empty() {
             return Ok(());
         }
+
         self.at = At::Action(action);
         let start = self.out.len();
         self.print(&value)?;
@@ -238,6 +239,7 @@ impl<'r> State<'r, '_> {
                 return flow;
             }
         }
+
         self.list(dot, &branch.otherwise)
     }
 
@@ -255,6 +257,7 @@ impl<'r> State<'r, '_> {
         };
         let value = self.pipeline(dot, &arm.pipe)?;
         let mark = self.vars.len();
+
         let count = match &value {
             Value::Nil => 0,
             Value::List(span) => span.len(),
@@ -272,9 +275,11 @@ impl<'r> State<'r, '_> {
                 return self.fail(format_args!("range can't iterate over {text}"));
             }
         };
+
         if count == 0 {
             return self.list(dot, &branch.otherwise).map(|_| ());
         }
+
         let outer_boxed = self.boxed_dot;
         let boxed = value.holds_anything();
         for index in 0..count {
@@ -296,6 +301,7 @@ impl<'r> State<'r, '_> {
             let element = element.unwrap_or(Value::Nil);
             self.set_loop_variables(&arm.pipe, key, &element, boxed)?;
             self.boxed_dot = boxed;
+
             let flow = self.list(&element, &arm.body)?;
             self.boxed_dot = outer_boxed;
             self.vars.truncate(mark);
@@ -344,15 +350,18 @@ impl<'r> State<'r, '_> {
             let name = gofmt::quote(&call.name);
             return self.fail(format_args!("template {name} not defined"));
         };
+
         let data = match &call.pipe {
             Some(pipe) => self.pipeline(dot, pipe)?,
             None => Value::Nil,
         };
+
         let outer = (
             std::mem::replace(&mut self.tree, tree),
             std::mem::take(&mut self.vars),
             std::mem::take(&mut self.boxed_dot),
         );
+
         (self.source, self.name) = called_file;
         self.vars.push(Var::new("$", data.clone()));
         let result = self.list(&data, &tree.root);
@@ -370,12 +379,14 @@ impl<'r> State<'r, '_> {
         for command in &pipe.cmds {
             value = Some(self.command(dot, command, value)?);
         }
+
         let value = value.unwrap_or(Value::Nil);
         if let (Some(marker), [command]) = (&mut self.marker, &*pipe.cmds)
             && let [Arg::Str { text, .. }] = &*command.args
         {
             marker.produced(Marked::new(Origin::Author, text));
         }
+
         for name in &pipe.decl {
             if pipe.assign {
                 self.set_var(name, value.clone(), false)?;
@@ -383,6 +394,7 @@ impl<'r> State<'r, '_> {
                 self.vars.push(Var::new(name, value.clone()));
             }
         }
+
         // The result of a pipeline is never an interface.
         self.boxed = false;
         Ok(value)

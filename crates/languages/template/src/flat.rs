@@ -84,6 +84,7 @@ impl Flat {
                 },
                 What::Json(end) => put_json(out, data, step.html, end),
             };
+
             if !done || out.len() > out_max {
                 return false;
             }
@@ -96,11 +97,13 @@ fn action_step(action: &Action) -> Option<Step> {
     if !action.pipe.decl.is_empty() {
         return None;
     }
+
     let (command, html) = match &*action.pipe.cmds {
         [command] => (command, false),
         [command, escape] if is_html_text(escape) => (command, true),
         _ => return None,
     };
+
     let what = match &*command.args {
         [Arg::Field(_, idents)] => match &**idents {
             [name] => What::Field(name.as_str().into()),

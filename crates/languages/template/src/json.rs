@@ -30,6 +30,7 @@ fn put(out: &mut String, value: &Value<'_>, depth: usize) -> Result<(), Unsuppor
     if depth > DEPTH_MAX {
         return Err(Unsupported("unsupported value: encountered a cycle".into()));
     }
+
     match value {
         Value::Nil => out.push_str("null"),
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
@@ -120,12 +121,14 @@ fn put_slots(
             }
         };
         let value = object.field(name).unwrap_or(Value::Nil);
+
         if omit_empty && is_empty(&value) {
             continue;
         }
         if !std::mem::take(first) {
             out.push(',');
         }
+
         put_string(out, key);
         out.push(':');
         put(out, &value, depth + 1)?;
@@ -160,10 +163,12 @@ fn put_escaped<S: Sink>(out: &mut S, text: &str, escapes: &Escapes) {
             None if bytes[at..].starts_with(&[0xe2, 0x80, 0xa9]) => ("\\u2029", 3),
             None => continue,
         };
+
         out.put(&text[written..at]);
         out.put(escape);
         written = at + len;
     }
+
     out.put(&text[written..]);
 }
 
@@ -175,11 +180,13 @@ static ESCAPES: Escapes = {
         "\\u0014", "\\u0015", "\\u0016", "\\u0017", "\\u0018", "\\u0019", "\\u001a", "\\u001b", "\\u001c",
         "\\u001d", "\\u001e", "\\u001f",
     ];
+
     let mut index = 0;
     while index < controls.len() {
         table[index] = controls[index];
         index += 1;
     }
+
     table[b'"' as usize] = "\\\"";
     table[b'\\' as usize] = "\\\\";
     table[b'&' as usize] = "\\u0026";

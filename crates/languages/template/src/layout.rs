@@ -122,11 +122,13 @@ fn part_at(rest: &str) -> Option<(Part, usize)> {
     if let Some((text, part)) = PARTS.iter().find(|(text, _)| rest.starts_with(text)) {
         return Some((*part, text.len()));
     }
+
     let short = match rest.get(..3)? {
         "Jan" => Part::MonthShort,
         "Mon" => Part::WeekdayShort,
         _ => return None,
     };
+
     // "Month" is a word, not a weekday and the text "th".
     let word = rest.as_bytes().get(3).is_some_and(u8::is_ascii_lowercase);
     (!word).then_some((short, 3))
@@ -149,6 +151,7 @@ fn put(out: &mut String, time: Time, civil: &Civil, part: Part) {
     let weekday = WEEKDAYS[time.weekday() as usize];
     let hour12 = (civil.hour + 11) % 12 + 1;
     let afternoon = civil.hour >= 12;
+
     // Writing to a String cannot fail.
     let _ = match part {
         Part::Month => out.write_str(month),
@@ -202,6 +205,7 @@ fn put_fraction(out: &mut String, nanos: u32, separator: char, count: usize, kee
     if !keep {
         shown = shown.trim_end_matches('0');
     }
+
     if !shown.is_empty() {
         out.push(separator);
         out.push_str(shown);

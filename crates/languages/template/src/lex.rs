@@ -168,6 +168,7 @@ impl<'s> Lexer<'s> {
             let open = self.pos + offset;
             self.text_before(open);
             self.pos = open + 2;
+
             let trim = if has_left_trim(self.rest()) { 2 } else { 0 };
             if self.rest()[trim..].starts_with("/*") {
                 self.pos += trim;
@@ -181,10 +182,12 @@ impl<'s> Lexer<'s> {
                 while self.inside()? {}
             }
         }
+
         self.pos = self.source.len();
         if self.pos > self.start {
             self.emit(Kind::Text);
         }
+
         self.emit(Kind::Eof);
         Ok(())
     }
@@ -197,6 +200,7 @@ impl<'s> Lexer<'s> {
             text.len()
         };
         self.pos = self.start + kept;
+
         if kept > 0 {
             // Go counts the lines of a text before it emits the token, so the token has the number
             // of its last line.
@@ -205,6 +209,7 @@ impl<'s> Lexer<'s> {
             self.out.push(Token { kind: Kind::Text, pos: self.start, text: token, line: self.line });
             self.start = self.pos;
         }
+
         self.pos = open;
         self.skip();
     }
@@ -214,10 +219,12 @@ impl<'s> Lexer<'s> {
             return Err("unclosed comment".into());
         };
         self.pos += 2 + end + 2;
+
         let trim = has_right_trim(self.rest()) && self.rest()[2..].starts_with("}}");
         if !trim && !self.rest().starts_with("}}") {
             return Err("comment ends before closing delimiter".into());
         }
+
         self.close(trim);
         Ok(())
     }
@@ -236,6 +243,7 @@ impl<'s> Lexer<'s> {
             self.pos += 2;
             self.skip();
         }
+
         self.pos += 2;
         self.emit(Kind::RightDelim);
         if trim {
@@ -262,6 +270,7 @@ impl<'s> Lexer<'s> {
             self.right_delim(trim);
             return Ok(false);
         }
+
         let Some(c) = self.bump() else {
             return Err("unclosed action".into());
         };
@@ -317,6 +326,7 @@ impl<'s> Lexer<'s> {
         while self.peek().is_some_and(is_space) {
             self.bump();
         }
+
         // The last space may belong to a trimming delimiter, as in " -}}".
         let last = &self.source[self.pos - 1..];
         if has_right_trim(last) && last[2..].starts_with("}}") {
@@ -331,9 +341,11 @@ impl<'s> Lexer<'s> {
         while self.peek().is_some_and(is_word) {
             self.bump();
         }
+
         if !self.at_terminator() {
             return Err(format!("bad character {}", describe(self.peek())));
         }
+
         let word = &self.source[self.start..self.pos];
         let kind = match KEYWORDS.iter().find(|(keyword, _)| *keyword == word) {
             Some((_, kind)) => *kind,
@@ -349,12 +361,15 @@ impl<'s> Lexer<'s> {
             self.emit(if kind == Kind::Field { Kind::Dot } else { Kind::Variable });
             return Ok(());
         }
+
         while self.peek().is_some_and(is_word) {
             self.bump();
         }
+
         if !self.at_terminator() {
             return Err(format!("bad character {}", describe(self.peek())));
         }
+
         self.emit(kind);
         Ok(())
     }
@@ -380,6 +395,7 @@ impl<'s> Lexer<'s> {
                 Some(_) => {}
             }
         }
+
         self.emit(kind);
         Ok(())
     }
@@ -408,19 +424,23 @@ impl<'s> Lexer<'s> {
                 digits = "01_";
             }
         }
+
         self.accept_run(digits);
         if self.accept(".") {
             self.accept_run(digits);
         }
+
         let exponent = match digits.len() {
             11 => "eE",
             23 => "pP",
             _ => "",
         };
+
         if self.accept(exponent) {
             self.accept("+-");
             self.accept_run("0123456789_");
         }
+
         self.accept("i");
         if self.peek().is_some_and(is_word) {
             self.bump();

@@ -12,9 +12,11 @@ pub(crate) fn number(text: &str) -> Result<Number, String> {
         number.float = Some(f64::from(code));
         return Ok(number);
     }
+
     if text.ends_with('i') && !is_hex(text) {
         return Err(format!("complex constants are not supported: {}", gofmt::quote(text)));
     }
+
     let magnitude = integer(text.trim_start_matches(['+', '-']));
     let signs = text.len() - text.trim_start_matches(['+', '-']).len();
     let negative = text.starts_with('-');
@@ -22,6 +24,7 @@ pub(crate) fn number(text: &str) -> Result<Number, String> {
         if signs == 0 || magnitude == 0 {
             number.uint = Some(magnitude);
         }
+
         let signed = i128::from(magnitude) * if negative { -1 } else { 1 };
         number.int = i64::try_from(signed).ok();
         number.float = match (number.int, number.uint) {
@@ -30,6 +33,7 @@ pub(crate) fn number(text: &str) -> Result<Number, String> {
             (None, None) => None,
         };
     }
+
     if number.int.is_none() && number.uint.is_none() {
         read_float(&mut number)?;
     }
@@ -49,6 +53,7 @@ fn read_float(number: &mut Number) -> Result<(), String> {
     if !number.text.contains(['.', 'e', 'E', 'p', 'P']) {
         return Err(format!("integer overflow: {}", gofmt::quote(&number.text)));
     }
+
     number.float = Some(value);
     if value.fract() == 0.0 && (-INT_MAX..INT_MAX).contains(&value) {
         number.int = Some(value as i64);
@@ -90,6 +95,7 @@ fn float(text: &str) -> Option<f64> {
     } else {
         decimal_float(unsigned)?
     };
+
     if value.is_infinite() {
         return None;
     }
@@ -112,6 +118,7 @@ fn hex_float(text: &str) -> Option<f64> {
     if misplaced || exponent.starts_with('_') || text.contains("__") {
         return None;
     }
+
     let mantissa = mantissa.replace('_', "");
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((&mantissa, ""));
     let digits = format!("{whole}{fraction}");
@@ -119,9 +126,11 @@ fn hex_float(text: &str) -> Option<f64> {
         // Longer literals exceed the precision of an f64 and are not supported.
         return None;
     }
+
     let value = u64::from_str_radix(&digits, 16).ok()? as f64;
     let exponent: i32 = exponent.replace('_', "").parse().ok()?;
     let power = exponent.checked_sub(4 * fraction.len() as i32)?;
+
     // Two steps, so that neither factor overflows while the product is in range.
     let half = power.clamp(-4000, 4000) / 2;
     Some(value * 2f64.powi(half) * 2f64.powi(power.clamp(-4000, 4000) - half))

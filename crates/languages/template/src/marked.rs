@@ -69,6 +69,7 @@ impl Marked {
             parts.push((*origin, &self.text[range.clone()]));
             end = range.end;
         }
+
         parts.push((Origin::Author, &self.text[end..]));
         parts.retain(|(_, text)| !text.is_empty());
         parts
@@ -90,6 +91,7 @@ impl Marked {
         if self.text == text {
             return Some(self.clone());
         }
+
         let parts = self.parts();
         let mut marked = Marked::default();
         let mut rest = text;
@@ -99,6 +101,7 @@ impl Marked {
                 after_value = true;
                 continue;
             }
+
             let start = match after_value {
                 false => rest.starts_with(part).then_some(0)?,
                 true if index + 1 == parts.len() => rest.strip_suffix(part)?.len(),
@@ -108,6 +111,7 @@ impl Marked {
             marked.push(*origin, part);
             (rest, after_value) = (&rest[start + part.len()..], false);
         }
+
         marked.push(Origin::Value, rest);
         Some(marked)
     }
@@ -179,6 +183,7 @@ impl Marker {
             }
         };
         let origins: Vec<Marked> = arguments.iter().enumerate().map(origin).collect();
+
         if matches!(result, Value::List(_) | Value::Map(_)) {
             origins
                 .into_iter()
@@ -200,6 +205,7 @@ impl Marker {
             pattern.push(if verb.starts_with('%') { Origin::Author } else { Origin::Value }, "%");
             rest = &verb[end..];
         }
+
         pattern.push(Origin::Author, rest);
         let Some(parts) = pattern.transfer(result) else { return };
         let mut marked = Marked::default();

@@ -49,6 +49,7 @@ pub fn format_float_g<S: Sink>(out: &mut S, value: f64) {
     if put_special(out, value) {
         return;
     }
+
     let mut text = Scratch::default();
     let decimal = Decimal::shortest(value, &mut text);
     if (-4..SHORTEST_EXPONENT_MAX).contains(&(decimal.point - 1)) {
@@ -78,6 +79,7 @@ pub fn json_float<S: Sink>(out: &mut S, value: f64) -> bool {
     if !value.is_finite() {
         return false;
     }
+
     let mut text = Scratch::default();
     let decimal = Decimal::shortest(value, &mut text);
     let magnitude = value.abs();
@@ -103,6 +105,7 @@ fn put_short<S: Sink>(out: &mut S, value: f64) -> bool {
     if large || (value == 0.0 && value.is_sign_negative()) {
         return false;
     }
+
     let whole = magnitude as u64;
     if whole as f64 == magnitude {
         if value < 0.0 {
@@ -111,6 +114,7 @@ fn put_short<S: Sink>(out: &mut S, value: f64) -> bool {
         out.put(itoa::Buffer::new().format(whole));
         return true;
     }
+
     for (places, scale) in [(3, 1e3), (6, 1e6)] {
         let scaled = (magnitude * scale).round();
         if scaled < EXACT_INTEGER_MAX && scaled / scale == magnitude {
@@ -135,10 +139,12 @@ fn put_scaled<S: Sink>(out: &mut S, negative: bool, scaled: u64, places: usize) 
         text[start] = b'0' + (rest % 10) as u8;
         rest /= 10;
     }
+
     if negative {
         start -= 1;
         text[start] = b'-';
     }
+
     let end = text.iter().rposition(|byte| *byte != b'0').map_or(text.len(), |last| last + 1);
     out.put(std::str::from_utf8(&text[start..end]).unwrap_or_default());
 }
@@ -210,18 +216,21 @@ impl<'t> Decimal<'t> {
         let (mantissa, exponent) = body.split_at_mut(mark);
         let mut power = 0i32;
         let mut below = false;
+
         for byte in exponent.iter().skip(1) {
             match byte {
                 b'-' => below = true,
                 byte => power = power * 10 + i32::from(byte - b'0'),
             }
         }
+
         let mut digits = mantissa;
         if digits.len() > 1 {
             // Moves the first digit over the point, so that the digits are adjacent.
             digits[1] = digits[0];
             digits = &mut digits[1..];
         }
+
         let len = digits.iter().rposition(|byte| *byte != b'0').map_or(1, |last| last + 1);
         Decimal { negative, digits: &digits[..len], point: 1 + if below { -power } else { power } }
     }
@@ -245,9 +254,11 @@ impl<'t> Decimal<'t> {
         if whole == 0 {
             text.push(b'0');
         }
+
         for index in 0..whole {
             text.push(self.digit(index));
         }
+
         if fraction > 0 {
             text.push(b'.');
             for index in 0..fraction as i32 {
@@ -264,6 +275,7 @@ impl<'t> Decimal<'t> {
         if self.negative {
             text.push(b'-');
         }
+
         text.push(self.digit(0));
         if fraction > 0 {
             text.push(b'.');
@@ -271,13 +283,16 @@ impl<'t> Decimal<'t> {
                 text.push(self.digit(index));
             }
         }
+
         let exponent = if self.digits == b"0" { 0 } else { self.point - 1 };
         text.push(mark);
         text.push(if exponent < 0 { b'-' } else { b'+' });
+
         let magnitude = exponent.unsigned_abs();
         if width > 1 && magnitude < 10 {
             text.push(b'0');
         }
+
         for byte in itoa::Buffer::new().format(magnitude).bytes() {
             text.push(byte);
         }
@@ -295,11 +310,13 @@ impl<'t> Decimal<'t> {
 fn even_of_tie(value: f64, text: &[u8]) -> Option<Scratch> {
     let mark = text.iter().position(|byte| *byte == b'e')?;
     let odd = text[..mark].last().is_some_and(|digit| digit % 2 == 1);
+
     // The mantissa also contains the point and perhaps a sign.
     let count = text[..mark].iter().filter(|byte| byte.is_ascii_digit()).count();
     if !odd || count < 16 {
         return None;
     }
+
     let (mantissa, exponent) = split(value);
     let binary_places = -(exponent + mantissa.trailing_zeros() as i32);
     let power: i32 = std::str::from_utf8(&text[mark + 1..]).ok()?.parse().ok()?;
@@ -309,13 +326,16 @@ fn even_of_tie(value: f64, text: &[u8]) -> Option<Scratch> {
     } else {
         format!("{value:.0}").trim_start_matches('-').trim_end_matches('0').len() == count + 1
     };
+
     if !exact {
         return None;
     }
+
     let longer = format!("{value:.count$e}");
     let (digits, power) = longer.split_once('e')?;
     let mut even = Scratch::default();
     write!(even, "{}e{power}", digits.strip_suffix('5')?).ok()?;
+
     // Below a power of two the floats are closer together, so the smaller text may parse as another
     // float.
     let read: f64 = std::str::from_utf8(&even.bytes[..even.len]).ok()?.parse().ok()?;
@@ -359,6 +379,7 @@ pub(crate) fn append_float(out: &mut String, value: f64, verb: char, precision: 
     if put_special(out, value) {
         return;
     }
+
     match verb {
         'b' => append_binary(out, value),
         'x' | 'X' => append_hex(out, value, precision, verb == 'X'),
@@ -398,10 +419,12 @@ fn append_general(out: &mut String, value: f64, verb: char, precision: Option<us
     let mut text = Vec::new();
     let decimal = Decimal::rounded(value, precision, &mut text);
     let count = decimal.digits.len();
+
     let mut limit = precision as i32;
     if limit > count as i32 && count as i32 >= decimal.point {
         limit = count as i32;
     }
+
     let exponent = decimal.point - 1;
     if exponent < -4 || exponent >= limit {
         let mark = if verb == 'G' { b'E' } else { b'e' };
@@ -434,6 +457,7 @@ fn append_hex(out: &mut String, value: f64, precision: Option<usize>, upper: boo
     if value.is_sign_negative() {
         text.push('-');
     }
+
     let shift = if mantissa == 0 { 0 } else { mantissa.leading_zeros() as i32 - 3 };
     // The leading one is at bit 60, so that fifteen hexadecimal digits follow it.
     let mut bits = mantissa << shift;
@@ -444,12 +468,14 @@ fn append_hex(out: &mut String, value: f64, precision: Option<usize>, upper: boo
         if extra | (bits & 1) > 1 << 59 {
             bits += 1;
         }
+
         bits <<= 60 - digits * 4;
         if bits & (1 << 61) != 0 {
             bits >>= 1;
             power += 1;
         }
     }
+
     let _ = write!(text, "0x{}", bits >> 60);
     let fraction = format!("{:015x}", bits & ((1 << 60) - 1));
     let fraction = match precision {
@@ -459,10 +485,12 @@ fn append_hex(out: &mut String, value: f64, precision: Option<usize>, upper: boo
             format!("{kept}{}", "0".repeat(digits.saturating_sub(15)))
         }
     };
+
     if !fraction.is_empty() {
         text.push('.');
         text.push_str(&fraction);
     }
+
     let sign = if power < 0 { '-' } else { '+' };
     let _ = write!(text, "p{sign}{:02}", power.unsigned_abs());
     out.push_str(&if upper { text.to_uppercase() } else { text });

@@ -28,6 +28,7 @@ pub(crate) fn parse(source: &str, name: &str, functions: Functions) -> Parse<Vec
     };
     let root = parser.main()?;
     parser.add(Tree { name: name.to_owned(), pos: 0, root })?;
+
     let main = parser.trees.iter().position(|tree| tree.name == name).unwrap_or(0);
     parser.trees.swap(0, main);
     Ok(parser.trees)
@@ -143,6 +144,7 @@ impl<'s> Parser<'s> {
         if token.kind != Kind::Error {
             return self.fail(format_args!("unexpected {} in {context}", token.describe()));
         }
+
         let mut extra = String::new();
         if self.action_line != 0 && self.action_line != token.line {
             extra = format!(" in action started at {}:{}", self.name, self.action_line);
@@ -151,6 +153,7 @@ impl<'s> Parser<'s> {
                 extra = extra[" in action".len()..].to_owned();
             }
         }
+
         self.fail(format_args!("{}{extra}", token.text))
     }
 
@@ -190,6 +193,7 @@ impl<'s> Parser<'s> {
                 self.definition()?;
                 continue;
             }
+
             self.next = start;
             match self.text_or_action()? {
                 Item::Node(node) => root.push(node),
@@ -216,6 +220,7 @@ impl<'s> Parser<'s> {
         let (root, end) = self.deeper(Self::item_list)?;
         self.action_line = line;
         self.scope = outer;
+
         if end != End::Close {
             if context == BLOCK {
                 // Go uses a separate parser for the body of a block, so its outer parser has not
@@ -224,6 +229,7 @@ impl<'s> Parser<'s> {
             }
             return self.fail(format_args!("unexpected {} in {context}", end.text()));
         }
+
         self.add(Tree { name, pos, root })
     }
 
@@ -319,18 +325,21 @@ impl<'s> Parser<'s> {
             let line = self.peek_non_space().line;
             let pipe = self.pipeline(control.context(), Kind::RightDelim)?;
             self.scope.ranges += usize::from(control == Control::Range);
+
             let (body, end) = self.item_list()?;
             self.scope.ranges -= usize::from(control == Control::Range);
             let pos = pipe.pos;
             let branch =
                 branch.get_or_insert_with(|| Branch { pos, line, arms: Vec::new(), otherwise: Vec::new() });
             branch.arms.push(Arm { pipe, body });
+
             match end {
                 End::Close => break,
                 End::ElseControl if self.continues(control) => continue,
                 // A keyword that does not continue this branch makes `item_list` fail.
                 End::ElseControl | End::Else => {}
             }
+
             let (otherwise, end) = self.item_list()?;
             branch.otherwise = otherwise;
             if end != End::Close {
@@ -338,6 +347,7 @@ impl<'s> Parser<'s> {
             }
             break;
         }
+
         self.scope.vars.truncate(vars);
         match branch {
             Some(branch) => Ok(branch),
@@ -406,6 +416,7 @@ impl<'s> Parser<'s> {
                 _ => return self.unexpected(&token, context),
             }
         }
+
         self.check_pipeline(&pipe, context)?;
         Ok(pipe)
     }
@@ -416,6 +427,7 @@ impl<'s> Parser<'s> {
         if variable.kind != Kind::Variable {
             return Ok(false);
         }
+
         self.token_non_space();
         let after = self.next;
         let next = self.token_non_space();
@@ -425,6 +437,7 @@ impl<'s> Parser<'s> {
             self.next = after - 1;
             return Ok(false);
         }
+
         let name = variable.text.into_owned();
         pipe.decl.push(name.clone());
         self.scope.vars.push(name);
@@ -432,12 +445,14 @@ impl<'s> Parser<'s> {
             pipe.assign = next.kind == Kind::Assign;
             return Ok(false);
         }
+
         if context == "range" && pipe.decl.len() < 2 {
             return match self.peek_non_space().kind {
                 Kind::Variable | Kind::RightDelim | Kind::RightParen => Ok(true),
                 _ => self.fail("range can only initialize variables"),
             };
         }
+
         self.fail(format_args!("too many declarations in {context}"))
     }
 
@@ -445,6 +460,7 @@ impl<'s> Parser<'s> {
         if pipe.cmds.is_empty() {
             return self.fail(format_args!("missing value for {context}"));
         }
+
         let literal = |command: &Command| {
             let first = command.args.first();
             matches!(
@@ -452,6 +468,7 @@ impl<'s> Parser<'s> {
                 Some(Arg::Bool(..) | Arg::Dot(_) | Arg::Nil(_) | Arg::Number(..) | Arg::Str { .. })
             )
         };
+
         match pipe.cmds.iter().skip(1).position(literal) {
             Some(index) => {
                 let stage = index + 2;
@@ -469,6 +486,7 @@ impl<'s> Parser<'s> {
             if let Some(operand) = self.operand()? {
                 args.push(operand);
             }
+
             let token = self.token();
             match token.kind {
                 Kind::Space => continue,
@@ -478,6 +496,7 @@ impl<'s> Parser<'s> {
             }
             break;
         }
+
         if args.is_empty() {
             return self.fail("empty command");
         }
@@ -489,13 +508,16 @@ impl<'s> Parser<'s> {
             return Ok(None);
         };
         let pos = self.peek().pos;
+
         let mut fields = Vec::new();
         while self.peek().kind == Kind::Field {
             fields.push(field_name(&self.token()));
         }
+
         if fields.is_empty() {
             return Ok(Some(term));
         }
+
         Ok(Some(match term {
             Arg::Field(_, mut idents) => {
                 idents.extend(fields);

@@ -91,6 +91,7 @@ impl Template {
         // Escaping rewrites each definition for the context of its call.
         let library = self.library.take();
         self.trees.extend(library.iter().flat_map(|library| library.trees()).map(|(_, tree)| tree.clone()));
+
         match html::escape(&self.trees, &self.source, &self.name) {
             Ok(trees) => {
                 self.flat = trees.first().and_then(|tree| Flat::compile(&tree.root));
@@ -189,6 +190,7 @@ impl Template {
         let Some(tree) = self.trees.first() else {
             return Ok(());
         };
+
         let start = out.len();
         let extension = if let Value::Object(root) = data { root.extension() } else { None };
         let collections = extension.map(|_| Collections::default());
@@ -212,6 +214,7 @@ impl Template {
             boxed: false,
             vars: Vec::with_capacity(4),
         };
+
         state.run(data).map_err(|error| {
             out.truncate(start);
             *error

@@ -10,6 +10,7 @@ pub(crate) fn join(args: &[Value<'_>]) -> String {
     if !args.iter().any(|arg| matches!(arg, Value::Nil)) {
         return format::print(args);
     }
+
     let shown: Vec<Value<'_>> = args
         .iter()
         .map(|arg| match arg {

@@ -177,10 +177,12 @@ impl Time {
         let civil = self.civil();
         let month = (i64::from(civil.month) - 1).checked_add(months)?;
         let year = civil.year.checked_add(years)?.checked_add(month.div_euclid(12))?;
+
         // Beyond these years, neither Go's nor our day count is meaningful.
         if !(-1_000_000_000..1_000_000_000).contains(&year) {
             return None;
         }
+
         let first = days_from_civil(year, month.rem_euclid(12) as u32 + 1, 1);
         let day = first.checked_add(i64::from(civil.day) - 1)?.checked_add(days)?;
         let seconds = day.checked_mul(DAY)?.checked_add(self.wall_seconds().rem_euclid(DAY))?;
@@ -218,6 +220,7 @@ impl Time {
             crate::layout::format(&mut text, self, crate::layout::STRING);
             return out.put(&text);
         }
+
         let mut text = *b"0000-00-00 00:00:00.000000000";
         let end = civil.put(&mut text);
         out.put(std::str::from_utf8(&text[..end]).unwrap_or_default());
@@ -232,6 +235,7 @@ impl Time {
             crate::layout::format(&mut text, self, "2006-01-02T15:04:05.999999999Z07:00");
             return out.put(&text);
         }
+
         let mut text = *b"0000-00-00T00:00:00.000000000Z";
         let end = civil.put(&mut text);
         text[end] = b'Z';
@@ -249,9 +253,11 @@ impl Civil {
         put_digits(&mut text[11..13], self.hour);
         put_digits(&mut text[14..16], self.minute);
         put_digits(&mut text[17..19], self.second);
+
         if self.nanos == 0 {
             return 19;
         }
+
         put_digits(&mut text[20..29], self.nanos);
         text[..29].iter().rposition(|byte| *byte != b'0').map_or(29, |last| last + 1)
     }

@@ -67,6 +67,7 @@ impl Event<'_> {
         if !self.own_json || !finite {
             return Encoded::FromShape;
         }
+
         let start = out.len();
         out.push('{');
         for (index, slot) in SHAPE.iter().enumerate() {
@@ -74,6 +75,7 @@ impl Event<'_> {
             if index > 0 {
                 out.push(',');
             }
+
             json::put_string(out, name);
             out.push(':');
             if json::encode(out, &self.field(name).unwrap_or(Value::Nil)).is_err() {
@@ -81,6 +83,7 @@ impl Event<'_> {
                 return Encoded::FromShape;
             }
         }
+
         out.push('}');
         Encoded::Written
     }

@@ -26,9 +26,11 @@ fn cases(text: &str) -> Vec<Case> {
             inside = line == "```cases";
             continue;
         }
+
         if !inside {
             continue;
         }
+
         let (word, literal) = line.split_once(' ').expect("a word and a literal");
         let literal = unquote(literal);
         match open.take() {
@@ -50,6 +52,7 @@ fn unquote(literal: &str) -> String {
         let digits: String = chars.by_ref().take(len).collect();
         u32::from_str_radix(&digits, 16).expect("hexadecimal digits")
     };
+
     while let Some(c) = chars.next() {
         let c = if c != '\\' {
             c
@@ -73,6 +76,7 @@ fn unquote(literal: &str) -> String {
         };
         bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
     }
+
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
@@ -90,6 +94,7 @@ fn run(case: &Case, data: &dyn Object) -> (&'static str, String) {
         "html" => Template::html(&case.source, "details"),
         mode => panic!("unknown mode {mode}"),
     };
+
     let template = match parsed {
         Ok(template) => template,
         Err(error) => return ("parse", error.to_string()),
@@ -109,6 +114,7 @@ fn check(file: &str) {
     let data = fixture::Test::new();
     let all = cases(&text);
     assert!(all.len() > 50, "only {} cases found in {path}", all.len());
+
     let mut wrong = String::new();
     let mut count = 0;
     for case in &all {
@@ -122,6 +128,7 @@ fn check(file: &str) {
             );
         }
     }
+
     assert!(wrong.is_empty(), "{count} of {} cases differ:\n{wrong}", all.len());
 }
 

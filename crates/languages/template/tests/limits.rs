@@ -53,8 +53,10 @@ fn deep_nesting_is_an_error() {
             let error = Template::text(&source, "message").expect_err("too deep");
             assert!(error.to_string().starts_with("template: message:1: "), "{error}");
         }
+
         let source = format!("{{{{{}1{}}}}}", "(".repeat(5000), ")".repeat(5000));
         assert!(Template::text(&source, "message").is_err());
+
         // The maximum depth must work too.
         let source = format!("{}x{}", "{{if true}}".repeat(45), "{{end}}".repeat(45));
         assert_eq!(render(&text(&source)).expect("rendered"), "x");
@@ -69,6 +71,7 @@ fn long_chains_are_not_deep() {
         let source = format!("{{{{if eq .Name \"x\"}}}}x{arms}{{{{else}}}}last{{{{end}}}}");
         assert_eq!(render(&text(&source)).expect("rendered"), "last");
         assert_eq!(render(&Template::html(&source, "details").expect("parsed")).expect("rendered"), "last");
+
         // A chain of templates is deep even if no single one is.
         let chain: String = (0..3000)
             .map(|n| format!("{{{{define \"{n}\"}}}}{{{{template \"{}\" .}}}}{{{{end}}}}", n + 1))
@@ -92,9 +95,11 @@ fn output_is_bounded() {
         assert!(matches!(&error, Error::Limit { .. }), "{error}");
         assert!(error.to_string().contains("1000 bytes"), "{error}");
     }
+
     // The fast path has the same limit and the same error.
     let flat = text(&format!("{}{{{{.Name}}}}", "x".repeat(1000))).with_limits(limits);
     assert!(matches!(render(&flat), Err(Error::Limit { .. })));
+
     let fits = text(&"x".repeat(1000)).with_limits(limits);
     assert_eq!(render(&fits).expect("rendered").len(), 1000);
 }
@@ -103,15 +108,19 @@ fn output_is_bounded() {
 fn work_is_bounded() {
     let error = render(&text("{{range 1000000000}}{{end}}")).expect_err("too long");
     assert!(error.to_string().contains("1000000 steps"), "{error}");
+
     let nested = "{{range 100000}}{{range 100000}}{{range 100000}}{{end}}{{end}}{{end}}";
     assert!(matches!(render(&text(nested)), Err(Error::Limit { .. })));
+
     // Reading a large variable copies it, which counts as work.
     let copies = "{{$x := printf \"%1000000d\" 1}}{{range 900000}}{{len $x}}{{end}}";
     assert!(matches!(render(&text(copies)), Err(Error::Limit { .. })));
+
     // The error text of an html template grows with each loop that it passes through.
     let loops = format!("<p \"{}", "{{range .List}}{{break}}{{end}}".repeat(30_000));
     let error = Template::html(&loops, "details").expect("parsed").check().expect_err("wrong");
     assert!(error.to_string().len() < 100_000);
+
     // The work of checking nested loops doubles with every level, so it is bounded too.
     let source = format!("{}x{}", "{{range .List}}".repeat(40), "{{end}}".repeat(40));
     let error = Template::html(&source, "details").expect("parsed").check().expect_err("too long");
@@ -124,6 +133,7 @@ fn printing_is_bounded() {
     // Each of these would make gigabytes if the limit were only checked afterwards.
     let wide = format!("{{{{printf \"{}\" 1}}}}", "%1000000[1]d".repeat(4000));
     let words = format!("{{{{printf \"{}\" .Name}}}}", "%-1000000[1]s".repeat(4000));
+
     let rows = "{{printf \"%1000000v\" .Long}}".to_owned();
     for source in [&wide, &words, &rows] {
         let template = text(source).with_limits(limits);
@@ -164,20 +174,25 @@ fn where_we_differ_from_go() {
         let error = Template::text(source, "message").expect_err(source).to_string();
         assert!(error.contains("complex constants are not supported"), "{error}");
     }
+
     // Text is always UTF-8, so half a character becomes U+FFFD.
     assert_eq!(render(&text(r#"{{slice "é" 0 1}}{{"\xff"}}"#)).expect("rendered"), "\u{fffd}\u{fffd}");
+
     // Go forgets in which context a template ends after its first call, and would escape this for
     // text.
     let twice = "{{define \"a\"}}<a href=\"{{end}}{{template \"a\"}}x\">{{template \"a\"}}{{.Fields.url}}\">";
     let twice = Template::html(twice, "details").expect("parsed");
     let expected = "<a href=\"x\"><a href=\"http://a%20b/?x=1&amp;y=%c3%a9#f\">";
     assert_eq!(render(&twice).expect("rendered"), expected);
+
     // Go counts the braces of both branches together.
     let braces = "<script>`${ {{if .Name}}{ {{else}}{ {{end}} } } {{.Name}}`</script>";
     let braces = Template::html(braces, "details").expect("parsed");
     assert_eq!(render(&braces).expect("rendered"), "<script>`${ {  } } cpu`</script>");
+
     // Template values have no addresses.
     assert_eq!(render(&text("{{printf \"%p\" .Tags.host}}")).expect("rendered"), "%!p(string=serverA)");
+
     // The local zone is UTC.
     assert_eq!(render(&text("{{.Time.Local.Equal .Time}}")).expect("rendered"), "true");
 }

@@ -44,6 +44,7 @@ fn binary(op: BinaryOp, left: &Expr, right: &Expr, host: &mut dyn Host) -> Resul
         (BinaryOp::And, Value::Bool(false)) | (BinaryOp::Or, Value::Bool(true)) => return Ok(left),
         _ => {}
     }
+
     let right = eval(right, host)?;
     match apply(op, &left, &right) {
         Some(result) => result,

@@ -111,6 +111,7 @@ impl Diagnostic {
             Kind::Eval => format!("line {} char {}: {}", place.line, place.char, self.message),
             Kind::Plain => self.message.clone(),
         };
+
         if let Some(help) = &self.help {
             text.push_str("; ");
             text.push_str(help);

@@ -30,9 +30,11 @@ pub fn parse_influx(text: &str) -> Result<i64, Error> {
         Some(rest) => (true, rest),
         None => (false, text),
     };
+
     if rest.is_empty() {
         return Err(Error::Invalid);
     }
+
     let mut total: i64 = 0;
     while !rest.is_empty() {
         let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
@@ -44,6 +46,7 @@ pub fn parse_influx(text: &str) -> Result<i64, Error> {
             .ok_or_else(|| Error::Overflow(rest[..digits + unit].to_owned()))?;
         rest = &rest[digits + unit..];
     }
+
     Ok(if negative { -total } else { total })
 }
 
@@ -60,6 +63,7 @@ fn unit(text: &str) -> Option<(i64, usize)> {
         ("d", DAY),
         ("w", WEEK),
     ];
+
     UNITS.iter().find(|(name, _)| text.starts_with(name)).map(|(name, ns)| (*ns, name.len()))
 }
 
@@ -75,9 +79,11 @@ pub fn format_influx(nanoseconds: i64) -> String {
         ("ms", MILLISECOND),
         ("u", MICROSECOND),
     ];
+
     if nanoseconds == 0 {
         return "0s".to_owned();
     }
+
     let exact = UNITS.iter().find(|(_, unit)| nanoseconds % unit == 0);
     let (name, unit) = exact.copied().unwrap_or(("ns", 1));
     format!("{}{name}", nanoseconds / unit)
@@ -114,6 +120,7 @@ mod tests {
         ] {
             assert_eq!(parse_influx(text), expected, "{text}");
         }
+
         let text = parse_influx("300000d").unwrap_err().to_string();
         assert_eq!(text, "overflowed duration 300000d: choose a smaller duration or INF");
     }

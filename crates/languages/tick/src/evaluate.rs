@@ -61,10 +61,12 @@ pub fn evaluate(
             scope.set(name, Value::Object(root));
         }
     }
+
     let vars = BTreeMap::new();
     let placeholders = BTreeSet::new();
     let mut evaluator =
         Evaluator { host, scope, supplied, mode, vars, placeholders, measures: Measures::default() };
+
     for statement in &program.statements {
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
@@ -81,6 +83,7 @@ pub fn evaluate(
             }
         }
     }
+
     Ok(Evaluated { vars: evaluator.vars, dbrps: dbrps(program) })
 }
 
@@ -135,6 +138,7 @@ impl Evaluator<'_> {
         let resolved = resolve(expr, &mut self.scope, &*self.host)?;
         let resolved = Arc::new(resolved);
         self.admit(&resolved)?;
+
         let result = constant::check(&resolved).and_then(|_| constant::eval(&resolved, &mut *self.host));
         let value = result.map_err(|error| {
             let diagnostic = Diagnostic::plain(codes::BINARY, op_span, error);

@@ -23,6 +23,7 @@ pub fn format(program: &Program) -> String {
         out.statement(statement, guard);
         out.out.push('\n');
     }
+
     if let Some(trailing) = &program.trailing {
         if !program.statements.is_empty() {
             out.out.push('\n');
@@ -123,6 +124,7 @@ impl Formatter {
         if !at.new_line {
             self.out.push('\n');
         }
+
         for line in &comment.lines {
             if line != GAP {
                 self.indent(at);
@@ -141,6 +143,7 @@ impl Formatter {
         if let Some(comment) = &statement.comment {
             self.comment(comment, at);
         }
+
         match &statement.kind {
             StatementKind::Declaration { name, value } => {
                 self.out.push_str("var ");
@@ -174,13 +177,16 @@ impl Formatter {
             // The comment of a chain belongs before its last link, not before the whole chain.
             return self.link(receiver, expr.comment.as_ref(), *link, member, at);
         }
+
         if let Some(comment) = &expr.comment {
             self.comment(comment, at);
             at.new_line = true;
         }
+
         if at.new_line {
             self.indent(at);
         }
+
         match &expr.kind {
             ExprKind::Binary { op, left, right, parens, .. } => {
                 // An empty regular expression at the start of a line would be a comment.
@@ -189,11 +195,13 @@ impl Formatter {
                 if *parens {
                     self.out.push('(');
                 }
+
                 self.expr(left, inner);
                 self.out.push(' ');
                 self.out.push_str(op.symbol());
                 self.out.push(if broken { '\n' } else { ' ' });
                 self.expr(right, At { new_line: broken, ..inner });
+
                 if *parens {
                     self.out.push(')');
                 }
@@ -234,9 +242,11 @@ impl Formatter {
             Link::Dynamic => ('@', 1),
         };
         let at = At { new_line: true, ..at.deeper(steps) };
+
         if let Some(comment) = comment {
             self.comment(comment, at);
         }
+
         self.indent(at);
         self.out.push(symbol);
         self.expr(member, at.inline());
@@ -255,6 +265,7 @@ impl Formatter {
             }
             self.expr(arg, inner);
         }
+
         match &call.trailing {
             Some(trailing) => {
                 self.comment(trailing, inner.inline());

@@ -34,6 +34,7 @@ pub(crate) fn lex(source: &str) -> Lexed {
             State::Keyword => lexer.after_keyword(),
         };
     }
+
     Lexed { tokens: lexer.tokens, error: lexer.error }
 }
 
@@ -107,6 +108,7 @@ impl Lexer<'_> {
             self.emit(TokenKind::Eof, State::Operand);
             return None;
         };
+
         match char {
             '"' => return self.reference(),
             '\'' => return self.string(),
@@ -119,6 +121,7 @@ impl Lexer<'_> {
             _ if is_letter(char) => return self.word(),
             _ => {}
         }
+
         self.next();
         let (kind, then) = match char {
             '-' => (TokenKind::Op(BinaryOp::Sub), State::Operand),
@@ -143,10 +146,12 @@ impl Lexer<'_> {
         if rest.starts_with("//") {
             return self.comment(State::Operator);
         }
+
         let Some((text, kind)) = OPERATORS.iter().find(|(text, _)| rest.starts_with(text)) else {
             return Some(State::Operand);
         };
         self.pos += text.len();
+
         let then = self.emit(*kind, State::Operand);
         if matches!(*text, "=~" | "!~" | "=") && self.empty_regex() {
             self.skip_space();
@@ -176,6 +181,7 @@ impl Lexer<'_> {
         let Some(rest) = line.trim_start().strip_prefix("//") else {
             return false;
         };
+
         let rest = rest.trim_start();
         let is_word = |char| is_letter(char) || is_digit(char) || char == '_';
         let word = rest.split(|char| !is_word(char)).next().unwrap_or_default();
@@ -196,6 +202,7 @@ impl Lexer<'_> {
             "lambda" if self.accept(':') => TokenKind::Lambda,
             _ => TokenKind::Ident,
         };
+
         let then = match kind {
             TokenKind::Op(_) | TokenKind::Lambda => State::Keyword,
             _ => State::Operator,
@@ -226,6 +233,7 @@ impl Lexer<'_> {
                 }
             }
         }
+
         self.emit(TokenKind::Number, State::Operator)
     }
 
@@ -240,6 +248,7 @@ impl Lexer<'_> {
                 _ => {}
             }
         }
+
         self.fail("unterminated field reference")
     }
 
@@ -253,6 +262,7 @@ impl Lexer<'_> {
         } else {
             1
         };
+
         // Counts down over adjacent quotes. A backslash escapes only if one quote is missing. As in
         // Kapacitor, this also applies to the last quote of a triple-quoted string.
         let mut missing = quotes;
@@ -270,6 +280,7 @@ impl Lexer<'_> {
                 _ => missing = quotes,
             }
         }
+
         self.fail("unterminated string")
     }
 
@@ -284,6 +295,7 @@ impl Lexer<'_> {
                 _ => {}
             }
         }
+
         self.fail("unterminated regex")
     }
 

@@ -17,6 +17,7 @@ pub(crate) fn number(text: &str, span: Span) -> Result<ExprKind, Diagnostic> {
         let value = i64::from_str_radix(text, if octal { 8 } else { 10 });
         value.ok().map(|value| ExprKind::Int { value, octal })
     };
+
     kind.ok_or_else(|| {
         let message = format!("illegal number syntax: {}", quote(text));
         Diagnostic::parse(codes::NUMBER, span, message)

@@ -84,6 +84,7 @@ impl<'a> Parser<'a> {
             return Err(Diagnostic::parse(codes::TOO_LONG, Span::default(), message)
                 .with_help("split it into several tasks"));
         }
+
         let lexed = lex(source);
         let actions = source.matches("{{").count();
         if lexed.tokens.len() + actions * ACTION_TOKENS > MAX_TOKENS {
@@ -93,6 +94,7 @@ impl<'a> Parser<'a> {
             return Err(Diagnostic::parse(codes::TOO_LONG, Span::default(), message)
                 .with_help("split it into several tasks, or have |sideload() read long lists from files"));
         }
+
         let mut tokens = Vec::with_capacity(lexed.tokens.len());
         let mut comments = Vec::with_capacity(lexed.tokens.len());
         let mut pending = None;
@@ -105,6 +107,7 @@ impl<'a> Parser<'a> {
                 comments.push(pending.take());
             }
         }
+
         Ok(Parser { source, tokens, comments, error: lexed.error, pos: 0, nesting: 0, pattern_room })
     }
 
@@ -126,6 +129,7 @@ impl<'a> Parser<'a> {
         let mut comment = self.take_comment();
         let name = self.identifier()?;
         comment::append(&mut comment, self.take_comment());
+
         let kind = if self.peek() == TokenKind::Assign {
             self.next();
             comment::append(&mut comment, self.take_comment());
@@ -152,6 +156,7 @@ impl<'a> Parser<'a> {
             comment::append(&mut comment, self.take_comment());
             *part = literal::reference(text(self.source, token.span));
         }
+
         let [db, rp] = parts;
         let kind = StatementKind::Dbrp { db, rp };
         Ok(Statement { comment, span: start.to(self.last_span()), kind })
@@ -239,12 +244,14 @@ impl<'a> Parser<'a> {
         let expected = expected.iter().map(|kind| kind.name()).collect();
         let kind = Kind::Parse { expected };
         let help = self.hint(token).map(str::to_owned).or_else(|| self.missing_quote(token));
+
         let mut span = token.span;
         if token.kind == TokenKind::Error {
             // A text without an end goes on to the end of the script.
             let line = text(self.source, span).split('\n').next().unwrap_or_default();
             span.end = span.start + line.len() as u32;
         }
+
         Diagnostic { code: codes::UNEXPECTED, span, message, help, kind }
     }
 
@@ -256,9 +263,11 @@ impl<'a> Parser<'a> {
             token.kind,
             TokenKind::Ident | TokenKind::Number | TokenKind::Duration | TokenKind::Error
         );
+
         if !is_quoted || !is_content || before.span.end != token.span.start {
             return None;
         }
+
         let quote = text(self.source, before.span).chars().next()?;
         let line = position(self.source, before.span.start as usize).line;
         Some(format!("a closing {quote} is missing, most likely on line {line}"))

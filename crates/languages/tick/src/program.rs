@@ -93,6 +93,7 @@ pub fn task_type(program: &Program) -> Result<TaskType, Diagnostic> {
             _ => found = Some(task_type),
         }
     }
+
     found.ok_or_else(|| invalid(Span::default(), "start a chain with stream or with batch"))
 }
 
@@ -107,9 +108,11 @@ fn source(statement: &StatementKind) -> Option<(TaskType, Span)> {
         StatementKind::Expression(expr) if matches!(expr.kind, ExprKind::Chain { .. }) => expr,
         _ => return None,
     };
+
     while let ExprKind::Chain { receiver, .. } = &head.kind {
         head = receiver;
     }
+
     match &head.kind {
         ExprKind::Ident(name) if name == "stream" => Some((TaskType::Stream, head.span)),
         ExprKind::Ident(name) if name == "batch" => Some((TaskType::Batch, head.span)),

@@ -54,6 +54,7 @@ pub fn sharing<T>(work: impl FnOnce() -> T) -> T {
             }
         }
     }
+
     let is_outermost = SHARED.with_borrow_mut(|shared| {
         let is_outermost = shared.is_none();
         shared.get_or_insert_default();

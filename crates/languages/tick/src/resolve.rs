@@ -91,6 +91,7 @@ impl Measures {
             total.size = total.size.saturating_add(part.size);
             total.height = total.height.max(part.height);
         };
+
         match &expr.kind {
             ExprKind::Unary { operand, .. } => add(self.tree(operand)),
             ExprKind::Binary { left, right, .. } => {
@@ -109,6 +110,7 @@ impl Measures {
             ExprKind::Lambda(body) => add(self.lambda(body)),
             _ => {}
         }
+
         total.height += 1;
         total
     }

@@ -46,6 +46,7 @@ impl Scope {
             None => return Err(self.undefined(name, span)),
         };
         self.spend(bytes, span)?;
+
         match self.names.get(name) {
             Some(Some(value)) => Ok(value.clone()),
             _ => Err(self.undefined(name, span)),

@@ -20,16 +20,19 @@ pub fn position(source: &str, offset: usize) -> Position {
 /// quotes them.
 pub(crate) fn context(source: &str, offset: usize) -> String {
     const REACH: usize = 10;
+
     let bytes = source.as_bytes();
     let offset = offset.min(bytes.len());
     let mut start = offset.saturating_sub(REACH);
     let mut stop = (offset + REACH).min(bytes.len());
+
     if let Some(newline) = bytes[start..offset].iter().rposition(|&byte| byte == b'\n') {
         start += newline + 1;
     }
     if let Some(newline) = bytes[offset..stop].iter().position(|&byte| byte == b'\n') {
         stop = offset + newline;
     }
+
     // The cut may split a character, whose bytes then become U+FFFD, as in Kapacitor's JSON.
     String::from_utf8_lossy(&bytes[start..stop]).into_owned()
 }

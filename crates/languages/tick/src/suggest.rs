@@ -9,13 +9,16 @@ pub fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str
         3..=7 => 2,
         _ => 3,
     };
+
     let mut best = None;
     for candidate in candidates {
         if candidate == name {
             continue;
         }
+
         let chars: Vec<char> = candidate.chars().take(MAX_CHARS).flat_map(char::to_lowercase).collect();
         let distance = distance(&wanted, &chars);
+
         // A name that shares nothing with the candidate is not a typing mistake, however short both
         // are.
         let near = distance <= allowed && distance < wanted.len().max(chars.len());
@@ -23,6 +26,7 @@ pub fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str
             best = Some((distance, candidate));
         }
     }
+
     best.map(|(_, candidate)| candidate)
 }
 
@@ -36,6 +40,7 @@ fn distance(left: &[char], right: &[char]) -> usize {
     for (column, cell) in rows.iter_mut().take(width).enumerate() {
         *cell = column;
     }
+
     for i in 1..=left.len() {
         rows[i * width] = i;
         for j in 1..=right.len() {
@@ -49,6 +54,7 @@ fn distance(left: &[char], right: &[char]) -> usize {
             rows[i * width + j] = least;
         }
     }
+
     rows[width * left.len() + right.len()]
 }
 

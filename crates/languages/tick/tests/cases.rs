@@ -37,6 +37,7 @@ fn parts(text: &str) -> Vec<Part> {
             (None, None) => parts.push(Part::Prose(line.to_owned())),
         }
     }
+
     assert!(open.is_none(), "a fence is not closed");
     parts
 }
@@ -69,6 +70,7 @@ impl Case {
             }
             lines.push('\n');
         }
+
         for (db, rp) in &evaluated.dbrps {
             lines.push_str(&format!("dbrp {db}.{rp}\n"));
         }
@@ -135,6 +137,7 @@ fn run(path: &Path) -> usize {
             Part::Block(block) => block,
         };
         let mut shown = block.text.clone();
+
         match block.language.as_str() {
             "tick" | "tick template" | "lambda" => {
                 case.is_lambda = block.language == "lambda";
@@ -151,8 +154,10 @@ fn run(path: &Path) -> usize {
                 checked += 1;
             }
         }
+
         rewritten.push_str(&format!("```{}\n{shown}```\n", block.language));
     }
+
     if update {
         fs::write(path, rewritten).expect("case file is writable");
     }

@@ -24,6 +24,7 @@ fn deep_nesting_is_refused() {
     ] {
         assert_eq!(refused(&source), tick::codes::TOO_DEEP);
     }
+
     let deepest = MAX_NESTING - 1;
     let source = format!("var x = {}1{}", "(".repeat(deepest), ")".repeat(deepest));
     assert!(parse(&source).is_ok());
@@ -34,13 +35,16 @@ fn long_rows_are_refused() {
     for source in ["a".to_owned() + &".b".repeat(40_000), "1".to_owned() + &"+1".repeat(40_000)] {
         assert_eq!(refused(&source), tick::codes::TOO_DEEP);
     }
+
     let operators = MAX_HEIGHT - 2;
     let source = format!("var x = 1{}\nstream{}", " + 1".repeat(operators), "|from()".repeat(10));
     let program = parse(&source).expect("the row is just short enough");
     let again = parse(&format(&program)).expect("its layout parses");
     assert_eq!(format(&program), format(&again));
+
     let result = evaluate(&program, &mut Recorder::default(), &BTreeMap::new(), Mode::Task);
     let value = result.err().map(|error| error.message);
+
     // `stream` has no second `from`, but the previous variable was evaluated.
     assert!(value.is_some_and(|message| message.contains("from")));
     assert!(parse_lambda(&format!("1{}", " + 1".repeat(operators))).is_ok());
@@ -75,10 +79,12 @@ fn long_scripts_are_refused() {
     let source = " ".repeat(MAX_SCRIPT_BYTES + 1);
     assert_eq!(refused(&source), tick::codes::TOO_LONG);
     assert!(parse(&source[1..]).is_ok());
+
     let list = |items| format!("var x = [{}*]", "*,".repeat(items));
     // `var`, the name, the sign and the two brackets count, too.
     assert_eq!(refused(&list(MAX_TOKENS / 2)), tick::codes::TOO_LONG);
     assert!(parse(&list(MAX_TOKENS / 2 - 4)).is_ok());
+
     let template = |actions| format!("var x = '{}'", "{{.ID}}".repeat(actions));
     assert_eq!(refused(&template(MAX_TOKENS / 4)), tick::codes::TOO_LONG);
     assert!(parse(&template(MAX_TOKENS / 4 - 2)).is_ok());
@@ -98,6 +104,7 @@ fn values_that_double_are_refused() {
     assert_eq!(doubling("'text'", "@ + @"), tick::codes::TOO_LARGE);
     assert_eq!(doubling("'{{.ID}}'", "@ + @"), tick::codes::TOO_LARGE);
     assert_eq!(doubling("lambda: \"x\"", "lambda: @ + @"), tick::codes::TOO_LARGE);
+
     let many =
         "var a = lambda: ".to_owned() + &"1 + ".repeat(900) + "1\n" + &"lambda: a + a + a\n".repeat(2000);
     let program = parse(&many).expect("it is valid");

@@ -237,6 +237,7 @@ fn digest(source: &str) {
     if let Err(error) = parse_lambda(source) {
         assert!(error.one_line(source).starts_with("parser: "));
     }
+
     match parse(source) {
         Ok(program) => {
             let _ = format(&program);

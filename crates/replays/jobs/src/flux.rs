@@ -161,6 +161,7 @@ impl Jobs {
         let script = change.flux.unwrap_or_else(|| task.flux.clone());
         let script = change.options.apply(&script).map_err(FluxError::Invalid)?;
         let now = wall();
+
         let changed = FluxTask {
             description: change.description.unwrap_or_else(|| task.description.clone()),
             active: change.active.unwrap_or(task.active),
@@ -206,6 +207,7 @@ impl Jobs {
         (run.status, run.finished) = (FluxStatus::Canceled, Some(now));
         run.log.push(FluxLog { time: now, message: "Run canceled".to_owned() });
         self.engine.propose(Command::PutFluxRun { task: id, run: run.clone(), before }).await?;
+
         let host = self.engine.host.clone();
         self.engine.host.spawn(async move { history::record(&host, id, &run).await });
         Ok(())
@@ -235,6 +237,7 @@ impl Jobs {
                 && filter.after_time.is_none_or(|after| run.scheduled_for > after)
                 && filter.before_time.is_none_or(|before| run.scheduled_for < before)
         };
+
         let mut found: BTreeMap<u64, FluxRun> =
             runs.runs.values().filter(|run| wanted(run)).map(|run| (run.id, run.clone())).collect();
         let mut missing = None;
@@ -251,6 +254,7 @@ impl Jobs {
                 Err(why) => missing = Some(why.into()),
             }
         }
+
         let mut found: Vec<FluxRun> = found.into_values().collect();
         found.sort_by_key(|run| Reverse((run.scheduled_for, run.id)));
         found.truncate(filter.limit);

@@ -47,11 +47,13 @@ impl Jobs {
         host.spawn(taps::forward(host.clone(), jobs.weak.clone()));
         host.spawn_on(&engine.runtime, flux::runner::run(host.clone(), engine.membership.clone()));
         tokio::spawn(lost::end_lost_jobs(jobs.weak.clone()));
+
         let mut stopping = host.stopping.subscribe();
         tokio::spawn(async move {
             drop(stopping.wait_for(|stopping| *stopping).await);
             local.stop();
         });
+
         if engine.membership.ready(Duration::ZERO).await.is_ok() {
             jobs.find_recordings().await;
         } else {

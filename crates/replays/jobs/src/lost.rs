@@ -36,8 +36,10 @@ impl Jobs {
         if lost.is_empty() {
             return Ok(());
         }
+
         // The first call ends the jobs of the previous process.
         self.recordings_folder().await?;
+
         // A job may have just finished normally without this member having applied that yet.
         self.catch_up().await?;
         for lost in self.lost_jobs().intersection(&lost).cloned() {
@@ -62,6 +64,7 @@ impl Jobs {
             .recordings()
             .filter(|job| is_lost(job.member, job.status, local.recordings.get(&job.id).is_some()))
             .map(|job| Lost::Recording(job.id.clone()));
+
         let replays = catalog
             .replays()
             .filter(|job| is_lost(job.member, job.status, local.replays.get(&job.id).is_some()))
@@ -85,6 +88,7 @@ mod tests {
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("it opens");
         let jobs = Jobs::start(&engine).await;
         jobs.recordings_folder().await.expect("a folder");
+
         // Simulates jobs that were committed although their proposer saw an unknown outcome.
         let member = engine.host.replicated.me;
         let status = JobStatus::Running;
@@ -99,6 +103,7 @@ mod tests {
             reads: Vec::new(),
         };
         let other = Recording { id: "other".into(), member: member + 1, ..recording.clone() };
+
         let replay = Replay {
             id: "p".into(),
             task: "t".into(),
@@ -112,14 +117,17 @@ mod tests {
             error: String::new(),
             outcome: Arc::default(),
         };
+
         let _made = jobs.local.recordings.begin("made", "recordings").expect("a job");
         let made = Recording { id: "made".into(), ..recording.clone() };
         for recording in [recording, other, made] {
             engine.propose(Command::BeginRecording { recording }).await.expect("it is taken");
         }
+
         engine.propose(Command::BeginReplay { replay }).await.expect("it is taken");
         let has_ended = || engine.catalog().replay("p").is_some_and(|replay| replay.status != status);
         test_support::until("the replay to end", has_ended).await;
+
         let ends: Vec<_> = engine.catalog().recordings().map(|job| (job.status, job.error.clone())).collect();
         let running = (status, String::new());
         assert_eq!(ends, [running.clone(), running, (JobStatus::Failed, REASON.to_owned())]);

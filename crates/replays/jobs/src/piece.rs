@@ -82,6 +82,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
         Ok((selector.clone(), task))
     });
     let received = received.collect::<Result<_, Failure>>()?;
+
     let led = host.replica(*shard).and_then(|replica| {
         // Read first, so that no entry before it is newer than the directory.
         let end = replica.feed.committed() + 1;
@@ -94,15 +95,18 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
         })?;
         Some((series, end))
     });
+
     let ((directory, numbered_since, taken), end) =
         led.ok_or_else(|| transient!("this member does not lead the shard"))?;
     let place = (*shard, host.options.shards);
+
     // The series of earlier entries have been freed.
     let since = numbered_since.max(*since);
     let mut reading = Reading { received, place, since, directory, taken, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
     let mut decoder = Decoder::new();
     let mut read = 0;
+
     for record in host.recovery.log.read_purged(group(*shard), cursor.index..cursor.end) {
         let record = match record {
             Ok(record) => record,
@@ -110,9 +114,11 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
             Err(store::Error::Purged { .. }) => return Ok(reading.piece(Some(cursor))),
             Err(error) => return Err(Failure::transient(error)),
         };
+
         if record.index != cursor.index {
             cursor = Cursor { index: record.index, ordinal: 0, chain: None, ..cursor };
         }
+
         read += record.bytes.len();
         let mut chain = cursor.chain;
         if let Some(entry) = reading.decode(record, &mut chain, &mut decoder)
@@ -120,6 +126,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
         {
             return Ok(reading.piece(Some(Cursor { ordinal, ..cursor })));
         }
+
         cursor = Cursor { index: cursor.index + 1, ordinal: 0, chain, ..cursor };
         if read >= READ_BYTES_MAX {
             return Ok(reading.piece(Some(cursor)));
@@ -157,16 +164,20 @@ impl Reading {
         if proposal.kind != kind::POINTS {
             return None;
         }
+
         let link = Header::read(&proposal.bytes)?.chain;
         let follows = match chain {
             Some(chain) => chain.take(link),
             None => chain.replace(link).is_none(),
         };
+
         if !follows || clock_of(&proposal) < self.since {
             return None;
         }
+
         let known = self.directory.lock().len();
         let mut entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).ok()?;
+
         // A retry that was merged with other writes is in the log again.
         let mut names = BTreeSet::new();
         for write in std::mem::take(&mut entry.named) {
@@ -188,9 +199,11 @@ impl Reading {
             if ordinal < from {
                 continue;
             }
+
             let received = self.received.iter().find(|(selector, _)| selector.selects(&run.origin));
             let Some((_, task)) = received else { continue };
             let tags = self.directory.lock().table().get(run.series[row]).tags.clone();
+
             // The same point may have been routed to other shards for other tasks.
             if task.placement.shard(&tags, shards) != shard {
                 continue;
@@ -198,6 +211,7 @@ impl Reading {
             if self.bytes >= LINES_BYTES_MAX {
                 return Some(ordinal);
             }
+
             let fields = run.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
             let mut line = Vec::new();
             if lines::put(&mut line, &run.origin.name, &tags, fields, run.times[row]).is_ok() {

@@ -73,12 +73,14 @@ pub fn of_write(runs: &[SourceRun], series: &SeriesTable) -> (Vec<Points>, u64) 
     for (_, run, row) in in_order(runs) {
         let run = &runs[run];
         let fields = run.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
+
         // A write that began before this recording may refer to another recording's series.
         let known =
             series.since(run.series[row]).first().filter(|known| known.origin.name == run.origin.name);
         if parts.last().is_some_and(Points::is_full) {
             parts.push(place());
         }
+
         let part = parts.last_mut().expect("there is one");
         let is_put =
             known.is_some_and(|known| part.push(&run.origin.name, &known.tags, fields, run.times[row]));

@@ -88,6 +88,7 @@ impl Jobs {
         recordings.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
         let running = recordings.iter().filter(|recording| recording.status == JobStatus::Running);
         let known = self.progress(running.map(|recording| recording.member).collect()).await;
+
         let view = |recording: Arc<Recording>| {
             let (done, error) = match recording.status {
                 JobStatus::Running => known.of(recording.member, |reply| reply.recordings.get(&recording.id)),
@@ -140,6 +141,7 @@ impl Jobs {
         if member == self.engine.host.replicated.me {
             return self.execute(order).await.map(drop);
         }
+
         let name = self.member_name(member);
         match self.engine.membership.call(member, &order, FILE_OPERATION_TIMEOUT).await {
             Err(why) => Err(TaskError::Unavailable(format!(
@@ -194,6 +196,7 @@ impl Jobs {
             }
         };
         let end = JobEnd { status, error, date };
+
         // The catalog accepts this command in any state.
         let command = Command::EndRecording { id: id.clone(), size, end };
         let _ = self.engine.membership.propose_until_applied(command).await;

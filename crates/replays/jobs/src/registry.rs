@@ -104,11 +104,13 @@ impl Registry {
         if jobs.contains_key(id) {
             return Err(TaskError::Invalid(format!("{id} is already in progress")));
         }
+
         if jobs.len() >= RUNNING_MAX {
             return Err(TaskError::Unavailable(format!(
                 "{RUNNING_MAX} {what} are already running on this server: wait until one has ended, or delete one"
             )));
         }
+
         let id: Name = id.into();
         let job: Arc<Job> = Arc::default();
         jobs.insert(id.clone(), job.clone());

@@ -97,6 +97,7 @@ impl Jobs {
             _ => self.engine.host.replicated.me,
         };
         let id = new.id.clone();
+
         self.execute_on(member, Order::Replay(new)).await?;
         let deleted = || TaskError::Invalid(format!("replay {id} was deleted meanwhile"));
         self.replay_view(&id).await.ok_or_else(deleted)
@@ -121,6 +122,7 @@ impl Jobs {
         replays.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
         let running = replays.iter().filter(|replay| replay.status == JobStatus::Running);
         let known = self.progress(running.map(|replay| replay.member).collect()).await;
+
         let view = |replay: Arc<Replay>| {
             let (progress, error) = match replay.status {
                 JobStatus::Running => known.of(replay.member, |reply| reply.replays.get(&replay.id)),
@@ -145,6 +147,7 @@ impl Jobs {
         let runs = |replay: &Arc<Replay>| replay.status == JobStatus::Running && *replay.task == *task;
         let Some(known) = known.filter(runs) else { return Ok(None) };
         let order = Order::ReplayedTask { replay: known.id.clone() };
+
         let reply = self.order(known.member, order, PROGRESS_TIMEOUT).await.map_err(|why| {
             let member = self.member_name(known.member);
             TaskError::Unavailable(format!(
@@ -190,6 +193,7 @@ impl Jobs {
             ReplayData::Recording(id) => id.as_str(),
             _ => "",
         };
+
         let replay = Replay {
             id: new.id.as_str().into(),
             task: prepared.task.id.clone(),
@@ -204,6 +208,7 @@ impl Jobs {
             outcome: Arc::default(),
         };
         let index = self.engine.propose(Command::BeginReplay { replay }).await?.index;
+
         running.job.set_task(prepared.task.clone(), prepared.definition.encode());
         if let Some(jobs) = self.weak.upgrade() {
             tokio::spawn(jobs.play(new, prepared, running));
@@ -233,6 +238,7 @@ impl Jobs {
                 Data::Queries(Queries::Query { text, cluster, kind: stored.kind })
             }
         };
+
         let stored = match stored.kind {
             TaskKind::Batch => &self.with_queried_dbrps(stored).await,
             TaskKind::Stream => stored,
@@ -252,6 +258,7 @@ impl Jobs {
         let nodes = compiled.iter().flat_map(|(_, compiled)| &compiled.graph.nodes);
         let queries = nodes.filter_map(|node| (&*node.definition as &dyn Any).downcast_ref::<Query>());
         let queried = queries.flat_map(|query| query.dbrps().unwrap_or_default());
+
         let mut task = task.clone();
         for dbrp in queried.map(|(db, rp)| Dbrp { db, rp }) {
             if !task.dbrps.contains(&dbrp) {
@@ -271,6 +278,7 @@ impl Jobs {
                 topic.handlers().iter().filter(|handler| handler.defined).cloned().collect(),
             );
         }
+
         for (name, handlers) in replay::topics(task) {
             let handlers = handlers.into_iter().map(alert_types::Handler::load).collect();
             topics.open_topic(&name.into(), handlers);
@@ -284,10 +292,12 @@ impl Jobs {
             played = self.clone().play_data(new, prepared, running.job.clone()) => played,
             () = running.job.stopped() => return,
         };
+
         if running.job.is_stopped() {
             // It was deleted, or the server is stopping and the next start cleans up.
             return;
         }
+
         let date = shard::clock::wall();
         let (end, outcome) = match played {
             Ok((outcome, _)) => {
@@ -295,6 +305,7 @@ impl Jobs {
             }
             Err(error) => (JobEnd { status: JobStatus::Failed, error: error.into(), date }, Arc::default()),
         };
+
         // The catalog accepts this command in any state.
         let _ = self.engine.membership.propose_until_applied(Command::EndReplay { id, end, outcome }).await;
     }
@@ -311,6 +322,7 @@ impl Jobs {
         for (node, content) in sources {
             shard.set_source(&task.id, &node, content);
         }
+
         let file = match data {
             Data::Open(file) => file,
             Data::Queries(queries) => {
@@ -322,6 +334,7 @@ impl Jobs {
                 file.map_err(file_failure)?
             }
         };
+
         let times = if new.recording_time { Times::Recorded } else { Times::From(shard::clock::wall()) };
         let world = ReplayWorld::new(self.engine.clone(), &new, job, timeline, plots);
         let recorder = Recorder::new(world, topics, new.executes);

@@ -37,6 +37,7 @@ async fn send(tap: Weak<Tap>, mut waiting: mpsc::Receiver<Item>, jobs: Weak<Jobs
                 continue;
             }
         };
+
         let Some(tap) = tap.upgrade() else { continue };
         let Some(jobs) = jobs.upgrade() else { return };
         let (parts, mut missed) = of_write(&runs, tap.series.lock().table());
@@ -49,6 +50,7 @@ async fn send(tap: Weak<Tap>, mut waiting: mpsc::Receiver<Item>, jobs: Weak<Jobs
                 tracing::debug!(recording, %why, "points are missing in a recording");
             }
         }
+
         tap.missed.fetch_add(missed, Relaxed);
     }
 }

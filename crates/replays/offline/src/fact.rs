@@ -75,6 +75,7 @@ impl Display for Fact {
             }
             return Ok(());
         }
+
         let mut separator = ' ';
         for (name, value) in &self.values {
             match (name.chars().next(), value) {
@@ -130,11 +131,13 @@ pub fn after(start: Time, time: Time) -> String {
         (1_000, "u"),
         (1, "ns"),
     ];
+
     let nanos = time.saturating_sub(start);
     let mut rest = nanos.unsigned_abs();
     if rest == 0 {
         return "0s".to_owned();
     }
+
     let mut text = if nanos < 0 { "-" } else { "" }.to_owned();
     for (unit, name) in UNITS {
         if rest >= unit {
@@ -165,11 +168,13 @@ mod tests {
         let fields = [(Name::from("mean"), Value::Float(100.0 / 3.0)), (Name::from("n"), Value::Duration(2))];
         let came = Fact::point("cpu", &tags, fields.iter().map(|(name, value)| (name, value.clone())), 7);
         assert_eq!(came.to_string(), "cpu,dc=x,host=a\\ b mean=33.333333333333336,n=2i");
+
         let mut wanted = came.clone();
         wanted.values.remove(",dc");
         wanted.values.insert("=mean".to_owned(), Value::Float(33.3333333333));
         assert!(wanted.fits(&came) && !came.fits(&wanted));
         assert!(!Fact { time: Some(8), ..wanted.clone() }.fits(&came));
+
         wanted.values.insert("=n".to_owned(), Value::Float(2.0));
         assert!(!wanted.fits(&came), "an integer is no float, as in scripts");
     }

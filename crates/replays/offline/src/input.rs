@@ -76,12 +76,14 @@ impl Source {
             }
             _ => {}
         }
+
         let failed = |error: io::Error| format!("cannot open {}: {error}", path.display());
         let file = File::open(path).map_err(failed)?;
         let data = file.metadata().map_err(failed)?;
         if data.is_dir() {
             return Err(format!("{} is a directory: specify the files in it", path.display()));
         }
+
         let bytes = if data.is_file() { data.len() } else { 0 };
         match Source::of_file(file, path.display().to_string(), bytes) {
             Source::Lines { name, input, .. } if is_table(&extension) => {
@@ -124,6 +126,7 @@ impl Read for Unpacked {
             let is_gzip = magic.starts_with(&[0x1f, 0x8b]);
             let is_zstd = magic.starts_with(&[0x28, 0xb5, 0x2f, 0xfd]);
             let whole = io::Cursor::new(magic).chain(packed);
+
             self.text = match (is_gzip, is_zstd) {
                 (true, _) => Box::new(MultiGzDecoder::new(whole)),
                 (_, true) => Box::new(zstd::Decoder::new(whole)?),
@@ -165,6 +168,7 @@ pub(crate) fn chunks(
             }
         }
     });
+
     std::iter::from_fn(move || {
         while !stopped.load(Relaxed) {
             match chunks.recv_timeout(STOP_POLL_INTERVAL) {
@@ -189,9 +193,11 @@ fn read_chunk(mut input: &mut dyn Read, rest: &mut Vec<u8>, waits: bool) -> io::
         } else {
             (&mut input).take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? == 0
         };
+
         if ended || chunk.len() > LINE_BYTES_MAX {
             return Ok(chunk);
         }
+
         if let Some(end) = memrchr(b'\n', &chunk[begin..]) {
             *rest = chunk.split_off(begin + end + 1);
             return Ok(chunk);
@@ -229,6 +235,7 @@ mod tests {
             let (reader, mut writer) = io::pipe().expect("a pipe");
             writer.write_all(&sent).expect("it has room");
             drop(writer);
+
             let Source::Lines { mut input, waits, .. } = Source::of_input(OwnedFd::from(reader).into())
             else {
                 panic!("no lines")

@@ -37,6 +37,7 @@ impl Clock {
         if let Ok(after) = tick::duration::parse_influx(text) {
             return Ok(self.start.saturating_add(after));
         }
+
         if let Ok(nanos) = text.parse::<i64>() {
             return match nanos {
                 0 => Ok(self.start),
@@ -44,6 +45,7 @@ impl Clock {
                 _ => Err(format!("the time {text} needs a unit: write {text}s for seconds after the start")),
             };
         }
+
         let time = text.parse::<jiff::Timestamp>().ok();
         time.and_then(|time| time.as_nanosecond().try_into().ok()).ok_or_else(|| {
             format!("{text:?} is not a time: write 30s or 1h30m after the start, or 2026-12-24T18:00:00Z")
@@ -60,13 +62,16 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
     if line.is_empty() || line.starts_with('#') {
         return Ok(());
     }
+
     let (key, rest) = cut(line, b' ', false);
     let (fields, behind) = cut(rest.unwrap_or_default().trim_start(), b' ', true);
     refuse_gap(key, false)?;
     refuse_gap(fields, true)?;
+
     if !fields.contains('=') {
         return Err("the line has no fields: write it as in cpu,host=a usage=10 30s".to_owned());
     }
+
     let behind = behind.unwrap_or_default().trim();
     // A piece without a name is a further value.
     let is_value = |field: &str| cut(field, b'=', true).1.is_none_or(is_repeated);
@@ -77,6 +82,7 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
     if behind.is_empty() {
         return Err("the line has no time: write 30s after the fields, for example".to_owned());
     }
+
     let time = clock.time(behind)?;
     out.push((time, format!("{key} {fields} {time}")));
     Ok(())
@@ -99,11 +105,13 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
     let mut fact = Fact::default();
     let mut parts = pieces(key, false);
     fact.values.insert(String::new(), Value::str(&unescaped(parts.next().unwrap_or_default())));
+
     for tag in parts {
         let (name, value) = cut(tag, b'=', false);
         let value = value.ok_or_else(|| format!("the tag {tag:?} has no value"))?;
         fact.values.insert(format!(",{}", unescaped(name)), Value::str(&unescaped(value)));
     }
+
     let mut behind = rest.unwrap_or_default().trim();
     let (fields, time) = cut(behind, b' ', true);
     if cut(fields, b'=', true).1.is_some() {
@@ -115,6 +123,7 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
         }
         behind = time.unwrap_or_default().trim();
     }
+
     if !behind.is_empty() {
         fact.time = Some(clock.time(behind)?);
     }
@@ -156,6 +165,7 @@ pub fn value_from(text: &str) -> Option<Value> {
         let inner = inner.strip_suffix('"')?;
         return Some(Value::str(&inner.replace("\\\"", "\"").replace("\\\\", "\\")));
     }
+
     Some(match text {
         "t" | "T" | "true" | "True" | "TRUE" => Value::Bool(true),
         "f" | "F" | "false" | "False" | "FALSE" => Value::Bool(false),
@@ -201,6 +211,7 @@ impl<'a> Series<'a> {
                 (more, None) => series.extend(more)?,
             }
         }
+
         let mut words: SplitWhitespace<'_> = behind.split_whitespace();
         while let Some(word) = words.next() {
             match word {
@@ -229,6 +240,7 @@ impl<'a> Series<'a> {
         if out.len() + rows > POINTS_MAX {
             return Err(TOO_MANY.to_owned());
         }
+
         for row in 0..rows {
             let value = |(name, values): &(&str, Vec<Option<String>>)| {
                 values.get(row)?.as_ref().map(|value| format!("{name}={value}"))
@@ -256,6 +268,7 @@ fn values(text: &str) -> Result<Vec<Option<String>>, String> {
     if body == "_" {
         return Ok(vec![None; count.unwrap_or(1)]);
     }
+
     let wrong = || format!("{text:?} is not a value: write 10, 10x5, 10+1x60 or _x3");
     // A sign behind an exponent belongs to the number.
     let is_step = |(at, sign): &(usize, char)| {
@@ -266,6 +279,7 @@ fn values(text: &str) -> Result<Vec<Option<String>>, String> {
         return Ok(vec![Some(body.to_owned()); more + 1]);
     };
     let step = body[at..].trim_start_matches('+');
+
     match (value_from(&body[..at]), value_from(step)) {
         (Some(Value::Int(start)), Some(step)) => {
             let step = match step {

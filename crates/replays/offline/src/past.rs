@@ -53,6 +53,7 @@ impl Past {
             .flat_map(|task| task.selections())
             .map(|(db, rp, name)| (db.clone(), rp.clone(), name.cloned()))
             .collect();
+
         let is_all = |(db, rp, name): &Selection| {
             name.is_some() && selections.contains(&(db.clone(), rp.clone(), None))
         };
@@ -60,6 +61,7 @@ impl Past {
         let mut writer = StreamWriter::create(path).map_err(|error| Error::Data(error.to_string()))?;
         let mut from = self.start;
         let mut slice = SLICE;
+
         while from < self.stop {
             let to = from.saturating_add(slice).min(self.stop);
             let mut points: Vec<(Time, usize, Vec<u8>)> = Vec::new();
@@ -69,6 +71,7 @@ impl Past {
                     points.extend(lines_of(&series).map(|(time, line)| (time, number, line)));
                 }
             }
+
             points.sort_by_key(|(time, ..)| *time);
             for (_, number, line) in &points {
                 let (db, rp, _) = selections[*number];
@@ -76,6 +79,7 @@ impl Past {
                     .write(db, rp, line.trim_ascii_end())
                     .map_err(|error| Error::Data(error.to_string()))?;
             }
+
             from = to;
             match points.len() {
                 few if few < POINTS.0 => slice = slice.saturating_mul(2),
@@ -83,6 +87,7 @@ impl Past {
                 _ => {}
             }
         }
+
         writer.finish().map(drop).map_err(|error| Error::Data(error.to_string()))
     }
 
@@ -92,6 +97,7 @@ impl Past {
         let player = run.player();
         let task = player.task().clone();
         player.end_queries()?;
+
         for (time, query) in past::runs(&task, self.start, self.stop).map_err(Error::Data)? {
             let asked = &task.queries[query].1;
             for series in runtime.block_on(ask(&cluster, &asked.question(time)))? {

@@ -47,6 +47,7 @@ impl Plots {
             let parent = graph.nodes[at].parents[0];
             attach(graph, parent, Box::new(Probe { plots: plots.clone(), alert: Some((slot, compared)) }));
         }
+
         if let Some(node) = node {
             attach(graph, node, Box::new(Probe { plots: plots.clone(), alert: None }));
         }
@@ -118,6 +119,7 @@ impl Operator {
         let Some(((slot, compared), value)) = self.probe.alert.as_ref().zip(self.value.as_ref()) else {
             return self.record_fields(rows, &places);
         };
+
         // The alert node reports the errors.
         let mut active = Mask::all(rows.len());
         let (values, _) = value.column(cx, rows, &[], &mut active, group, states, 0, |state| state);

@@ -58,6 +58,7 @@ impl Range {
             Value::Bool(truth) => return self.add_text(truth.to_string().to_uppercase()),
             Value::Null => return,
         };
+
         self.has_floats |= !matches!(value, Value::Int(_));
         let [low, high] = self.numbers.get_or_insert([(number, time); 2]);
         if number < low.0 {
@@ -109,11 +110,13 @@ impl Probe {
                 let fact = Fact::point(rows.name(row), tags, rows.values(row), time);
                 outbox.lock().push(Happened { time, node: self.of.clone(), what: What::Result(fact) });
             }
+
             if let Some(seen) = &self.seen {
                 let mut seen = seen.lock();
                 seen.points += 1;
                 let (first, last) = seen.times.unwrap_or((time, time));
                 seen.times = Some((first.min(time), last.max(time)));
+
                 for (name, value) in rows.values(row) {
                     seen.add(name, &value, time);
                 }

@@ -13,6 +13,7 @@ pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<S
     } else {
         yaml(text, warnings)?
     };
+
     for (name, row) in &mut rows {
         let is_flat =
             |values: &Map<String, Value>| values.values().all(|one| !one.is_array() && !one.is_object());
@@ -25,6 +26,7 @@ pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<S
             _ => return Err(format!("row {name:?} must map keys to numbers, strings or booleans")),
         }
     }
+
     rows.retain(|_, row| row.as_object().is_some_and(|values| !values.is_empty()));
     rows.sort_keys();
     Ok(rows)

@@ -103,10 +103,12 @@ impl<'s> Run<'s> {
                 content(sideload, &setup.places, prepared.tables.as_deref()).map_err(Error::Data)?;
             shard.set_source(&task.id, &sideload.node, Arc::new(content));
         }
+
         let agents = Agents::new(prepared.functions.clone()).map_err(Error::Data)?;
         let watch = Watch::new(prepared.outbox.clone(), sink, agents, setup);
         let mut recorder = Recorder::new(watch, topics(&task, setup)?, true);
         recorder.set_routes(setup.routes.clone());
+
         let place = task.dbrps.first().cloned().unwrap_or_default();
         let is_timed = |handler: &HandlerSpec| {
             alert_types::waits(&handler.kind) || handler.options.contains_key(alert_types::REPEAT_INTERVAL)
@@ -114,6 +116,7 @@ impl<'s> Run<'s> {
         let collects = setup.routes.is_some() || setup.handlers.iter().any(|(_, handler)| is_timed(handler));
         let together_max = if collects || text.contains("now()") { TOGETHER } else { i64::MAX };
         let player = Player::new(shard, task, recorder, setup.times);
+
         Ok(Run {
             player,
             place,
@@ -175,6 +178,7 @@ impl<'s> Run<'s> {
                     }
                     other => other.into(),
                 };
+
                 for chunk in chunks(input, waits, self.stopped) {
                     let mut chunk =
                         chunk.map_err(|error| Error::Data(format!("cannot read {name}: {error}")))?;
@@ -184,16 +188,19 @@ impl<'s> Run<'s> {
                             "{name} is not UTF-8, so some characters were replaced by U+FFFD: save it as UTF-8"
                         ));
                     }
+
                     // It may have taken long to come.
                     self.player.progress(progress.done().unwrap_or_default());
                     if let Err(error) = lines.feed(&chunk, &mut self.player) {
                         told(lines.points(), &progress);
                         return Err(named(error));
                     }
+
                     // What it has led to must not wait for the next one.
                     self.player.progress(progress.done().unwrap_or_default());
                     told(lines.points(), &progress);
                 }
+
                 let finished = lines.finish(&mut self.player);
                 told(lines.points(), &progress);
                 finished.map_err(named)
@@ -229,6 +236,7 @@ impl<'s> Run<'s> {
         if !task.queries.is_empty() {
             return None;
         }
+
         let in_1970 = precision == Precision::Nano && (1..YEAR).contains(&self.player.clock());
         let unread = nothing_read(task)
             .or_else(|| in_1970.then(|| "the timestamps are in 1970: -precision s?".to_owned()));
@@ -279,6 +287,7 @@ fn topics(task: &Task, setup: &Setup) -> Result<Alerting, Error> {
         let handler = handler.map_err(|error| Error::Data(format!("handler {}: {error}", spec.id)))?;
         topics.swap_handler(topic, &spec.id, Some(handler.defined()));
     }
+
     for (name, handlers) in replay::topics(task) {
         topics.open_topic(&name.into(), handlers.into_iter().map(alert_types::Handler::load).collect());
     }
@@ -290,6 +299,7 @@ pub(crate) fn nothing_read(task: &Task) -> Option<String> {
     if task.source_stats.collected.get() > 0 {
         return None;
     }
+
     let reads: BTreeSet<String> = task
         .selections()
         .map(|(db, rp, name)| format!("{} of {db}.{rp}", name.map_or("everything", |name| name)))

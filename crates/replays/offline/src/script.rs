@@ -103,6 +103,7 @@ impl Script {
         if matches!(files::extension(path).as_str(), "yaml" | "yml" | "json") {
             return Script::of_task(path, &text, read);
         }
+
         let text = match block {
             None => text,
             Some(name) => {
@@ -112,6 +113,7 @@ impl Script {
                     + "\n"
             }
         };
+
         Ok(Script {
             path: path.to_owned(),
             text,
@@ -169,6 +171,7 @@ impl Script {
         let mut seen = BTreeMap::<usize, Arc<Mutex<Seen>>>::new();
         let told = self.told(&graph, watched)?;
         let weighed = if watched.conditions { around_conditions(&graph) } else { BTreeSet::new() };
+
         let names = graph.names();
         for node in told.union(&weighed).copied().collect::<Vec<_>>() {
             let probe = Probe {
@@ -178,6 +181,7 @@ impl Script {
             };
             attach(&mut graph, node, Box::new(probe));
         }
+
         let dbrps = self.places().iter().map(|(db, rp)| (db.as_str().into(), rp.as_str().into())).collect();
         let task = Task::build(self.id(), dbrps, graph, &server, 1).map_err(|why| self.refused(why))?;
         Ok(Prepared {
@@ -195,6 +199,7 @@ impl Script {
         let handlers = handler::inline_kinds();
         let functions = agents::ask(&self.functions, &self.text);
         let compiled = compile_with(program, task_type, &vars, Mode::Task, &settings, &handlers, &functions);
+
         compiled.map_err(|mut diagnostic| {
             if diagnostic.help.as_ref().is_some_and(|help| help.starts_with("no user-defined function")) {
                 diagnostic.help = Some(NO_FUNCTIONS.to_owned());
@@ -225,6 +230,7 @@ pub(crate) fn find(graph: &Graph, name: &str) -> Result<usize, String> {
     });
     let names = || nodes.map(|node| graph.name(node)).collect::<Vec<_>>().join(", ");
     let node = found.ok_or_else(|| format!("no single node is called {name:?}; there are {}", names()))?;
+
     match graph.nodes[node].kind.name {
         "influxDBOut" | "kapacitorLoopback" => Err(format!("{name} has no results: look at what is written")),
         _ => Ok(node),
@@ -248,6 +254,7 @@ fn server(graph: &Graph) -> Server {
         let definition: &dyn std::any::Any = &*node.definition;
         definition.downcast_ref::<HttpPost>()
     });
+
     let sources = graph.nodes.iter().filter_map(|node| {
         let definition: &dyn std::any::Any = &*node.definition;
         let source = &definition.downcast_ref::<sideload::Definer>()?.source;
@@ -255,6 +262,7 @@ fn server(graph: &Graph) -> Server {
         let endpoint = Endpoint { url: "http://endpoint/".to_owned(), ..Endpoint::default() };
         (!source.contains(':')).then(|| (source.clone(), endpoint))
     });
+
     let endpoint =
         |name: &String| (name.clone(), Endpoint { url: format!("endpoint {name}"), ..Endpoint::default() });
     Server {
@@ -288,11 +296,13 @@ fn of_json(declared: Option<VarKind>, json: &Json) -> Option<Var> {
         Some(kind) => (VarKind::parse(kind)?, json.get("value").cloned().unwrap_or_default()),
         None => (declared?, json.clone()),
     };
+
     let item = |item: &Json| match item.as_str() {
         Some("*") => json!({"type": "star", "value": ""}),
         Some(text) => json!({"type": "string", "value": text}),
         None => item.clone(),
     };
+
     let value = match (kind, value) {
         (VarKind::List, Json::Array(items)) => items.iter().map(item).collect(),
         (_, value) => value,
@@ -318,8 +328,10 @@ mod tests {
         let rule = "\"usage\" > 0";
         let plain = prepare(json!({"limit": 80, "by": ["*"], "rule": rule})).expect("it compiles");
         assert_eq!(*plain.task.id, *"cpu");
+
         let typed = json!({"rule": {"type": "lambda", "value": rule}, "limit": {"type": "int", "value": 80}});
         assert!(prepare(typed).is_err_and(|why| why.contains("limit")));
+
         for (vars, part) in [
             (json!({}), "rule"),
             (json!({"rule": rule, "limits": 1}), "no variable limits; it has limit, by, rule"),

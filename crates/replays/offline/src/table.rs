@@ -67,6 +67,7 @@ pub(crate) fn points(text: &str, columns: &Columns, defaults: &Defaults<'_>) -> 
     if let Some(missing) = columns.tags.iter().find(|tag| !table.header.contains(tag)) {
         return Err(format!("the table has no column {missing:?}; it has {}", table.header.join(", ")));
     }
+
     let times = Times::of(&table, defaults)?;
     let roles = roles(&table, &times, columns, defaults)?;
     let measurement =
@@ -101,14 +102,17 @@ fn roles(
     let fields = (0..roles.len()).filter(|column| roles[*column] == Role::Values);
     let (numeric, others): (Vec<usize>, Vec<usize>) =
         fields.partition(|column| numbers::is_numeric(table, *column));
+
     for (column, mark) in numeric.iter().zip(numbers::decimal_marks(table, &numeric)?) {
         roles[*column] = Role::Numbers(mark);
     }
+
     // Hosts may be called `f` or `t`.
     let is_string =
         |cell: &str| value_from(cell).is_none() || cell.chars().all(char::is_alphabetic) && cell.len() == 1;
     let (strings, mixed): (Vec<usize>, Vec<usize>) =
         others.into_iter().partition(|column| table.cells(*column).all(|(_, cell)| is_string(cell)));
+
     // A point needs a field.
     if defaults.strings_are_tags && columns.tags.is_empty() && !(numeric.is_empty() && mixed.is_empty()) {
         for column in strings {
@@ -141,15 +145,18 @@ fn point(
             Role::Values => drop(fields.insert(field, value_from(cell).unwrap_or_else(|| Value::str(cell)))),
         }
     }
+
     if measurement.is_empty() {
         return Err(
             "it has no measurement: specify one with measurement: cpu in a test, or -measurement cpu"
                 .to_owned(),
         );
     }
+
     if fields.is_empty() {
         return Ok(None);
     }
+
     let mut line = Vec::new();
     let fields = fields.iter().map(|(name, value)| (name, value.clone()));
     pipeline::lines::put(&mut line, measurement, &TagSet::new(tags), fields, time)?;

@@ -22,10 +22,12 @@ impl Script {
             found.map_or(&Value::Null, |(_, value)| value)
         };
         let template = member("template-id").as_str().ok_or_else(|| wrong("it has no template-id"))?;
+
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
         let places = [directory.join("../templates"), directory.to_owned()];
         let found =
             places.iter().map(|place| place.join(format!("{template}.tick"))).find(|file| file.is_file());
+
         let script = match (found, library::template(template)) {
             (Some(file), _) => {
                 let path = file.display().to_string();
@@ -41,6 +43,7 @@ impl Script {
                 ));
             }
         };
+
         let pair = |pair: &Value| Some((pair["db"].as_str()?.to_owned(), pair["rp"].as_str()?.to_owned()));
         let stem = Path::new(path).file_stem().and_then(|stem| stem.to_str());
         Ok(Script {
@@ -80,6 +83,7 @@ pub(crate) fn table(directory: &Path, name: &str) -> Result<Option<Value>, Strin
             File::new(&format!("tables/{}", path.file_name().unwrap_or_default().display()), String::new());
         file.is_some_and(|file| file.stem == name)
     };
+
     let all = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let Some(file) = all.filter(is_table).min() else { return Ok(None) };
     let text = files::read_text(&file, files::BYTES_MAX).map_err(|error| error.to_string());

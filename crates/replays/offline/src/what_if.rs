@@ -23,6 +23,7 @@ pub fn what_if(
     let folder =
         tempfile::tempdir().map_err(|error| Error::Data(format!("no temporary directory: {error}")))?;
     let recorded;
+
     let (files, precision, past) = match data {
         Data::Files(files, precision) => (files, *precision, None),
         Data::Past(past) => {
@@ -37,6 +38,7 @@ pub fn what_if(
             (&recorded, Precision::Nano, Some(past))
         }
     };
+
     let play = |prepared: &Prepared, script: &Script| -> Result<(Timeline, Option<String>), Error> {
         let mut timeline = Timeline::default();
         let sink = Box::new(|happened: Happened| {
@@ -46,6 +48,7 @@ pub fn what_if(
             true
         });
         let mut run = Run::new(prepared, &script.text, setup, sink)?;
+
         match past.filter(|_| !prepared.task.queries.is_empty()) {
             Some(past) => past.play_queries(&mut run)?,
             None => files.iter().try_for_each(|file| {
@@ -57,6 +60,7 @@ pub fn what_if(
                 )
             })?,
         }
+
         let doubt = run.doubt(precision).map(|why| format!("{}: {why}", script.path));
         run.finish()?;
         Ok((timeline, doubt))

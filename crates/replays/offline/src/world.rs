@@ -150,6 +150,7 @@ impl World for Watch<'_> {
         } else {
             event.state.time
         };
+
         let node = event.node.clone();
         self.happened(time, &node, What::Delivery(Box::new(delivery)));
         Ok(())
@@ -172,6 +173,7 @@ impl World for Watch<'_> {
             }
             _ => {}
         }
+
         (replay::accepted(&call.request), Ok(()))
     }
 

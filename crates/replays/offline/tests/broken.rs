@@ -59,6 +59,7 @@ fn lines(script: &str, at: usize) -> Vec<usize> {
     else {
         return node(at);
     };
+
     let is_word = |char: char| char.is_alphanumeric() || char == '_';
     let uses = script.match_indices(name).map(|(found, _)| found).filter(|found| {
         let before = &script[..*found];
@@ -86,29 +87,35 @@ fn broken_rules_are_noticed_and_explained() {
         let script = Script::read(&source, |file| fs::read_to_string(file)).expect("a script").text;
         let tests = tests.replace(name, "broken.tick");
         fs::write(dir.path().join("broken_test.yaml"), tests).expect("written");
+
         let mut noticed_here = 0;
         for Change { part, new } in changes(&script) {
             let broken = [&script[..part.start], &new, &script[part.end..]].concat();
             fs::write(dir.path().join("broken.tick"), &broken).expect("written");
             let suite = Suite::read(&dir.path().join("broken_test.yaml")).expect("a test file");
             all += 1;
+
             // What does not compile is named by its place.
             let Ok(outcomes) = run(&suite) else { continue };
             let Some(failed) = outcomes.iter().find(|outcome| !outcome.passed()) else { continue };
             noticed_here += 1;
+
             let cause = failed.cause.as_deref().or(failed.error.as_deref()).unwrap_or_default();
             let bare = new.trim_matches(['"', '\'']);
             let is_named = cause.contains(bare)
                 || lines(&broken, part.start).iter().any(|line| cause.contains(&format!("(line {line})")));
+
             if !is_named {
                 let old = &script[part.clone()];
                 let line = tick::position(&broken, part.start).line;
                 unnamed += &format!("{name} line {line}: {old} -> {new}\n{}\n", failed.explain());
             }
         }
+
         assert!(noticed_here > 0, "{}: its tests pass whatever is broken", path.display());
         noticed += noticed_here;
     }
+
     assert!(noticed * 2 > all, "only {noticed} of {all} changes are noticed");
     assert!(unnamed.is_empty(), "{noticed} of {all} changes are noticed. Without their cause:\n{unnamed}");
 }

@@ -35,6 +35,7 @@ fn read(text: &str) -> (String, Vec<Case>) {
                 blocks.push((tag.to_owned(), text.collect()));
             }
         }
+
         Case { heading: heading.to_owned(), blocks }
     };
     (head, parts.map(case).collect())
@@ -50,6 +51,7 @@ fn run(case: &Case) -> Vec<(String, String)> {
             fs::write(path, text).expect("it is written");
         }
     }
+
     let mut report = String::new();
     let mut updated = String::new();
     let mut files = Vec::new();
@@ -60,6 +62,7 @@ fn run(case: &Case) -> Vec<(String, String)> {
                 for warning in suite.warnings.iter() {
                     report += &format!("{warning}\n");
                 }
+
                 for outcome in &outcomes {
                     let result = if outcome.passed() { "ok" } else { "FAIL" };
                     report += &format!("{result} {}\n{}", outcome.name, outcome.explain());
@@ -67,12 +70,14 @@ fn run(case: &Case) -> Vec<(String, String)> {
                         report += &format!("  warning: {warning}\n");
                     }
                 }
+
                 updated = suite.updated(&outcomes);
                 files.push((path.display().to_string(), outcomes));
             }
             Err(error) => report += &format!("{error}\n"),
         }
     }
+
     let hidden = |text: String| text.replace(&format!("{}/", dir.path().display()), "");
     let came = |tag: &str| match tag {
         "report" => Some(hidden(report.clone())),
@@ -99,6 +104,7 @@ fn cases() {
         let path = entry.expect("a file").path();
         let (head, cases) = read(&fs::read_to_string(&path).expect("text"));
         assert!(!cases.is_empty(), "{} has no cases", path.display());
+
         let mut text = head;
         for case in &cases {
             let came = run(case);
@@ -111,6 +117,7 @@ fn cases() {
                 assert_eq!(came, expected, "{tag} of {}", case.heading);
             }
         }
+
         if update {
             fs::write(&path, text + "\n").expect("it is written");
         }

@@ -53,17 +53,21 @@ fn files_of_all_kinds_say_the_same() {
     let path = |name: &str| dir.path().join(name);
     let text = lines().join("\n");
     fs::write(path("plain.lp"), &text).expect("written");
+
     let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
     gzip.write_all(text.as_bytes()).expect("compressed");
     fs::write(path("lines.gz"), gzip.finish().expect("compressed")).expect("written");
+
     let zstd = zstd::encode_all(text.as_bytes(), 1).expect("compressed");
     // Several files in one, as appending makes them.
     let more = zstd::encode_all(&b"\ncpu,host=c usage=1 1700000061000000000"[..], 1).expect("compressed");
     fs::write(path("lines.zst"), [zstd, more].concat()).expect("written");
+
     let mut writer = StreamWriter::create(path("lines.srpl")).expect("a file");
     for line in lines().iter() {
         writer.write("d", "autogen", line.as_bytes()).expect("written");
     }
+
     writer.finish().expect("written");
     for name in ["plain.lp", "lines.gz", "lines.zst", "lines.srpl"] {
         assert_eq!(compared(path(name)), EXPECTED, "{name}");

@@ -21,5 +21,6 @@ fn scripts_of_the_manual_do_what_it_says() {
             }
         }
     }
+
     assert!(failed.is_empty(), "\n{failed}");
 }

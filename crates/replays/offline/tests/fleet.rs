@@ -78,23 +78,28 @@ impl Moment<'_> {
     fn system(&mut self) {
         // A reboot, with a busy shutdown and start.
         let is_rebooting = self.since(100) < 8;
+
         // The input stalls for 20 minutes between two busy spells. Its points arrive an hour late, the newest first.
         let is_around_stall = self.since(200) < 36;
         let is_stalled = (8..28).contains(&self.since(200));
         let idle =
             if self.has(0) || is_rebooting || is_around_stall { 0.5 } else { 40.0 + 30.0 * self.noise };
+
         if self.since(100) != 4 && !is_stalled {
             self.write("cpu", ",cpu=cpu-total", &format!("usage_idle={idle}"));
             self.write("cpu", ",cpu=cpu0", "usage_idle=0");
         }
+
         if self.since(290) == 0 {
             for age in 62..82 {
                 self.write_at(-60 * age, "cpu", ",cpu=cpu-total", "usage_idle=0.5");
             }
         }
+
         if self.since(100) == 4 || self.has(6) {
             return;
         }
+
         let available = if self.has(1) || self.minute % 47 < 3 { 2.0 } else { 30.0 + 20.0 * self.noise };
         self.write("mem", "", &format!("available_percent={available}"));
         let load = if self.has(2) || is_rebooting { 20.0 } else { 4.0 * self.noise };
@@ -107,18 +112,22 @@ impl Moment<'_> {
             let fields = format!("used_percent={used},inodes_total=1000i,inodes_used={inodes}i");
             moment.write("disk", &format!(",device={device},path={path}"), &fields);
         };
+
         // Logs that are rotated every 90 minutes, and one large file.
         let logs = (self.minute % 90) as f64 * 0.004 + if self.minute > 150 { 6.0 } else { 0.0 };
         let root = if self.has(3) { 96.0 } else { 65.0 + logs + 0.01 * self.noise };
+
         let inodes = if self.has(4) { 990 } else { 100 };
         for path in ["/etc/hosts", "/", "/var/lib/kubelet"] {
             disk(self, "sda1,fstype=ext4,mode=rw", path, root, inodes);
         }
+
         // A nightly backup grows for 40 minutes, and is deleted after three hours.
         let backup = if self.since(120) < 180 { self.since(120).min(40) as f64 * 0.3 } else { 0.0 };
         let leak = self.incident.filter(|_| self.host == 5).map_or(0.0, |since| since.min(180) as f64 / 20.0);
         disk(self, "sdb1,fstype=xfs,mode=rw", "/data", 62.0 + backup + leak, 100);
         disk(self, "loop0,fstype=squashfs,mode=ro", "/snap/core", 100.0, 1000);
+
         if self.host % 10 == 0 {
             disk(self, "dm-0,fstype=ext4,mode=ro", "/usr", 99.0, 1000);
         }
@@ -129,13 +138,16 @@ impl Moment<'_> {
         let is_looping = self.has(9);
         let status = if self.has(7) { "exited" } else { "running" };
         let tags = format!(",container_name=app,container_status={status}");
+
         // It has restarted a few times in its life, and does so once a day.
         let age = if is_looping { 0 } else { self.since(30) };
         let started = now - age * 60_000_000_000;
         let fields = format!("oomkilled={},restart_count=5i,started_at={started}i", self.has(7));
         self.write("docker_container_status", &tags, &fields);
+
         let health = if self.has(8) || age < 2 && !is_looping { "unhealthy" } else { "healthy" };
         self.write("docker_container_health", &tags, &format!("health_status=\"{health}\""));
+
         // Jobs that use all of their memory, and end after seven minutes. Their names recur after an hour.
         if self.minute % 30 < 7 {
             let tags = format!(",container_name=job{},container_status=running", self.minute / 30 % 2);
@@ -171,6 +183,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
         tasks.map(|(id, text)| Script::of_task(&format!("{id}.yaml"), text, |_| unreachable!()).unwrap());
     let prepared: Vec<_> =
         scripts.map(|script| (script.prepare(&Watched::default()).unwrap(), script)).collect();
+
     let events = parking_lot::Mutex::new(Vec::new());
     let listen = |happened: Happened| {
         if let What::Event(event) = happened.what {
@@ -178,6 +191,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
         }
         true
     };
+
     let run = |(task, script): &(_, Script)| {
         Run::new(task, &script.text, &Setup::default(), Box::new(listen)).unwrap()
     };
@@ -186,6 +200,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
         LinePlayer::new(prepared.task.clone(), ("telegraf", "autogen"), Precision::Nano, 0, i64::MAX)
     };
     let mut inputs: Vec<LinePlayer> = prepared.iter().map(input).collect();
+
     for minute in 0..minutes {
         let lines = fleet.minute(minute);
         for (run, input) in runs.iter_mut().zip(&mut inputs) {
@@ -193,9 +208,11 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
             input.feed(lines.get(&*measurement).map_or("", String::as_str).as_bytes(), run.player()).unwrap();
         }
     }
+
     for run in runs {
         run.finish().unwrap();
     }
+
     for (prepared, script) in &prepared {
         let failures = offline::failures(&prepared.task);
         assert!(
@@ -204,6 +221,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
             script.task
         );
     }
+
     let events = events.into_inner();
     let sorted_ids = |is_wanted: fn(&model::Event) -> bool| {
         let mut ids: Vec<&str> =
@@ -211,10 +229,12 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
         ids.sort_unstable();
         ids
     };
+
     let mut expected = INCIDENTS;
     expected.sort_unstable();
     assert_eq!(sorted_ids(|event| event.previous_level == Level::Ok), expected, "pages");
     assert_eq!(sorted_ids(|event| event.state.level == Level::Ok), expected, "recoveries");
+
     for event in &events {
         assert!(event.tags.get("team").is_some(), "{} lacks the tags of its host", event.state.id);
         assert!(!event.state.message.contains("no value"), "{}", event.state.message);

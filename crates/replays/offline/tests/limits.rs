@@ -24,6 +24,7 @@ fn a_test_that_takes_too_long_names_what_costs() {
     until: 87600h
     expect: silence\n";
     let error = run(dir.path(), script, file).error.expect("it is ended");
+
     for part in ["ended after 300ms", "(line 3) had ", "timeout: 5m"] {
         assert!(error.contains(part), "{error}");
     }

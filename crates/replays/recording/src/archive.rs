@@ -37,6 +37,7 @@ fn entries(file: File, file_bytes: u64) -> io::Result<Vec<Entry>> {
     let archive = archive.map_err(|(_, error)| io_error(error))?;
     let mut records = archive.entries(&mut buffer);
     let mut entries = Vec::new();
+
     while let Some(record) = records.next_entry().map_err(io_error)? {
         if entries.len() == QUERIES_MAX {
             return Err(io::Error::other("it has more than 1000 entries, and a task has fewer queries"));
@@ -100,6 +101,7 @@ pub(crate) fn pack(output: impl Write, spools: impl Iterator<Item = Spool>) -> i
         io::copy(&mut packed, &mut entry)?;
         entry.finish(descriptor).map_err(io_error)?;
     }
+
     archive.finish().map_err(io_error)?;
     Ok(())
 }

@@ -93,6 +93,7 @@ impl QueryReader {
             points: 0,
             current: None,
         };
+
         let file = Kind::Batch.open(path)?;
         let mut entries = archive::open(path, &file)?;
         if entries.len() > 1 && !is_in_script_order(archive::open(path, &file)?) {
@@ -129,8 +130,10 @@ impl QueryReader {
         if self.input.peek()?.is_none() {
             return Ok(None);
         }
+
         let (mut head, mut text) = HeadText::read(&mut self.input)?;
         let mut read_ahead = None;
+
         // Kapacitor and Farad write the points last, and always a time. Without one, a tool may have sorted the members.
         if head.points.is_some() && head.tmax.is_none() {
             read_ahead = Some(Objects::new(Cursor::new(self.read_points_ahead()?)));
@@ -138,6 +141,7 @@ impl QueryReader {
             text.extend_from_slice(self.input.rest_of_object()?);
             head = serde_json::from_slice(&text)?;
         }
+
         let tags = TagSet::new(head.tags.unwrap_or_default());
         self.current = head.points.map(|_| Batch { tags: tags.clone(), integers: head.integers, read_ahead });
         let time = head.tmax.as_deref().map_or(Ok(None), time)?;
@@ -169,6 +173,7 @@ impl QueryReader {
         } else {
             Some(self.input.object()?)
         };
+
         let Some(text) = text else {
             self.current = None;
             self.batches += 1;
@@ -177,6 +182,7 @@ impl QueryReader {
         };
         let point: PointText = serde_json::from_slice(text)?;
         let tags = point.tags.filter(|tags| !tags.is_empty()).map_or_else(|| batch.tags.clone(), TagSet::new);
+
         let field = |(name, value): (String, _)| Ok((name.into(), field_value(value, batch.integers)?));
         let fields = point.fields.into_iter().map(field).collect::<io::Result<_>>()?;
         let time =

@@ -69,6 +69,7 @@ impl QueryWriter {
             self.flush()?;
             self.points += 1;
         }
+
         self.text.extend_from_slice(b"]}\n");
         self.flush()
     }
@@ -98,9 +99,11 @@ fn put_head(out: &mut Vec<u8>, head: &BatchHead) {
         Some(time) => json::time(out, time),
         None => json::string(out, NO_TIME),
     }
+
     if head.by_name {
         out.extend_from_slice(b",\"byname\":true");
     }
+
     out.extend_from_slice(b",\"tags\":");
     put_object(out, &head.tags, json::string);
     out.extend_from_slice(b",\"integers\":true,\"reversed\":true,\"points\":[");

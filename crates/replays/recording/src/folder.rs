@@ -45,6 +45,7 @@ impl Kind {
             Ok((file, magic))
         };
         let (file, magic) = open().map_err(|source| Error::io("open", path, source))?;
+
         let reason = match Kind::ALL.into_iter().find(|kind| kind.magic() == magic) {
             Some(kind) if kind == self => return Ok(file),
             Some(kind) => format!("its content is that of a {} file; give it that ending", kind.ending()),

@@ -26,10 +26,12 @@ impl<R: BufRead> Objects<R> {
             if chunk.is_empty() {
                 return Ok(None);
             }
+
             let next = chunk.iter().position(|byte| !b" \t\r\n,".contains(byte));
             let byte = next.map(|at| chunk[at]);
             let skipped = next.unwrap_or(chunk.len());
             self.consume(skipped);
+
             if byte.is_some() {
                 return Ok(byte);
             }
@@ -69,11 +71,13 @@ impl<R: BufRead> Objects<R> {
             if chunk.is_empty() {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
+
             let last = chunk.iter().position(|&byte| scan.ends_with(byte));
             let taken = last.map_or(chunk.len(), |at| at + 1);
             if self.text.len() + taken > POINT_BYTES_MAX {
                 return Err(invalid("a point has more than 32 MB"));
             }
+
             self.text.extend_from_slice(&chunk[..taken]);
             self.consume(taken);
             if last.is_some() {

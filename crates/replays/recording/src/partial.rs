@@ -25,6 +25,7 @@ impl PartialFile {
             file.as_file().lock()?;
             Ok(file)
         };
+
         match create() {
             Ok(file) => Ok(PartialFile { file, target }),
             Err(source) => Err(Error::io("create", &target, source)),
@@ -50,6 +51,7 @@ impl PartialFile {
         if target.exists() {
             return Err(Error::Exists { path: target });
         }
+
         let publish = || {
             file.as_file().sync_all()?;
             let size = file.as_file().metadata()?.len();

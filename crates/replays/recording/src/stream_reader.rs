@@ -43,23 +43,28 @@ impl StreamReader {
         if !self.read_line()? {
             return Ok(None);
         }
+
         let database_end = self.text.len();
         self.need_line()?;
         let policy_end = self.text.len();
+
         let mut scan = LineScan::default();
         // Newlines inside a text field belong to the point.
         while scan.end(&self.text[policy_end..]).is_none() {
             self.need_line()?;
         }
+
         let name = |text| {
             let not_utf8 = |_| self.damaged("the name of a database or retention policy is not UTF-8");
             std::str::from_utf8(without_newline(text)).map_err(not_utf8)
         };
+
         let point = StreamPoint {
             database: name(&self.text[..database_end])?,
             retention_policy: name(&self.text[database_end..policy_end])?,
             line: without_newline(&self.text[policy_end..]),
         };
+
         self.points += 1;
         Ok(Some(point))
     }

@@ -38,6 +38,7 @@ impl StreamWriter {
             self.text.extend_from_slice(name.as_bytes());
             self.text.push(b'\n');
         }
+
         let start = self.text.len();
         self.text.extend_from_slice(line);
         self.text.push(b'\n');
@@ -47,6 +48,7 @@ impl StreamWriter {
         if self.text.len() > POINT_BYTES_MAX {
             return Err(Error::BadPoint { reason: "it has more than 32 MB; write shorter fields" });
         }
+
         self.output
             .write_all(&self.text)
             .map_err(|source| Error::io("write", self.file().target(), source))?;

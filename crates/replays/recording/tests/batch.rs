@@ -93,6 +93,7 @@ fn reads_what_others_wrote() {
         point_at(start, &host_a, &[("state", Value::str("[{\"ok\": 1}]")), ("usage", Value::Float(3.0))]),
         point_at(start + second / 2, &host_a, &[("usage", Value::Float(0.1))]),
     ];
+
     let up = point_at(start, &TagSet::empty(), &[("up", Value::Bool(true))]);
     assert_eq!(
         read(&files::write("batches.brpl", folder.path())),

@@ -19,6 +19,7 @@ fn read(path: &Path) -> Result<String, Error> {
         }
         return Ok(text);
     }
+
     for mut query in QueryReader::open_all(path)? {
         text += "query\n";
         while let Some(head) = query.next_batch()? {
@@ -58,6 +59,7 @@ fn zip(entries: &[&[u8]], method: CompressionMethod) -> Vec<u8> {
         encoder.finish().unwrap();
         writer.finish(descriptor).unwrap();
     }
+
     archive.finish().unwrap()
 }
 
@@ -69,6 +71,7 @@ fn streams() {
     let open_quote = &gzip(b"db\nrp\ncpu text=\"a 1\ndb\nrp\ncpu n=1 1\n");
     let not_utf8 = &gzip(b"db\nrp\ncpu n=1 1\nd\xff\nrp\ncpu n=1 1\n");
     let endless = &gzip(&vec![b'x'; 40 << 20]);
+
     let cases: [(&[u8], &str); 9] = [
         (b"", "at its start: it is empty"),
         (b"db\nrp\ncpu n=1 1\n", "at its start: its content is not that of a .srpl file"),
@@ -80,6 +83,7 @@ fn streams() {
         (not_utf8, "after 1 points: the name of a database"),
         (endless, "after 0 points: a point has more than 32 MB"),
     ];
+
     for (bytes, expected) in cases {
         let error = read_bytes("a.srpl", bytes).unwrap_err();
         assert!(error.contains(expected), "{error}\n{expected}");
@@ -95,6 +99,7 @@ fn batches() {
     let point = r#"{"fields":{"n":1},"time":"1970-01-01T00:00:00Z"}"#;
     let endless = format!(r#"{head}{{"fields":{{"text":"{}"#, "x".repeat(40 << 20));
     let many = zip(&[b"".as_slice(); 1001], CompressionMethod::DEFLATE);
+
     let cases: [(&[u8], &str); 17] = [
         (b"", "at its start: it is empty"),
         (&stream, "at its start: its content is that of a .srpl file; give it that ending"),
@@ -117,6 +122,7 @@ fn batches() {
         (&deflated(&format!("{head}{}]}}", point.replace(":1}", ":1e999}"))), "number out of range"),
         (&deflated(&endless), "after 0 batches and 0 points: a point has more than 32 MB"),
     ];
+
     for (bytes, expected) in cases {
         let error = read_bytes("a.brpl", bytes).unwrap_err();
         assert!(error.contains(expected), "{error}\n{expected}");

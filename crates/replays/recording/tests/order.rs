@@ -19,6 +19,7 @@ fn open(dir: &Path, entries: &[String]) -> Vec<QueryReader> {
         let (_, descriptor) = data.finish().unwrap();
         entry.finish(descriptor).unwrap();
     }
+
     archive.finish().unwrap();
     QueryReader::open_all(path).unwrap()
 }
@@ -60,6 +61,7 @@ fn members_may_follow_the_points() {
         r#"{{"name":"m","points":[{point}, {point}],"tags":{{"a":"b"}},"tmax":"1970-01-01T00:00:02Z"}}"#
     );
     let mut query = open(dir.path(), &[batch.repeat(2)]).remove(0);
+
     for _ in 0..2 {
         let head = query.next_batch().unwrap().unwrap();
         assert_eq!((head.tags.get("a"), head.time), (Some("b"), Some(2_000_000_000)));
@@ -67,5 +69,6 @@ fn members_may_follow_the_points() {
         assert_eq!(points.len(), 2);
         assert_eq!((points[1].tags.get("a"), &points[1].fields[0].1), (Some("b"), &Value::Float(1.0)));
     }
+
     assert_eq!(query.next_batch().unwrap(), None);
 }

@@ -47,6 +47,7 @@ fn reads_what_others_wrote() {
     let points = read(&files::write("points.srpl", folder.path()));
     let points: Vec<(&str, &str, &str)> =
         points.iter().map(|(db, rp, line)| (&**db, &**rp, std::str::from_utf8(line).unwrap())).collect();
+
     assert_eq!(
         points,
         [
@@ -73,5 +74,6 @@ fn refuses_points_that_would_not_come_back() {
         let refused = writer.write(database, "", line.as_bytes());
         assert!(matches!(refused, Err(Error::BadPoint { .. })), "{database:?} {line:.30?}");
     }
+
     assert_eq!(writer.finish().unwrap().points, 0);
 }

@@ -31,15 +31,18 @@ pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>)
     if recorded != wanted {
         return Err(Error::Queries { recorded, wanted });
     }
+
     let mut queries: Vec<Query> = readers.into_iter().map(|reader| Query { reader, next: None }).collect();
     for query in &mut queries {
         query.advance()?;
     }
+
     // All queries are moved by the same time, so that what was joined still is.
     let first = queries.iter().filter_map(|query| query.next.as_ref()).map(first_time).min();
     let Some(first) = first else { return Ok(()) };
     player.shifted(first);
     player.end_queries()?;
+
     loop {
         let waiting = queries.iter().enumerate();
         let waiting = waiting.filter_map(|(at, query)| Some((query.next.as_ref()?.time, at)));
@@ -51,6 +54,7 @@ pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>)
             }
             player.batch(at, &batch)?;
         }
+
         let done: f64 = queries.iter().map(|query| query.reader.progress()).sum();
         player.progress(done / wanted as f64);
     }
@@ -75,6 +79,7 @@ fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
             column.pad(row);
             column.push(value);
         }
+
         values += 1 + series.fields.len();
         if values > VALUES_MAX {
             return Err(Error::TooLarge(
@@ -82,10 +87,12 @@ fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
             ));
         }
     }
+
     let rows = series.times.len();
     for (_, column) in series.fields.iter_mut() {
         column.pad(rows);
     }
+
     let last = series.times.iter().max().copied();
     // A batch with neither a time nor points says nothing, and its time does not matter.
     Ok(Recorded { time: head.time.or(last).unwrap_or_default(), series })

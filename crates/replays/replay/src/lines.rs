@@ -76,6 +76,7 @@ impl LinePlayer {
                 player.move_clock(first)?;
                 len = self.lines_before(text, player.due().min(first.saturating_add(self.together_max)));
             }
+
             self.play(&text[..len], player)?;
             text = &text[len..];
         }
@@ -94,16 +95,19 @@ impl LinePlayer {
             // The parser numbers the points of a write, and there may be more than it has numbers.
             self.parser.restart(self.precision, self.now);
         }
+
         self.parser.feed(text, &mut self.index, &mut self.router, &mut self.builder);
         if self.parser.is_refused() || !self.parser.is_between_lines() {
             self.odd_line = self.lines + first_odd_line(text, self.precision, player.task());
         }
+
         self.lines += memchr_iter(b'\n', text).count() as u64;
         if self.parser.is_refused() {
             // The builder has the points before the line that cannot be read.
             self.play_parsed(player)?;
             return self.finish(player);
         }
+
         if self.router.is_full() {
             return Err(Error::TooLarge(SERIES_MAX));
         }
@@ -128,6 +132,7 @@ impl LinePlayer {
         {
             return high;
         }
+
         // All lines before `low` are early enough, and the one that begins at `high` is not.
         while low < high {
             let middle = low + (high - low) / 2;

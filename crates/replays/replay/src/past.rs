@@ -32,9 +32,11 @@ pub fn runs(task: &Task, start: Time, stop: Time) -> Result<Vec<(Time, usize)>, 
             run = past.after(run, &zone);
         }
     }
+
     if runs.is_empty() {
         return Err("the task makes no query in this time: choose a longer one".to_owned());
     }
+
     runs.sort_unstable();
     Ok(runs)
 }
@@ -65,6 +67,7 @@ where
             },
             Err(error) => error,
         };
+
         match retries.next().filter(|_| error.is_temporary()) {
             Some(wait) => tokio::time::sleep(wait).await,
             None => return Err(error.to_string()),
@@ -81,14 +84,17 @@ async fn read(mut answer: Answer) -> Result<Result<Vec<Series>, String>, Error> 
         let series = of_series(part, continues);
         continues = partial;
         bytes += series.bytes();
+
         if bytes > ANSWER_BYTES_MAX {
             return Ok(Err("the response from InfluxDB is too large for a recording: query a shorter time range, or fewer series or fields".to_owned()));
         }
+
         match all.last_mut().filter(|_| series.continues) {
             Some(last) => last.append(series),
             None => all.push(series),
         }
     }
+
     all.iter_mut().for_each(Series::drop_empty_rows);
     Ok(Ok(all))
 }

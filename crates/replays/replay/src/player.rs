@@ -121,6 +121,7 @@ impl<W: World> Player<W> {
         self.run_due(self.clock)?;
         let task = self.task.clone();
         let is_agent = |node: &usize| std::ptr::eq(task.graph.nodes[*node].kind, &udf::KIND);
+
         let mut drained = 0;
         // An agent gets all that the nodes above it hold. The nodes below it get what it sends at its end.
         for agent in (0..task.graph.nodes.len()).filter(is_agent) {
@@ -130,6 +131,7 @@ impl<W: World> Player<W> {
             self.take(last)?;
             drained = agent;
         }
+
         self.drain(drained..usize::MAX)?;
         Ok(self.recorder)
     }
@@ -157,10 +159,12 @@ impl<W: World> Player<W> {
                 // What agents make of their input belongs to the time at which they got it.
                 self.hear_agents(0)?;
             }
+
             let due = self.due();
             if due > to {
                 return Ok(());
             }
+
             self.clock = self.clock.max(due);
             self.wait()?;
             if self.shard.due() <= self.clock {
@@ -169,6 +173,7 @@ impl<W: World> Player<W> {
                 self.shard.tick(self.index, self.clock, None, &mut effects);
                 self.record(effects)?;
             }
+
             self.recorder.plan(self.clock);
         }
     }
@@ -204,6 +209,7 @@ impl<W: World> Player<W> {
             self.shard.answer(self.index, self.clock, &answer, &mut effects);
             answers.extend(self.recorder.record(effects, self.clock));
         }
+
         match self.shard.failures().next() {
             Some((_, failure)) => Err(Error::Failed(failure.why.clone())),
             None => Ok(()),

@@ -111,6 +111,7 @@ impl<W: World> Recorder<W> {
         for write in &effects.writes {
             self.write(write, now);
         }
+
         self.plan(now);
         effects.calls.into_iter().filter_map(|call| self.call(call, now)).collect()
     }
@@ -124,6 +125,7 @@ impl<W: World> Recorder<W> {
             LogLevel::Warn => "warn",
             LogLevel::Error => "error",
         };
+
         self.report.add(EffectKind::Log, || Effect {
             kind: EffectKind::Log,
             time,
@@ -140,10 +142,12 @@ impl<W: World> Recorder<W> {
         let limits = OutboxLimits::default();
         let published = self.apply(&Command::PublishEvents { events: vec![event.clone()], now, limits });
         let Some(decision) = published.decisions.first() else { return };
+
         // An inhibited recovery still reaches the receivers that know of the failure.
         if !matches!(decision.reason, Reason::Taken | Reason::NoTopic) && published.deliveries.is_empty() {
             return;
         }
+
         self.world.event(&event);
         let mut handlers = Vec::new();
         for (handler, verdict) in decision.topics.iter().flat_map(|topic| &topic.handlers) {
@@ -155,6 +159,7 @@ impl<W: World> Recorder<W> {
                 _ => {}
             }
         }
+
         self.deliver(published.deliveries);
         self.report_alert(&event, handlers);
     }
@@ -185,6 +190,7 @@ impl<W: World> Recorder<W> {
                 self.report.fail(&format!("{kind}: {why}"));
             }
         }
+
         self.apply(&Command::DeliveredAt { ids, member: 0, now });
     }
 
@@ -214,6 +220,7 @@ impl<W: World> Recorder<W> {
                 .0
                 .sort_by_key(|one| (one.topic.clone(), one.event.state.id.clone(), one.handler.id.clone()));
             self.deliver_delayed(planned.0);
+
             let results = self.planner.results().to_vec();
             self.planner.committed(results.len());
             let published = self.apply(&Command::RecordPlans {
@@ -240,6 +247,7 @@ impl<W: World> Recorder<W> {
         {
             self.report.fail(&format!("{}: {why}", write.node));
         }
+
         self.report.add(EffectKind::Loopback, || Effect {
             kind: EffectKind::Loopback,
             time: now,
@@ -256,6 +264,7 @@ impl<W: World> Recorder<W> {
             self.world.call_agent(call);
             return None;
         }
+
         let mut bytes = match &call.request {
             Request::Scale { resource, change } => self.scale(&call.node, resource, *change),
             request => accepted(request),
@@ -263,6 +272,7 @@ impl<W: World> Recorder<W> {
         let Some((kind, to, text)) = shown(&call.request) else {
             return matches!(call.request, Request::Scale { .. }).then(|| answer(&call, bytes));
         };
+
         if self.executes && kind != EffectKind::Scale {
             let (answer, made) = self.world.call(&call);
             bytes = answer;
@@ -270,6 +280,7 @@ impl<W: World> Recorder<W> {
                 self.report.fail(&format!("{}: {why}", call.node));
             }
         }
+
         self.report.add(kind, || Effect {
             kind,
             time: now,

@@ -74,12 +74,14 @@ impl Report {
         if self.bytes >= BYTES_MAX {
             return;
         }
+
         let mut effect = effect();
         for text in [&mut effect.text, &mut effect.id].into_iter().chain(&mut effect.to) {
             if text.len() > TEXT_BYTES_MAX {
                 *text = format!("{}…", alert_types::clip(text, TEXT_BYTES_MAX));
             }
         }
+
         let texts = effect.text.len() + effect.id.len() + effect.to.iter().map(String::len).sum::<usize>();
         self.bytes += size_of::<Effect>() + texts;
         self.effects.push(effect);

@@ -104,6 +104,7 @@ impl Indexes {
                 self.all.len() - 1
             });
         }
+
         let index = &mut self.all[self.last].2;
         if index.bytes() > NAMES_BYTES_MAX {
             // It learns the series anew.

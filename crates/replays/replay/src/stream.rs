@@ -25,6 +25,7 @@ pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -
     let mut builder = Builder::new();
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     let mut points: u64 = 0;
+
     // The time of the first point that waits in `builder`, and the bytes of all.
     let mut first = Time::MIN;
     let mut waiting = 0;
@@ -35,21 +36,25 @@ pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -
             play(&mut builder, &mut router, player)?;
             (first, waiting) = (time, 0);
         }
+
         let index = indexes.of(point.database, point.retention_policy);
         router.enter(point.database, point.retention_policy);
         parser.restart(Precision::Nano, 0);
         parser.feed(point.line, index, &mut router, &mut builder);
+
         let read = parser.finish(index, &mut router, &mut builder);
         read.map_err(|error| Error::Point(error.to_string()))?;
         if router.is_full() {
             return Err(Error::TooLarge(SERIES_MAX));
         }
+
         waiting += point_bytes;
         points += 1;
         if points.is_multiple_of(PROGRESS_EVERY) {
             player.progress(reader.progress());
         }
     }
+
     play(&mut builder, &mut router, player)
 }
 

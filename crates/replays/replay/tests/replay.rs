@@ -133,6 +133,7 @@ fn task(script: &str) -> Arc<Task> {
     let functions = Functions::from([("echo".to_owned(), Ok(echo))]);
     let compiled =
         compile_with(&program, kind, &BTreeMap::new(), tick::Mode::Task, &settings, &handlers, &functions);
+
     let server = Server { task_master: "r1".into(), ..Server::default() };
     let dbrps = vec![("db".into(), "rp".into())];
     let graph = compiled.expect("it compiles").graph;
@@ -152,10 +153,12 @@ fn player(task: &Arc<Task>, world: Remembering, executes: bool, times: Times) ->
                 handler.options.clone(),
             ))
         });
+
         if let Some(topic) = &alert.anonymous {
             topics.open_topic(&topic.as_str().into(), handlers.collect());
         }
     }
+
     Player::new(shard, task.clone(), Recorder::new(world, topics, executes), times)
 }
 
@@ -328,6 +331,7 @@ fn a_damaged_recording_says_where() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("a.srpl");
     record(&path, &["cpu v=1 1", "cpu v= 2"]);
+
     let mut player = player(&task(CPU), Remembering::default(), false, Times::Recorded);
     let played = play_stream(StreamReader::open(&path).expect("it opens"), &mut player);
     let error = played.expect_err("a point without a value").to_string();
@@ -364,17 +368,21 @@ fn batches_of_all_queries_come_in_the_order_of_their_times() {
     batch(&mut writer, 0, "a", 30, &[(20, 90.0)]);
     batch(&mut writer, 1, "b", 20, &[(0, 40.0)]);
     writer.finish().expect("it is written");
+
     let now = 5_000 * SECOND;
     let task = task(IDLE);
     let mut player = player(&task, Remembering::default(), false, Times::From(now));
     play_batches(QueryReader::open_all(&path).expect("it opens"), &mut player).expect("it plays");
+
     let recorder = player.finish().expect("it ends");
     let alerts: Vec<(&str, &str)> =
         recorder.report.effects.iter().map(|alert| (alert.id.as_str(), alert.level.as_str())).collect();
     assert_eq!(alerts, [("day host=a", "CRITICAL"), ("week host=b", "CRITICAL"), ("day host=a", "OK")]);
+
     // The first point is now, and the queries keep their distance.
     let clocks: Vec<Time> = recorder.world.clocks.iter().map(|clock| (clock - now) / SECOND).collect();
     assert_eq!(clocks.last(), Some(&30));
+
     // The task asks nothing itself.
     assert_eq!(recorder.report.counts.keys().collect::<Vec<_>>(), [&EffectKind::Alert]);
 }

@@ -79,8 +79,10 @@ pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
             all.push(Compared::new(id, Some(one.clone()), meeting(&last_new, &one)));
             last_old = Some(one);
         }
+
         all.extend(left.map(|later| Compared::new(id, meeting(&last_old, &later), Some(later))));
     }
+
     all.sort_by_key(Compared::from);
     all
 }
@@ -115,6 +117,7 @@ mod tests {
             ("d", 1, C),
             ("d", 2, O),
         ]);
+
         let new = timeline(&[
             ("a", 12, C),
             ("a", 20, O),
@@ -129,6 +132,7 @@ mod tests {
         let compared = compare(&old, &new);
         let shown: Vec<(&str, Time, &str)> =
             compared.iter().map(|one| (one.id.as_str(), one.from(), one.difference.name())).collect();
+
         let expected = [
             ("d", 1, "disappears"),
             ("e", 3, "appears"),

@@ -58,11 +58,13 @@ impl Timeline {
         if last == level {
             return;
         }
+
         let bytes = size_of::<(Time, Level)>() + if known.is_some() { 0 } else { id.len() };
         if self.bytes + bytes > BYTES_MAX {
             self.left_out += 1;
             return;
         }
+
         self.bytes += bytes;
         self.alerts.entry(id.to_owned()).or_default().push((time, level));
     }

@@ -49,6 +49,7 @@ impl Plot {
         if !value.is_finite() {
             return None;
         }
+
         if !self.groups.contains_key(group) {
             if self.groups.len() >= GROUPS_MAX || group.len() > NAME_BYTES_MAX {
                 self.is_partial = true;
@@ -56,6 +57,7 @@ impl Plot {
             }
             self.groups.insert(group.to_owned(), Series::default());
         }
+
         let limit = (INTERVALS_MAX / self.groups.len()).clamp(SERIES_INTERVALS_MIN, SERIES_INTERVALS_MAX);
         let series = self.groups.get_mut(group)?;
         series.insert((time, value));
@@ -126,6 +128,7 @@ pub fn worst_changes(series: &[&Series]) -> Vec<(Time, Level)> {
     for (at, one) in series.iter().enumerate() {
         all.extend(one.changes.iter().map(|(time, level)| (*time, at, *level)));
     }
+
     all.sort_by_key(|(time, ..)| *time);
     let mut levels = vec![Level::Ok; series.len()];
     let mut changes = Vec::<(Time, Level)>::new();
@@ -157,6 +160,7 @@ mod tests {
             };
             plot.add("", second * 1_000_000_000, value);
         }
+
         let points = plot.groups[""].points();
         assert!((SERIES_INTERVALS_MAX / 2..=SERIES_INTERVALS_MAX * 2).contains(&points.len()));
         assert!(points.is_sorted_by_key(|(time, _)| *time));

@@ -44,6 +44,7 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
     for one in compared.iter() {
         rows.entry(one.id.as_str()).or_default().push(one);
     }
+
     let left_out = rows.len().saturating_sub(ROWS_MAX);
     let scale = Scale::of(compared);
     let has_old = !names[0].is_empty();
@@ -51,11 +52,13 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
     let row = LABEL + second_bar + BAR + GAP;
     let height = TOP + row * rows.len().clamp(1, ROWS_MAX) as f64 + if left_out > 0 { 40.0 } else { 20.0 };
     let [old, new] = names.map(escape);
+
     let (title, legend) = if old.is_empty() {
         (format!("Alerts of {new}"), String::new())
     } else {
         (format!("Alerts of {old} and {new}"), format!("Above: {old}. Below: {new}."))
     };
+
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" \
          aria-labelledby=\"title desc\">\n<title id=\"title\">{title}</title>\n\
@@ -65,15 +68,18 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
         summary(compared),
         if style.is_empty() { String::new() } else { format!("<style>{style}</style>\n") }
     );
+
     if rows.is_empty() {
         let _ = writeln!(out, "<text x=\"16\" y=\"{}\">Neither version alerts.</text>", TOP + 10.0);
     } else {
         scale.draw(&mut out, zone, height);
     }
+
     for (at, (id, alerts)) in rows.iter().take(ROWS_MAX).enumerate() {
         let top = TOP + row * at as f64;
         let _ = writeln!(out, "<g><title>{}</title>", escape(id));
         let _ = writeln!(out, "<text x=\"16\" y=\"{}\">{}</text>", top + 12.0, escape(&shortened(id)));
+
         let top = top + LABEL;
         for one in alerts {
             for (version, episode, top) in [(&old, &one.old, top), (&new, &one.new, top + second_bar)] {
@@ -84,6 +90,7 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
         }
         out.push_str("</g>\n");
     }
+
     if left_out > 0 {
         let _ = writeln!(out, "<text x=\"16\" y=\"{}\">… and {left_out} more alerts</text>", height - 14.0);
     }
@@ -107,6 +114,7 @@ fn summary(compared: &[Compared]) -> String {
     for one in compared.iter() {
         *counts.entry(one.difference).or_default() += 1;
     }
+
     let counts: Vec<String> =
         counts.iter().map(|(difference, count)| format!("{}: {count}", difference.name())).collect();
     if counts.is_empty() {
@@ -140,11 +148,13 @@ impl Scale {
     /// The times at the top, with a line down for each.
     fn draw(&self, out: &mut String, zone: &TimeZone, height: f64) {
         const PARTS: i64 = 4;
+
         let _ = writeln!(
             out,
             "<text class=\"quiet\" x=\"{LEFT}\" y=\"48\">{}</text>",
             shown(self.from, zone, "%Y-%m-%d")
         );
+
         for part in 0..PARTS {
             let time = self.from + (self.to - self.from) / PARTS * part;
             let x = self.x(time);
@@ -170,6 +180,7 @@ impl Scale {
                 out,
                 "<g><title>{title}</title><rect class=\"{level}\" x=\"{x}\" y=\"{top}\" width=\"{width:.1}\" height=\"{BAR}\"/>"
             );
+
             if width > 12.0 {
                 let _ = write!(
                     out,
@@ -224,11 +235,14 @@ mod tests {
         old.change(hostile, 1_000_000_000, Level::Critical);
         new.change(hostile, 2_000_000_000, Level::Warning);
         new.change(hostile, 9_000_000_000, Level::Ok);
+
         for n in 0..250 {
             new.change(&format!("host{n}"), n, Level::Info);
         }
+
         let picture = svg(&compare(&old, &new), ["<old>", "new"], &TimeZone::UTC);
         assert!(!picture.contains("<script") && !picture.contains('\u{1b}') && !picture.contains("<old>"));
+
         for part in [
             "role=\"img\"",
             "prefers-color-scheme:dark",
@@ -238,6 +252,7 @@ mod tests {
         ] {
             assert!(picture.contains(part), "{part}");
         }
+
         // Each element ends.
         let begun = picture.matches('<').count() - picture.matches("</").count();
         assert_eq!(begun, picture.matches("</").count() + picture.matches("/>").count());

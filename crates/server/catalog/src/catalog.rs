@@ -83,6 +83,7 @@ impl Catalog {
         for change in changes {
             self.alerting.follow_task(change);
         }
+
         match command {
             Command::Found { .. } if self.definitions.tasks.is_empty() => {
                 *self.roster.prefers_locality.edit() = true
@@ -112,6 +113,7 @@ impl Catalog {
                 self.alerting.rejoins.set_deadline(id, Some(Time::MIN));
             }
         }
+
         self.dirty.extend((self.alerting.clock != clock).then_some(Key::Clock));
         Ok((outcome?, std::mem::take(&mut self.definitions.task_changes)))
     }
@@ -129,6 +131,7 @@ impl Catalog {
             config_overrides,
             ..
         } = self;
+
         match command {
             Command::CreateTask { task, now } => definitions.create_task(task, *now),
             Command::UpdateTask { id, patch, now } => definitions.update_task(id, patch, *now),

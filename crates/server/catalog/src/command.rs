@@ -556,6 +556,7 @@ impl Command {
     /// True for the frequent commands that alerts and their notifications cause.
     pub fn is_alert_traffic(&self) -> bool {
         use Command::*;
+
         self.publishes_events()
             || matches!(
                 self,

@@ -82,6 +82,7 @@ mod tests {
             status: if alive.contains(&id) { MemberStatus::Alive } else { MemberStatus::Down },
             status_since: 0,
         };
+
         let mut catalog = Catalog::new();
         for id in 1..=4 {
             catalog.roster.members.insert(id, member(id));
@@ -117,6 +118,7 @@ mod tests {
                 "{target} moved from {before} to {after}"
             );
         }
+
         assert!(shares.iter().all(|share| (70..130).contains(share)), "{shares:?}");
         assert!(
             Catalog::new().is_owner(0, Duty::ScrapeTarget("web01:9100")),

@@ -151,10 +151,12 @@ impl FluxRuns {
         if run.status == FluxStatus::Success {
             self.succeeded = self.succeeded.max(Some(run.scheduled_for));
         }
+
         self.runs.insert(run.id, run);
         let ended = self.runs.values().filter(|run| run.status.has_ended());
         let mut ended: Vec<(Option<Time>, u64)> = ended.map(|run| (run.finished, run.id)).collect();
         ended.sort_unstable();
+
         for (_, id) in &ended[..ended.len().saturating_sub(ENDED_MAX)] {
             self.runs.remove(id);
         }
@@ -182,12 +184,14 @@ impl Flux {
         if before.is_none() && self.tasks.len() >= TASKS_MAX {
             return Err(Rejection::TooManyFluxTasks);
         }
+
         // What was due while it was inactive is not made up for.
         if !before.is_some_and(|before| before.active) {
             let runs = Arc::make_mut(self.runs.get_or_default(task.id));
             let now = now - now.rem_euclid(SECOND);
             (runs.scheduled, runs.completed) = (runs.scheduled.max(now), runs.completed.max(now));
         }
+
         self.tasks.insert(task.id, Arc::new(FluxTask { revision: index, ..task.clone() }));
         Ok(Outcome::Done)
     }

@@ -20,19 +20,23 @@ fn formats_are_unchanged() {
     golden::check("catalog", |samples| {
         samples.hint("Var.value", Hint::Text("1.5"));
         samples.hint("HandlerSpec.options", Hint::Text(r#"{"path":"alerts.log"}"#));
+
         // Newer cluster versions are refused.
         samples.hint("RaiseVersion.version", Hint::Number(2));
         samples.hint("Stored.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
+
         // It refers to all of the dictionary. Another version of the library may compress differently.
         let text = codec::DICTIONARY.repeat(2);
         let is_read = |bytes: &[u8]| codec::decode::<String>("a text", bytes).is_ok_and(|read| read == text);
         samples.bytes("compression dictionary", codec::DICTIONARY.as_bytes());
         samples.readable("compressed record", &codec::compress(codec::encode(&text)), is_read);
         samples.generated("key", Key::encode, Key::decode);
+
         for key in golden::values::<Key>().into_iter().filter(|key| !key.is_retired()) {
             value_type(&key)(samples, &key);
         }
+
         samples.require_types("catalog", &[]);
         // Only sent between members; the crate `member` has their samples.
         let sent = [

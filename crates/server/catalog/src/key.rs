@@ -417,6 +417,7 @@ mod tests {
             assert_eq!(Key::decode(&bytes).as_ref(), Ok(&key));
             assert!(Key::decode(&[bytes.as_slice(), b"x"].concat()).is_err());
         }
+
         assert!(Key::decode(b"").is_err());
         assert!(Key::decode(b"z").is_err());
     }

@@ -88,6 +88,7 @@ impl Catalog {
         keys.extend(self.definitions.templates.keys().cloned().map(Key::Template));
         keys.extend(self.jobs.recordings.keys().cloned().map(Key::Recording));
         keys.extend(self.jobs.replays.keys().cloned().map(Key::Replay));
+
         keys.extend([
             Key::Cluster,
             Key::LoadDir,
@@ -95,6 +96,7 @@ impl Catalog {
             Key::ConfigOverrides,
             Key::EndedSessions,
         ]);
+
         keys.extend(self.tables.all.keys().cloned().map(Key::Table));
         keys.extend(self.accounts.users.keys().cloned().map(Key::User));
         keys.extend(self.flux.tasks.keys().flat_map(|id| [Key::FluxTask(*id), Key::FluxRuns(*id)]));
@@ -177,14 +179,17 @@ impl Catalog {
                 }
             }
         }
+
         // A newer version explains whatever else could not be read.
         if catalog.version() > SUPPORTED {
             return Err(Error::ClusterVersion(catalog.version()));
         }
+
         unreadable.map_or(Ok(()), Err)?;
         for (key, value) in deliveries {
             catalog.load_one(key, value.as_ref())?;
         }
+
         catalog.alerting.index_groups();
         catalog.forget_changes();
         catalog.take_plan_inputs();

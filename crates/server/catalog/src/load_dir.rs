@@ -86,6 +86,7 @@ impl LoadDir {
             Some(seen) => *seen == version,
             None => file.versions.contains(&version),
         };
+
         match file.versions.last() == Some(&version) {
             true => Freshness::Current,
             false if outdated => Freshness::Outdated,
@@ -116,6 +117,7 @@ impl LoadDir {
             let excess = history.versions.len().saturating_sub(VERSIONS_MAX);
             history.versions.drain(..excess);
         }
+
         history.seen.insert(member, *version);
         self.forget();
     }

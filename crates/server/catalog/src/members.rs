@@ -118,9 +118,11 @@ impl Roster {
             let same = cluster.id == id;
             return if same { Ok(Outcome::Done) } else { Err(Rejection::Founded(cluster.id.clone())) };
         }
+
         if id.is_empty() || shards == 0 || replication == 0 {
             return Err(Rejection::NoCluster { id: id.to_owned(), shards, replication });
         }
+
         let id = id.to_owned();
         *self.cluster.edit() = Some(Cluster { id, shards, replication, epoch: 0, founded: now });
         self.take_in(member, now);
@@ -137,12 +139,14 @@ impl Roster {
         if let Some(known) = self.members.get(&member.id).filter(|known| known.uuid != member.uuid) {
             return Err(Rejection::MemberIdTaken { name: known.name.to_string(), uuid: known.uuid.clone() });
         }
+
         crate::version::check_support(member, self.version())?;
         let replaced =
             self.members.values().filter(|known| known.name == member.name && known.id != member.id);
         for id in replaced.map(|known| known.id).collect::<Vec<_>>() {
             self.bury(id, now);
         }
+
         self.take_in(member, now);
         Ok(Outcome::Done)
     }
@@ -187,6 +191,7 @@ impl Roster {
                 return;
             }
         }
+
         self.members.insert(member.id, member);
     }
 
@@ -195,11 +200,13 @@ impl Roster {
         if !self.members.contains_key(&id) {
             return Err(Rejection::NoMember(id));
         }
+
         let known = self.cluster.edit().as_mut().ok_or(Rejection::NotFounded)?;
         (known.id, known.epoch, known.founded) = (cluster.to_owned(), 0, now);
         for other in self.members.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
             self.bury(other, now);
         }
+
         self.places.retain(|_, _| false);
         Ok(Outcome::Done)
     }

@@ -28,18 +28,22 @@ impl Roster {
         if epoch != cluster.epoch {
             return Err(Rejection::Stale { epoch, current: cluster.epoch });
         }
+
         if shards.len() != cluster.shards as usize {
             let placed = shards.len();
             let shards = cluster.shards;
             return Err(Rejection::BadPlacement(format!("it places {placed} shards of {shards}")));
         }
+
         for (shard, (replicas, leader)) in shards.iter().enumerate() {
             self.check_replicas(replicas, *leader)
                 .map_err(|reason| Rejection::BadPlacement(format!("shard {shard}: {reason}")))?;
         }
+
         for (shard, (replicas, leader)) in (0..).zip(shards) {
             self.place_shard(shard, replicas, *leader);
         }
+
         if let Some(cluster) = self.cluster.edit() {
             cluster.epoch += 1;
         }
@@ -65,6 +69,7 @@ impl Roster {
             place.founders.clone_from(&replicas);
             place.voters.clear();
         }
+
         place.replicas = replicas;
         place.leader = leader;
         if self.places.get(&shard) != Some(&place) {

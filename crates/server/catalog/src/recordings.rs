@@ -136,6 +136,7 @@ impl Jobs {
         if self.recordings.len() >= RECORDINGS_MAX {
             return Err(Rejection::TooManyRecordings);
         }
+
         self.put_recording(recording.clone());
         Ok(Outcome::Done)
     }
@@ -171,9 +172,11 @@ impl Jobs {
                 && found.iter().all(|file| file.id != recording.id)
         };
         let lost = self.recordings.values().filter(|recording| is_lost(recording));
+
         for id in lost.map(|recording| recording.id.clone()).collect::<Vec<_>>() {
             self.delete_recording(&id);
         }
+
         for FoundRecording { id, kind, size, date } in found.iter().cloned() {
             let is_known = self.recordings.get(&id).is_some_and(|known| known.status != JobStatus::Failed);
             if !is_known && self.recordings.len() < RECORDINGS_MAX {
@@ -204,6 +207,7 @@ impl Jobs {
         for id in running.map(|recording| recording.id.clone()).collect::<Vec<_>>() {
             self.end_recording(&id, 0, &failed(why, now));
         }
+
         let replays = self.replays.values().filter(|replay| replay.member == member);
         let running = replays.filter(|replay| replay.status == JobStatus::Running);
         for id in running.map(|replay| replay.id.clone()).collect::<Vec<_>>() {
@@ -221,11 +225,13 @@ impl Jobs {
         if self.replays.contains_key(id) {
             return Err(Rejection::ReplayExists(id.to_string()));
         }
+
         if self.replays.len() >= REPLAYS_MAX {
             let ended = self.replays.values().filter(|replay| replay.status != JobStatus::Running);
             let oldest = ended.min_by_key(|replay| replay.date).ok_or(Rejection::TooManyReplays)?;
             self.delete_replay(&oldest.id.clone());
         }
+
         self.put_replay(replay.clone());
         Ok(Outcome::Done)
     }

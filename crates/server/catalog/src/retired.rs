@@ -26,6 +26,7 @@ impl Retired {
 impl Key {
     pub fn is_retired(&self) -> bool {
         use Key::*;
+
         matches!(
             self,
             Topic(..)

@@ -63,20 +63,24 @@ impl Definitions {
     ) {
         let revision = self.applied;
         let since = self.runs.get(id).filter(|_| continues.is_some()).map_or(revision, |run| run.since);
+
         // Two members may propose the same reload.
         let renumbered = self
             .runs
             .get(id)
             .map(|run| continues.filter(|_| *run.definition != *definition).unwrap_or_default().to_vec());
+
         self.task_changes.push(TaskChange::Started {
             task: id.clone(),
             is_from_scratch: since == revision,
             renumbered,
             topics,
         });
+
         if let Some(failed) = self.tasks.get(id).filter(|task| !task.error.is_empty()) {
             self.put_task(Task { error: String::new(), ..Task::clone(failed) });
         }
+
         self.ending.remove(id);
         self.runs.insert(id.clone(), Run { revision, since, definition: definition.into() });
     }

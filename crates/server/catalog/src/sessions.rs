@@ -18,11 +18,13 @@ impl Accounts {
         for ended in sessions.values_mut() {
             *ended = ended.split_off(&oldest);
         }
+
         let ended = sessions.entry(user.clone()).or_default();
         ended.insert(begun);
         if ended.len() > ENDED_MAX {
             ended.pop_first();
         }
+
         sessions.retain(|_, ended| !ended.is_empty());
         Outcome::Done
     }

@@ -42,10 +42,12 @@ impl StoredTables {
             merged.sort_keys();
             table.extend((!merged.is_empty()).then(|| (row, merged.into())));
         }
+
         table.sort_keys();
         if json(&table).len() > TABLE_BYTES_MAX || before.is_none() && self.all.len() >= TABLES_MAX {
             return Err(Rejection::TableLimit);
         }
+
         if before.is_none_or(|before| **before != table) {
             Arc::make_mut(&mut self.all).insert(name.clone(), Arc::new(table));
             self.changed.insert(name.clone());

@@ -28,6 +28,7 @@ impl Definitions {
         if self.tasks.contains_key(&task.id) {
             return Err(Rejection::TaskExists(task.id.to_string()));
         }
+
         self.check_template(task)?;
         self.task_changes.push(TaskChange::Created(task.id.clone()));
         let mut task = task.clone();
@@ -53,6 +54,7 @@ impl Definitions {
             }
             task.id = new.clone();
         }
+
         set(&mut task.kind, &patch.kind);
         set(&mut task.dbrps, &patch.dbrps);
         set(&mut task.script, &patch.script);
@@ -61,9 +63,11 @@ impl Definitions {
         set(&mut task.status, &patch.status);
         self.check_template(&task)?;
         task.modified = later(now, before.modified);
+
         if enabled {
             task.last_enabled = Some(now);
         }
+
         if task.id != *id {
             self.replace_task(id, None);
             // The run has the old id, so it ends.
@@ -71,6 +75,7 @@ impl Definitions {
             self.ending.remove(id);
             self.task_changes.push(TaskChange::Renamed { from: id.clone(), to: task.id.clone() });
         }
+
         if task.status == Status::Disabled {
             // Somebody else may have started it meanwhile.
             self.stop_task(&task.id);

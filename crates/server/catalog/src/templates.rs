@@ -88,19 +88,23 @@ impl Definitions {
         {
             return Err(Rejection::TemplateChanged(id.to_string()));
         }
+
         if template.id != *id {
             self.check_new_template(&template.id)?;
         }
+
         let mut starts = Vec::new();
         for task in tasks {
             if let Some(start) = &task.start {
                 starts.push((&task.id, start, self.check_start(alerting, &task.id, &start.topics)?));
             }
         }
+
         let created = before.created;
         let modified = later(now, before.modified);
         self.templates.remove(id);
         self.put_template(Template { created, modified, ..template.clone() });
+
         for task in tasks {
             let Some(before) = self.tasks.get(&task.id) else { continue };
             let mut task = Task::clone(before);
@@ -108,11 +112,13 @@ impl Definitions {
             task.kind = template.kind;
             task.script.clone_from(&template.script);
             task.modified = later(now, before.modified);
+
             if !dbrps.is_empty() {
                 task.dbrps.clone_from(dbrps);
             }
             self.put_task(task);
         }
+
         for (id, start, topics) in starts {
             self.begin_run(id, start.continues.as_deref(), &start.definition, topics);
         }

@@ -41,6 +41,7 @@ fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
         format!("invalid var {name}: value {value} is not of type {kind}")
     };
     let text = || var.value.as_str().ok_or_else(wrong);
+
     Ok(match var.kind {
         VarKind::Bool => Value::Bool(var.value.as_bool().ok_or_else(wrong)?),
         VarKind::Int => Value::Int(whole(&var.value).ok_or_else(wrong)?),
@@ -70,6 +71,7 @@ fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
                 );
                 broken(name, &why)
             })?;
+
             let parsed = tick::parse_lambda_within(source, &mut room.patterns);
             Value::Lambda(
                 parsed.map_err(|d| {
@@ -139,6 +141,7 @@ mod tests {
                  \"(\",\"-\",\"!\"",
             ),
         ];
+
         for (kind, value, expected) in cases {
             let var = Var { kind, value, description: String::new() };
             let error = values(&BTreeMap::from([("v".to_owned(), var)])).expect_err("it does not compile");
@@ -165,6 +168,7 @@ mod tests {
         };
         let large = r"\pL{10}";
         assert_eq!(many(VarKind::Regex, large, 30), Ok(30));
+
         for (kind, value, count, expected) in [
             (VarKind::Regex, large, 31, "too many or too large regular expressions"),
             (

@@ -94,17 +94,21 @@ mod tests {
                 history.put_cause(number, alert_types::Cause::default());
                 history.put_lost(number, test_support::golden::values());
             }
+
             for (key, value) in catalog.take_changes() {
                 store.remove(&key);
                 store.extend(value.map(|value| (key, value)));
             }
+
             assert_eq!(Vec::from_iter(store.clone()), catalog.entries());
             let loaded = Catalog::load(&store).unwrap();
             assert_eq!(loaded.digest(), std::mem::replace(catalog, loaded).digest());
             store.len()
         };
+
         catalog.apply(1, &Command::RaiseVersion { version: 3 }).unwrap();
         assert!(add_and_save(&mut catalog) > 270);
+
         catalog.apply(2, &Command::RaiseVersion { version: 4 }).unwrap();
         assert!(add_and_save(&mut catalog) < 12);
         assert!(add_and_save(&mut catalog) < 12);

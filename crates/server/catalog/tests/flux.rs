@@ -59,16 +59,20 @@ fn a_task_is_changed_by_who_has_seen_it() {
         |revision, active| Command::PutFluxTask { task: task(7, revision, active), now: 61 * SECOND + 5 };
     member.apply(&define(0, false)).expect("a new task");
     assert_eq!(member.apply(&define(0, true)).err(), Some(Rejection::FluxTaskChanged));
+
     let revision = member.catalog.flux_task(7).expect("the task").0.revision;
     member.apply(&define(revision, true)).expect("the last revision");
     let (changed, runs) = member.catalog.flux_task(7).expect("the task");
     assert_eq!((changed.active, runs.scheduled, runs.completed), (true, 61 * SECOND, 61 * SECOND));
+
     let before = member.catalog.digest();
     member.restart();
     assert_eq!(member.catalog.digest(), before);
+
     for _ in 0..2 {
         member.apply(&Command::DeleteFluxTask { id: 7 }).expect("a missing one is no error");
     }
+
     assert_eq!(member.catalog.flux_tasks().count(), 0);
     assert_eq!(put(&mut member, &due(1, 120), None), Err(Rejection::NoFluxTask));
 }
@@ -114,13 +118,16 @@ fn runs_that_somebody_asks_for_wait_in_a_bounded_queue() {
     };
     put(&mut member, &queued(1, 5), None).expect("also for the past");
     assert_eq!(put(&mut member, &queued(2, 5), None), Err(Rejection::FluxRunQueued));
+
     for id in 2..=200 {
         put(&mut member, &queued(id, 5 + id as i64), None).expect("there is room");
     }
+
     assert_eq!(put(&mut member, &queued(201, 1), None), Err(Rejection::TooManyFluxRuns));
     let canceled = ended(queued(1, 5), FluxStatus::Canceled);
     put(&mut member, &canceled, Some((FluxStatus::Scheduled, None))).expect("it is canceled");
     put(&mut member, &queued(201, 1), None).expect("there is room again");
+
     let (_, runs) = member.catalog.flux_task(7).expect("the task");
     assert_eq!((runs.scheduled, runs.completed), (60 * SECOND, 60 * SECOND));
 }

@@ -20,6 +20,7 @@ fn look(catalog: &mut Member, member: u64, version: u64) -> Freshness {
 #[test]
 fn the_last_change_of_a_file_is_in_force() {
     use Freshness::{Current, New, Outdated};
+
     let mut catalog = Member::default();
     for (member, version, expected) in [
         (1, 10, New),
@@ -52,13 +53,16 @@ fn a_deletion_wins_over_an_unchanged_file() {
     assert_eq!(catalog.catalog.load_dir().seen_by(1).count(), 1);
     assert_eq!(catalog.catalog.load_dir().seen_by(2).count(), 0);
     assert_eq!(catalog.catalog.load_dir().definition(PATH), Some(&Definition::Task("cpu".into())));
+
     look(&mut catalog, 2, 10);
     look(&mut catalog, 1, MISSING);
     assert_eq!(catalog.catalog.load_dir().definition(PATH), None);
     assert_eq!(look(&mut catalog, 2, 10), Freshness::Outdated);
+
     look(&mut catalog, 2, MISSING);
     assert_eq!(look(&mut catalog, 3, 10), Freshness::Outdated, "a new member has the file as it was");
     assert_eq!(look(&mut catalog, 3, 11), Freshness::New);
+
     look(&mut catalog, 3, MISSING);
     assert_eq!(look(&mut catalog, 2, 10), Freshness::New, "one that has deleted it gets it back");
 }
@@ -74,9 +78,11 @@ fn deleted_files_are_forgotten_when_they_are_many() {
         };
         (0..1001).map(file).collect()
     };
+
     for version in [10, MISSING] {
         catalog.apply(&Command::EndLoad { member: 1, files: files(version) }).expect("it is never refused");
     }
+
     let freshness = |path| catalog.catalog.load_dir().freshness(2, path, 10);
     assert_eq!(freshness("tasks/0000.tick"), Freshness::New);
     assert_eq!(freshness("tasks/0001.tick"), Freshness::Outdated);
@@ -90,9 +96,11 @@ fn one_member_loads_at_a_time() {
     catalog.apply(&begin(1, 0)).expect("nobody loads");
     catalog.apply(&begin(1, 5)).expect("it goes on");
     assert!(catalog.apply(&begin(2, MINUTE)).is_err());
+
     catalog.apply(&begin(2, MINUTE + 5)).expect("the first one has died");
     catalog.apply(&Command::EndLoad { member: 1, files: Vec::new() }).expect("it is never refused");
     assert!(catalog.apply(&begin(1, MINUTE + 6)).is_err(), "it is the turn of the other one");
+
     catalog.apply(&Command::EndLoad { member: 2, files: Vec::new() }).expect("it is never refused");
     catalog.apply(&begin(1, MINUTE + 7)).expect("nobody loads");
 }

@@ -153,10 +153,12 @@ fn topics_have_owners_that_live_and_move_little() {
             .collect()
     };
     let before = owners(&cluster);
+
     for id in 1..=3 {
         let count = before.iter().filter(|owner| **owner == id).count();
         assert!((60..140).contains(&count), "{id} owns {count} of 300");
     }
+
     cluster.apply(&Command::SetMemberStatus { id: 2, status: MemberStatus::Leaving, now: 0 }).expect("known");
     for (before, after) in before.iter().zip(owners(&cluster)) {
         assert!(after != 2 && (*before == after || *before == 2), "only what it owned moves");
@@ -164,6 +166,7 @@ fn topics_have_owners_that_live_and_move_little() {
     for id in [1, 3] {
         cluster.apply(&Command::SetMemberStatus { id, status: MemberStatus::Down, now: 0 }).expect("known");
     }
+
     assert_eq!(owners(&cluster), before, "when nobody is known to live, it is as if all did");
     assert_eq!(Catalog::new().owner(catalog::Duty::Topic("t")), None);
 }
@@ -221,6 +224,7 @@ fn damaged_records_are_named() {
     cluster.apply(&Command::RemoveMember { id: 3, now: 0 }).expect("others are left");
     cluster.apply(&place(0, &[(&[1], 1), (&[2], 2)])).expect("all are members");
     cluster.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("new");
+
     let start =
         Command::StartTask { id: "a".into(), continues: None, definition: vec![7; 9], topics: vec![] };
     cluster.apply(&start).expect("it exists");
@@ -263,6 +267,7 @@ fn logs_of_earlier_versions_still_mean_the_same() {
         (Command::StopTask { id: "a".into() }, 19),
         (Command::DeleteTemplate { id: "a".into() }, 29),
     ];
+
     for (command, number) in cases {
         assert_eq!(command.encode()[..2], [1, number], "format and variant of {command:?}");
     }
@@ -274,16 +279,20 @@ fn check(catalog: &Catalog, removed: &mut BTreeSet<u64>) {
     for id in &known {
         assert!(!removed.contains(id) && catalog.removed(*id).is_none(), "{id} came back");
     }
+
     removed.extend((1..6).filter(|id| catalog.removed(*id).is_some()));
     assert!(removed.iter().all(|id| catalog.removed(*id).is_some()), "who is gone is remembered");
+
     let names: BTreeSet<_> = catalog.members().map(|member| &member.name).collect();
     assert_eq!(names.len(), known.len(), "each host name is there once");
     assert_eq!(catalog.cluster().is_some(), !known.is_empty(), "a cluster has members");
     assert!(catalog.runs().all(|(id, run)| catalog.task(id).is_some() && run.revision <= catalog.applied()));
+
     for (_, place) in catalog.places() {
         assert!(place.replicas.contains(&place.leader) && !place.founders.is_empty());
         assert!(place.replicas.is_sorted() && place.voters.is_sorted() && place.founders.is_sorted());
     }
+
     let owner = catalog.owner(catalog::Duty::Topic("t"));
     assert_eq!(owner.is_some(), !known.is_empty());
     assert!(owner.is_none_or(|id| known.contains(&id)));

@@ -40,6 +40,7 @@ fn an_event() -> impl Strategy<Value = Arc<model::Event>> {
         Purpose::Restore,
         Purpose::Recover,
     ]);
+
     let category = || prop::sample::select(&["", "svc"]);
     let value = prop::sample::select(&["x", "y"]);
     let holds = prop::option::of(prop::collection::vec((category(), value), 0..2));
@@ -65,6 +66,7 @@ fn defined() -> impl Strategy<Value = HandlerSpec> {
         ("aggregate", r#"{"by":["host"],"wait":5,"interval":20,"topic":"other"}"#),
         ("escalate", r#"{"after":10,"topic":"named"}"#),
     ]);
+
     let matching = prop::sample::select(&["", "changed()", "\"rack\" == 'r'", "level() >="]);
     (name(&HANDLERS), options, matching).prop_map(|(id, (kind, options), matching)| {
         let options = serde_json::from_str(options).expect("JSON");
@@ -87,6 +89,7 @@ fn silencing() -> impl Strategy<Value = Command> {
         author: "ann".into(),
         comment: String::new(),
     });
+
     let limits = OutboxLimits::default();
     let one = || (name(&TOPICS), name(&EVENTS));
     prop_oneof![
@@ -118,12 +121,14 @@ fn access() -> impl Strategy<Value = Command> {
         let permissions = permissions.map(|permissions| permissions.into_iter().collect());
         UserPatch { hash: None, admin, permissions }
     });
+
     let user = (name(&HANDLERS), any::<bool>(), permissions()).prop_map(|(name, admin, permissions)| User {
         name,
         hash: "h".into(),
         admin,
         permissions: permissions.into_iter().collect(),
     });
+
     prop_oneof![
         user.prop_map(|user| Command::CreateUser { user }),
         (name(&HANDLERS), patch).prop_map(|(name, patch)| Command::UpdateUser { name, patch }),
@@ -147,6 +152,7 @@ fn patch() -> impl Strategy<Value = TaskPatch> {
     let vars = prop::option::of(Just([("v".to_owned(), var)].into()));
     let template = prop::option::of(prop::option::of(name(&TASKS)));
     let fields = (prop::option::of(name(&TASKS)), prop::option::of(status()), vars, template);
+
     fields.prop_map(|(id, status, vars, template_id)| TaskPatch {
         id,
         status,
@@ -164,6 +170,7 @@ fn command() -> impl Strategy<Value = Command> {
             age_max,
         })
     };
+
     let id = || (0..40u64).prop_map(DeliveryId);
     prop_oneof![
         2 => (name(&TASKS), status(), 0..9i64)
@@ -331,6 +338,7 @@ fn summarize(topic: &Name, id: &Name, first: u64, now: i64, limits: OutboxLimits
     // A receiver's number follows from its name.
     let mut state = alerting::Alerting::default();
     state.swap_handler(topic, id, Some(alert_types::Handler::load(handler(id))));
+
     let key = state.log.key(topic, id, &"e".into()).expect("it is registered");
     let outcome = alerting::results::Outcome::Summarize(DeliveryId(first));
     Command::RecordPlans {

@@ -56,12 +56,14 @@ fn a_member_that_comes_back_has_what_is_in_its_folder() {
     for id in ["gone", "kept"] {
         member.apply(&Command::EndRecording { id: id.into(), size: 7, end: finished(2) }).expect("it runs");
     }
+
     member.apply(&replay("broken", 1, 1)).expect("it is new");
     member.restart();
     let file = |id: &str| FoundRecording { id: id.into(), kind: TaskKind::Batch, size: 9, date: 3 };
     let found = vec![file("kept"), file("new"), file("others")];
     member.apply(&Command::FoundRecordings { member: 1, found, now: 5 }).expect("it is no error");
     member.restart();
+
     let interrupted = "the server stopped before it was done: begin it again";
     assert_eq!(
         shown(&member),
@@ -72,6 +74,7 @@ fn a_member_that_comes_back_has_what_is_in_its_folder() {
             "others running 0 "
         ]
     );
+
     let replay = member.catalog.replay("broken").expect("it stays");
     assert_eq!((replay.status, replay.error.as_str()), (JobStatus::Failed, interrupted));
 }
@@ -89,10 +92,12 @@ fn ids_are_taken_once() {
     ] {
         assert_eq!(member.apply(&command).unwrap_err().to_string(), text);
     }
+
     for command in [Command::DeleteRecording { id: "a".into() }, Command::DeleteReplay { id: "a".into() }] {
         member.apply(&command).expect("it is there");
         member.apply(&command).expect("it is no error");
     }
+
     // Who was making them may not have heard of it.
     member.apply(&Command::EndRecording { id: "a".into(), size: 1, end: finished(2) }).expect("no error");
     let outcome = Arc::default();
@@ -106,18 +111,23 @@ fn their_number_is_limited() {
     for number in 0..RECORDINGS_MAX {
         member.apply(&recording(&number.to_string(), 1)).expect("there is room");
     }
+
     let error = member.apply(&recording("more", 1)).unwrap_err().to_string();
     assert_eq!(error, "there are 1000 recordings: delete some");
+
     for number in 0..REPLAYS_MAX {
         member.apply(&replay(&number.to_string(), 1, number as Time)).expect("there is room");
     }
+
     let error = member.apply(&replay("more", 1, 1)).unwrap_err().to_string();
     assert_eq!(error, "200 replays are running: wait, or delete some");
+
     for id in ["9", "7"] {
         let end = finished(id.parse().expect("a number"));
         let outcome = Arc::default();
         member.apply(&Command::EndReplay { id: id.into(), end, outcome }).expect("it runs");
     }
+
     member.apply(&replay("more", 1, 1)).expect("the oldest one that has ended makes room");
     assert!(member.catalog.replay("7").is_none() && member.catalog.replay("9").is_some());
 }

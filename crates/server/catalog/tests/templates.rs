@@ -32,11 +32,13 @@ fn update(seen: &Catalog, id: &str, new: Template) -> Command {
         definition: new.script.clone().into_bytes(),
         topics: vec![(catalog::Task::anonymous_topic(&task.id, "alert2").into(), vec![handler("log0")])],
     };
+
     let tasks = seen.tasks_of_template(id).map(|task| TemplateTask {
         id: task.id.clone(),
         modified: task.modified,
         start: (task.status == Status::Enabled).then(|| start(task)),
     });
+
     let modified = seen.template(id).map_or(0, |template| template.modified);
     let update =
         TemplateUpdate { id: id.into(), modified, tasks: tasks.collect(), template: new, dbrps: Vec::new() };
@@ -108,6 +110,7 @@ fn a_change_that_was_checked_with_something_else_is_refused() {
         Command::DeleteTask { id: "a".into() },
         Command::DeleteTemplate { id: "t".into() },
     ];
+
     for command in meanwhile {
         let mut member = Member::default();
         for command in
@@ -115,6 +118,7 @@ fn a_change_that_was_checked_with_something_else_is_refused() {
         {
             member.apply(&command).expect("it is new");
         }
+
         let update = update(&member.catalog, "t", template("t", SCRIPTS[1]));
         member.apply(&command).expect("nothing is in its way");
         let before = content(&member.catalog);
@@ -129,13 +133,16 @@ fn a_task_that_was_checked_with_an_earlier_script_is_refused() {
     let mut member = Member::default();
     member.apply(&create("t", 0)).expect("it is new");
     member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("it is new");
+
     let update = update(&member.catalog, "t", template("t", SCRIPTS[1]));
     member.apply(&update).expect("nothing has changed");
     let text = "template t or one of its tasks was changed concurrently: review it and try again";
+
     let join = TaskPatch { template_id: Some(Some("t".into())), ..TaskPatch::default() };
     for command in [instance("b", "t", Status::Enabled), patch("a", join.clone())] {
         assert_eq!(member.apply(&command).unwrap_err().to_string(), text);
     }
+
     let join = TaskPatch { script: Some(SCRIPTS[1].into()), ..join };
     member.apply(&patch("a", join)).expect("it is the template's script");
 }
@@ -168,6 +175,7 @@ fn step() -> impl Strategy<Value = Step> {
                 patch(&id, TaskPatch { id: new, template_id, script, ..TaskPatch::default() })
             }),
     ];
+
     prop_oneof![
         2 => command.prop_map(Step::Command),
         1 => (id(), id(), script(), 0..3usize).prop_map(|(id, new, script, ago)| Step::Update { id, new, script, ago }),

@@ -23,14 +23,17 @@ fn a_user_is_created_once_and_changed_in_parts() {
     let create = |name| Command::CreateUser { user: user(name) };
     member.apply(create("ann")).expect("valid");
     assert_eq!(member.apply(create("ann")).err(), Some(Rejection::UserExists));
+
     let update = |name: &str, patch| Command::UpdateUser { name: name.into(), patch };
     member.apply(update("ann", UserPatch { admin: Some(true), ..UserPatch::default() })).expect("valid");
     member
         .apply(update("ann", UserPatch { permissions: Some([].into()), ..UserPatch::default() }))
         .expect("valid");
+
     let expected = User { admin: true, permissions: [].into(), ..user("ann") };
     assert_eq!(member.catalog.user("ann").map(|user| (**user).clone()), Some(expected));
     assert_eq!(member.apply(update("bob", UserPatch::default())).err(), Some(Rejection::NoUser));
+
     for _ in 0..2 {
         member.apply(Command::DeleteUser { name: "ann".into() }).expect("a missing one is no error");
     }
@@ -55,14 +58,17 @@ fn ended_sessions_stay_ended_and_are_bounded() {
         member.catalog.clone()
     };
     let catalog = end("ann", 10, 0);
+
     for (user, begun, expected) in
         [("ann", 10, true), ("ann", 9, false), ("ann", 11, false), ("bob", 10, false)]
     {
         assert_eq!(catalog.is_session_ended(user, begun), expected, "{user} {begun}");
     }
+
     let catalog = (20..1000).map(|begun| end("ann", begun, 0)).last().expect("some");
     assert!((0..1000).all(|begun| catalog.is_session_ended("ann", begun)), "none comes back");
     assert!(!catalog.is_session_ended("ann", 1000));
+
     let stored = catalog.entries().iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
     assert!(stored < 500, "{stored} bytes");
     assert!(!end("bob", 3000, 2000).is_session_ended("ann", 999), "what is over by its time is forgotten");

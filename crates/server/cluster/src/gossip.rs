@@ -84,11 +84,13 @@ impl Gossip {
         let socket = address::bind(&checked.bind)?;
         let local =
             socket.local_addr().map_err(|source| Error::Bind { address: checked.bind.clone(), source })?;
+
         let shown = Arc::new(Shown {
             seen: RwLock::new(Vec::new()),
             changes: watch::Sender::new(0),
             counters: stats::Counters::default(),
         });
+
         let (commands, inbox) = mpsc::unbounded_channel();
         task::spawn(checked, socket, shown.clone(), inbox)?;
         Ok(Self { shown, commands, local })

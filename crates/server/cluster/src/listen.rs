@@ -10,6 +10,7 @@ pub async fn listen(address: &str) -> io::Result<TcpListener> {
     let port: u16 = port.parse().map_err(|_| {
         io::Error::new(io::ErrorKind::InvalidInput, "the port is not a number from 0 to 65535")
     })?;
+
     match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
         // The machine may have no IPv6.
         Err(error) if error.kind() != io::ErrorKind::AddrInUse => {

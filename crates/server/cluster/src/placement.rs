@@ -42,6 +42,7 @@ pub fn place(shards: u32, replication: usize, members: &[Candidate], current: &[
     if members.is_empty() {
         return (0..shards as usize).map(|shard| current.get(shard).cloned().unwrap_or_default()).collect();
     }
+
     let mut places = place_workers(shards, replication, &members, current);
     let missing = replication.saturating_sub(members.len());
     for (shard, (replicas, _)) in (0u32..).zip(&mut places) {

@@ -229,6 +229,7 @@ impl Receiver for Service {
             kind::RELAY => {}
             _ => return self.receiver.call(from, topic, body),
         }
+
         match self.open(from, body.clone()) {
             Ok((Envelope { from, to, kind, .. }, body)) if to == self.me => {
                 self.call(from, Topic { kind, ..topic }, body)
@@ -251,6 +252,7 @@ impl Receiver for Service {
         if topic.kind != kind::RELAY {
             return self.receiver.stream(from, topic, received);
         }
+
         let service = self.clone();
         Box::pin(async move {
             let envelope @ Envelope { from, to, kind, .. } = service.open_first(from, &mut received).await?;
@@ -271,6 +273,7 @@ impl Receiver for Service {
         if topic.kind != kind::RELAY {
             return self.receiver.upload(from, topic, received);
         }
+
         let service = self.clone();
         Box::pin(async move {
             let envelope @ Envelope { from, to, kind, .. } = service.open_first(from, &mut received).await?;

@@ -72,6 +72,7 @@ fn start(net: &Arc<Net>, id: u64, peers: &[&str], change: impl FnOnce(&mut Optio
         resolver: Arc::new(View { net: net.clone(), from: name.clone(), nowhere }),
         ..Options::default()
     };
+
     let mut about = About {
         id,
         name: name.clone(),
@@ -82,6 +83,7 @@ fn start(net: &Arc<Net>, id: u64, peers: &[&str], change: impl FnOnce(&mut Optio
         ..About::default()
     };
     change(&mut options, &mut about);
+
     let gossip = Gossip::start(options, about).unwrap();
     net.name(&name, &[gossip.local_addr()]);
     gossip
@@ -116,12 +118,14 @@ async fn three_find_each_other_through_one_seed() {
     let two = start(&net, 2, &["n1"], plain);
     let three = start(&net, 3, &["n1", "nobody"], plain);
     until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
+
     let seen = member(&one, 3).unwrap();
     assert_eq!(seen.about.api, "http://n3:9092");
     assert_eq!(seen.about.gossip, "n3:9090");
     assert!(seen.about.started > 0 && seen.since >= seen.about.started && !seen.left);
     assert_eq!(seen.cluster, "");
     assert!(*changes.borrow_and_update() > 0);
+
     until("the unknown name is counted", || three.stats().resolve_failures > 0).await;
     let stats = one.stats();
     assert!(stats.packets_in > 0 && stats.packets_out > 0 && stats.bytes_in > stats.packets_in);
@@ -201,6 +205,7 @@ async fn a_founded_cluster_is_told_to_all() {
     let three = start(&net, 3, &["n1"], plain);
     until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
     two.set_cluster("founded").unwrap();
+
     for gossip in [&one, &three] {
         until("told", || member(gossip, 2).is_some_and(|seen| seen.cluster == "founded")).await;
         assert_eq!(alive(gossip).len(), 2);
@@ -217,12 +222,15 @@ async fn who_leaves_is_seen_as_left_at_once() {
     until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
     three.leave().await;
     assert!(!three.is_running());
+
     for gossip in [&one, &two] {
         until("left", || member(gossip, 3).is_some_and(|seen| seen.left && !seen.alive)).await;
     }
+
     let back = start(&net, 3, &["n2"], slow);
     until_all_see_all(&[(1, &one), (2, &two), (3, &back)]).await;
     assert!(!member(&one, 3).unwrap().left);
+
     three.leave().await;
     one.leave().await;
 }
@@ -258,6 +266,7 @@ async fn a_clock_that_went_back_between_two_starts_keeps_nobody_out() {
     let two = start(&net, 2, &["n1"], |_, about| about.started = future);
     until_all_see_all(&[(1, &one), (2, &two)]).await;
     drop(two);
+
     let two = start(&net, 2, &["n1"], plain);
     until("its new card", || member(&one, 2).is_some_and(|seen| seen.alive && seen.about.started < future))
         .await;
@@ -305,6 +314,7 @@ async fn who_is_forgotten_is_not_listed_until_it_is_another_process() {
     one.forget(2);
     until("forgotten", || one.seen().is_empty()).await;
     drop(two);
+
     let two = start(&net, 2, &["n1"], plain);
     until_all_see_all(&[(1, &one), (2, &two)]).await;
 }
@@ -330,6 +340,7 @@ fn a_taken_port_and_a_missing_secret_are_errors() {
     };
     let error = Gossip::start(options.clone(), About::default()).unwrap_err().to_string();
     assert!(error.contains("bind-address"), "{error}");
+
     let error = Gossip::start(Options { secret: String::new(), ..options }, About::default()).unwrap_err();
     assert!(error.to_string().contains("shared-secret"), "{error}");
 }

@@ -244,19 +244,24 @@ async fn a_log_from_before_raft_goes_on_as_a_group_of_one() {
     for index in 10..50 {
         home.log.append(&[Record { group: 3, index, kind: 1, parts: &[b"points"] }]).unwrap();
     }
+
     let position = raft::adopt(&home.state, ME, 3, 49).unwrap();
     *notes.saved.lock() = Some(position.clone());
     assert_eq!(Membership::decode(&position.membership).unwrap().voters, [BTreeSet::from([ME])]);
+
     let group = home.start(3, &notes).await.unwrap();
     until(&group, Status::leads).await;
     assert!(matches!(group.found(BTreeSet::from([ME])).await, Err(Error::Founded(3))));
+
     let (id, _) = group.propose(proposal("first")).await.unwrap();
     assert!(id.index > 49 && id.term > 1, "{id:?}");
     assert_eq!(notes.proposals(), [Bytes::from("first")]);
+
     group.stop().await;
     // A member that has lost its saved state must not start.
     *notes.saved.lock() = None;
     assert!(matches!(home.start(3, &notes).await, Err(Error::Behind { group: 3, .. })));
+
     raft::forget(&home.log, &home.state, 3).unwrap();
     let group = home.start(3, &notes).await.unwrap();
     assert_eq!(group.status().role, Role::Learner);
@@ -271,9 +276,11 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
     let group = home.founded(1, &notes).await;
     let other = home.founded(2, &other_notes).await;
     let mut changes = group.changes();
+
     notes.broken.store(true, Ordering::Relaxed);
     let failed = group.propose(proposal("poison")).await;
     assert!(matches!(failed, Err(ProposeError::Unknown(why)) if why.contains("out of order")));
+
     let ended = tokio::time::timeout(LIMIT, async { while changes.next().await.is_some() {} });
     ended.await.expect("nobody is told that the group has ended");
     let status = group.status();
@@ -281,6 +288,7 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
     assert!(status.fatal.is_some_and(|why| why.contains("the machine is out of order")));
     assert!(matches!(group.snapshot_saved().await, Err(Error::Stopped { group: 1, .. })));
     assert!(other.propose(proposal("fine")).await.is_ok());
+
     other.stop().await;
     group.stop().await;
 }
@@ -295,23 +303,27 @@ async fn what_makes_no_sense_is_refused() {
     assert!(matches!(group.read_index().await, Err(ProposeError::NotLeader { leader: None })));
     assert!(matches!(group.hand_over(9, LIMIT).await, Err(Error::NotLeader { .. })));
     assert!(matches!(group.found(BTreeSet::from([8, 9])).await, Err(Error::Refused(_))));
+
     group.found(BTreeSet::from([ME])).await.unwrap();
     until(&group, Status::leads).await;
     let bytes = PROPOSAL_BYTES_MAX + 1;
     let large = group.propose(Proposal { kind: 1, bytes: vec![0; bytes].into() }).await;
     assert_eq!(large, Err(ProposeError::TooLarge { bytes, limit: PROPOSAL_BYTES_MAX }));
+
     // Nothing is saved yet, which is no error.
     group.snapshot_saved().await.unwrap();
     group.propose(proposal("fine")).await.unwrap();
     group.hand_over(ME, LIMIT).await.unwrap();
     assert!(matches!(group.hand_over(9, LIMIT).await, Err(Error::Refused(_))));
     assert!(matches!(group.remove_learner(ME).await, Err(Error::Refused(_))));
+
     group.remove_learner(77).await.unwrap();
     let silent = group.add_learner(77, Duration::from_millis(50)).await;
     assert!(matches!(silent, Err(Error::Timeout { .. })), "{silent:?}");
     assert_eq!(group.status().learners, BTreeSet::from([77]));
     assert!(matches!(group.set_voters(BTreeSet::from([ME, 78])).await, Err(Error::Refused(_))));
     assert!(matches!(group.set_voters(BTreeSet::new()).await, Err(Error::Refused(_))));
+
     group.remove_learner(77).await.unwrap();
     until(&group, |status| status.learners.is_empty()).await;
     group.stop().await;
@@ -326,12 +338,14 @@ async fn a_power_failure_takes_entries_but_not_the_members_of_a_group_without_sy
     home.log.power_off();
     group.stop().await;
     drop(group);
+
     let released = tokio::time::timeout(LIMIT, async {
         while Arc::strong_count(&home.log) > 1 {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     });
     released.await.unwrap();
+
     let Home { dir, log, .. } = home;
     drop(log);
     let (log, _) = Log::open(dir.path().join("log"), store::Options::default()).unwrap();
@@ -344,10 +358,12 @@ async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the
     let notes = Notes::default();
     let group = home.start(6, &notes).await.unwrap();
     assert_eq!(group.has_let_go(77).await, Err(ProposeError::NotLeader { leader: None }));
+
     group.found(BTreeSet::from([ME])).await.unwrap();
     until(&group, Status::leads).await;
     assert_eq!(group.has_let_go(ME).await, Ok(false));
     assert_eq!(group.has_let_go(77).await, Ok(true));
+
     // Nobody answers there, but the group counts on it as soon as the change is committed.
     let added = async {
         while !group.status().learners.contains(&77) {
@@ -356,8 +372,10 @@ async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the
     };
     tokio::time::timeout(LIMIT, added).await.expect("a learner");
     assert_eq!(group.has_let_go(77).await, Ok(false));
+
     group.remove_learner(77).await.unwrap();
     assert_eq!(group.has_let_go(77).await, Ok(true));
+
     group.stop().await;
     assert_eq!(group.has_let_go(77).await, Err(ProposeError::Stopped));
 }
@@ -367,19 +385,24 @@ async fn what_is_for_no_group_here_is_refused_with_a_reason() {
     let groups = Groups::new();
     let topic = Topic { kind: cluster::carrier::kind::VOTE, group: 12 };
     assert!(Groups::handles(topic.kind) && !Groups::handles(cluster::carrier::kind::INGEST));
+
     let refused = groups.call(1, topic, Bytes::new()).await;
     assert_eq!(refused, Err("this member is not in Raft group 12".to_owned()));
+
     let home = home();
     let notes = Notes::default();
     let group = home.start(12, &notes).await.unwrap();
     groups.add(&group);
+
     let refused = groups.call(1, topic, Bytes::from_static(b"\x01noise")).await.unwrap_err();
     assert!(refused.starts_with("cannot read the request"), "{refused}");
+
     // A vote in the name of another member: term 7, member 3, not committed, no log, no transfer.
     let mut forged = vec![1];
     forged.extend_from_slice(&7u64.to_le_bytes());
     forged.extend_from_slice(&3u64.to_le_bytes());
     forged.extend_from_slice(&[0, 0, 0]);
+
     let refused = groups.call(1, topic, forged.clone().into()).await;
     assert_eq!(refused, Err("member 1 speaks for member 3".to_owned()));
     assert!(groups.call(3, topic, forged.into()).await.is_ok());
@@ -393,9 +416,11 @@ async fn a_machine_that_waits_is_dropped_when_its_group_stops() {
     let notes = Notes::default();
     let group = home.founded(1, &notes).await;
     group.propose(proposal("applied")).await.unwrap();
+
     let _closed = notes.gate.lock().await;
     let _waiting = group.propose(proposal("waits"));
     test_support::until("the commit", || group.status().commit_index > group.applied()).await;
+
     let stopped = tokio::time::timeout(LIMIT, group.stop_and_drop_machine()).await;
     stopped.expect("the group stops although its machine waits");
     assert_eq!(Arc::strong_count(&notes.gate), 1, "the machine can no longer save anything");

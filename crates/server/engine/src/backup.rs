@@ -57,6 +57,7 @@ impl Engine {
         let state = host.recovery.state.clone();
         let shards = host.options.shards;
         let replicated = host.replicated.clone();
+
         let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
         tokio::task::spawn_blocking(move || write(&state, shards, &replicated, out));
         Some(Backup { chunks, missing })
@@ -96,11 +97,13 @@ fn write_all(
         write_pair(out, &key, value)
     };
     scan(state, Family::Checkpoints, |key, value| add(CHECKPOINTS, key, value))?;
+
     // The catalog is read last, because no shard may run a task that it does not know.
     match save_or_copy() {
         None => scan(state, Family::Control, |key, value| add(CATALOG, key, value))?,
         Some(copy) => copy.into_iter().try_for_each(|(key, value)| add(CATALOG, &key, &value))?,
     }
+
     write_pair(out, END, &sum.bytes())?;
     out.flush()
 }

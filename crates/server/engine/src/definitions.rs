@@ -32,6 +32,7 @@ impl Engine {
         if now <= before {
             return Ok(());
         }
+
         let all = description(share);
         let max = self.memory_for(share);
         let mut bytes = now;
@@ -42,10 +43,12 @@ impl Engine {
                 longest = Some((name, length));
             }
         }
+
         bytes -= before;
         if bytes as u64 <= max {
             return Ok(());
         }
+
         let longest = longest.map(|(name, length)| format!("; the longest is {name} with {length}"));
         Err(TaskError::Invalid(format!(
             "{all} would take {bytes} bytes together, and this server has memory for {max}: delete some, or give the \
@@ -79,9 +82,11 @@ impl Engine {
             now += task.bytes;
             before += router.task(&task.id).map_or(0, |running| running.bytes);
         }
+
         if self.has_memory(Share::CompiledTasks, router.task_bytes(), before, now) {
             return Ok(());
         }
+
         let running = router.tasks();
         self.check_memory(
             Share::CompiledTasks,

@@ -215,12 +215,14 @@ impl Engine {
             // Its data is kept for the next start.
             Box::pin(isolated.stop(limit)).await;
         }
+
         let left = |limit: Duration| limit.saturating_sub(begun.elapsed());
         if !self.wait_with_quorum(limit, self.checkpoint()).await {
             tracing::warn!(
                 "the tasks did not drain their queues in time; the remaining points are in the log and are processed after the next start"
             );
         }
+
         self.wait_with_quorum(left(limit), self.settle()).await;
         let posts = self.host.effects.end_calls(left(limit).min(CALLS_DRAIN_TIMEOUT)).await;
         if posts > 0 {
@@ -229,10 +231,12 @@ impl Engine {
                 "pending requests of httpPost nodes were dropped: their receivers are too slow"
             );
         }
+
         let agents = self.host.effects.agents.end(left(limit)).await;
         if agents > 0 {
             tracing::warn!(agents, "agents of user-defined functions did not end in time");
         }
+
         let drained = self.deliverer.drain(left(limit)).await;
         if drained.left > 0 {
             tracing::info!(
@@ -240,18 +244,22 @@ impl Engine {
                 "deliveries remain queued in the outbox until the next start"
             );
         }
+
         // Commit the reports of the last deliveries too.
         if !self.wait_with_quorum(left(limit).max(STEP_TIMEOUT_MIN), self.reports_passed()).await {
             tracing::warn!(
                 "the results of the last notifications were not committed; they may be sent again"
             );
         }
+
         self.membership.close().await;
         self.host.close();
         self.host.end_workers();
+
         let threads = std::mem::take(&mut *self.threads.lock());
         let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
         let _ = tokio::time::timeout(left(limit).max(STEP_TIMEOUT_MIN), joined).await;
+
         // This only shortens the next start.
         let _ = tokio::time::timeout(STEP_TIMEOUT_MIN, self.host.replicated.checkpoint()).await;
     }
@@ -264,6 +272,7 @@ impl Engine {
             tokio::time::sleep(STEP_TIMEOUT_MIN).await;
             self.wait_for_quorum_loss(QUORUM_TIMEOUT).await;
         };
+
         tokio::select! {
             biased;
             finished = tokio::time::timeout(limit, step) => finished.is_ok(),
@@ -287,10 +296,12 @@ impl Drop for Engine {
         self.host.close();
         self.host.end_workers();
         self.membership.abort();
+
         // Breaks the reference cycle between in-flight writes and their intakes, which would keep the log open.
         for replica in self.host.replicas().iter() {
             replica.intake.close();
         }
+
         let deliverer = self.deliverer.clone();
         self.runtime.spawn(async move { deliverer.drain(Duration::ZERO).await });
         std::mem::take(&mut *self.threads.lock()).into_iter().for_each(join);

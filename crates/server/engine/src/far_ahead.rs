@@ -13,12 +13,14 @@ impl Engine {
         if limit == 0 {
             return;
         }
+
         let latest = shard::clock::wall().saturating_add(limit);
         let is_ahead = |run: &SourceRun| run.times.iter().copied().max().is_some_and(|last| last > latest);
         let mut runs = lanes.iter_mut().flat_map(|(_, runs)| runs);
         if !runs.any(|run| is_ahead(run)) {
             return;
         }
+
         // A point can go to several shards.
         let mut dropped: BTreeMap<Name, BTreeSet<u32>> = BTreeMap::new();
         for (_, runs) in &mut *lanes {
@@ -27,6 +29,7 @@ impl Engine {
             }
             runs.retain(|run| !run.times.is_empty());
         }
+
         lanes.retain(|(_, runs)| !runs.is_empty());
         for (db, points) in dropped {
             if self.unread.add(&db, Reason::FarAhead, points.len() as u64) {
@@ -49,9 +52,11 @@ fn keep_until(run: &mut SourceRun, latest: Time) -> Vec<u32> {
     run.times = kept.iter().map(|&row| run.times[row as usize]).collect();
     run.series = kept.iter().map(|&row| run.series[row as usize]).collect();
     run.ordinals = kept.iter().map(|&row| run.ordinals[row as usize]).collect();
+
     for (_, column) in run.fields.iter_mut() {
         *column = column.gather(&kept);
     }
+
     run.fields.retain(|(_, column)| column.mask.count() > 0);
     ordinals
 }

@@ -24,6 +24,7 @@ impl Engine {
         let alerts = catalog.alerting().topics.with_id(&selected.topic, &selected.id);
         let alert = alerts.iter().find(|alert| selected.is(alert))?;
         let task = self.host.router.task(&alert.source.task)?;
+
         // An edit may have renumbered the node since the alert's last event.
         let named = task.names.iter().position(|name| *name == alert.source.node);
         let mut feeding = task.nodes_feeding(&alert.source.topic).peekable();

@@ -179,14 +179,17 @@ impl GroupCommit {
             drop(state);
             return Submission::Alone(self.write(points, identity, None));
         }
+
         if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points)) {
             self.flush(&mut state, None);
         }
+
         let wait = self.choose_wait(&mut state, request);
         if let Some(wait) = wait.filter(|_| state.open.is_none()) {
             state.batches += 1;
             state.open = Some(self.open(state.batches, &points, wait));
         }
+
         let Some(open) = &mut state.open else {
             drop(state);
             tracing::trace!("submitted a small write alone");
@@ -195,12 +198,14 @@ impl GroupCommit {
         open.batch.add(points.lanes, identity.map(|(name, _)| name), recycle);
         open.writes += 1;
         open.bytes += bytes;
+
         let submitted = open.submitted.clone();
         let may_stay_open = match wait {
             Some(Wait::Window(_)) => true,
             Some(Wait::EarlierSubmissions) => open.wait == Wait::EarlierSubmissions,
             None => false,
         };
+
         if !may_stay_open || open.bytes >= BATCH_BYTES_MAX {
             tracing::trace!("submitted a batch early");
             self.flush(&mut state, None);
@@ -226,6 +231,7 @@ impl GroupCommit {
         let in_flight = self.in_flight.clone();
         let wait_max = self.window_max / 2;
         let this = Arc::downgrade(self);
+
         tokio::spawn(async move {
             let mut permit = None;
             match wait {
@@ -234,12 +240,14 @@ impl GroupCommit {
                     permit = timeout(wait_max, in_flight.acquire_owned()).await.ok().and_then(Result::ok);
                 }
             }
+
             let Some(this) = this.upgrade() else { return };
             let mut state = this.state.lock();
             if state.batches == number {
                 this.flush(&mut state, permit);
             }
         });
+
         let (submit, submitted) = oneshot::channel();
         let batch = Batch::new(first.directories.clone());
         OpenBatch { batch, bytes: 0, writes: 0, wait, submit, submitted: submitted.shared() }

@@ -14,6 +14,7 @@ impl Engine {
                 .warnings
                 .push("this member is isolated: it alerts on the points that it receives itself".to_owned());
         }
+
         health.warnings.extend(self.host.cardinality.refusal("this server").map(|problem| problem.what));
         for problem in self.host.effects.influx.load().subscription_problems() {
             health.warnings.push(format!("{}; {}", problem.what, problem.advice));
@@ -35,10 +36,12 @@ impl Engine {
         if self.host.is_stopping() {
             return vec!["the server is stopping".to_owned()];
         }
+
         let Some(member) = &self.cluster else { return Vec::new() };
         if let Some(why) = member.starting() {
             return vec![why];
         }
+
         // The last survivor stays in the load balancer while it waits to continue in isolation.
         let after = self.options().alone.as_ref().and_then(|isolation| isolation.after);
         let will_isolate =

@@ -44,6 +44,7 @@ pub async fn supervise(engine: Weak<Engine>, settings: Alone) {
         if running.host.is_stopping() {
             return;
         }
+
         let is_quiet = running.membership.lost().is_none() && !fork::exists(&running.data_dir.alone_dir());
         interval = if is_quiet { quiet } else { QUORUM_POLL_INTERVAL };
         if let Err(why) = running.step(&settings).await {
@@ -67,6 +68,7 @@ impl Engine {
         if self.catalog().is_outdated() && !*self.force_standalone.borrow() {
             return Ok(());
         }
+
         let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
         match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {
@@ -97,10 +99,12 @@ impl Engine {
                         opened.inspect_err(|_| self.resume_without_isolation())?
                     }
                 };
+
                 let rejoined = tokio::select! {
                     rejoined = self.rejoin(&isolated) => rejoined,
                     () = self.wait_for_quorum_loss(settings.after.unwrap_or(REJOIN_ABORT_AFTER)) => Err(transient!("quorum was lost again")),
                 };
+
                 match rejoined {
                     Ok(rejoined) => self.end_isolation(isolated, rejoined).await?,
                     Err(why) => {
@@ -156,10 +160,12 @@ impl Engine {
         if let Some(view) = &mut *self.host.isolation.lock() {
             (view.until, view.points, view.differing) = (Some(wall() / 1_000_000_000), points, differing);
         }
+
         self.isolated.send_replace(None);
         close(isolated).await;
         let dir = self.data_dir.alone_dir();
         fork::forget(&dir).map_err(|error| transient!("cannot remove {}: {error}", dir.display()))?;
+
         tracing::warn!(
             points,
             differing,
@@ -177,6 +183,7 @@ impl Engine {
         self.membership.set_isolated(true);
         self.membership.set_write_target(WriteTarget::Paused);
         self.membership.hold_deliveries().await;
+
         let isolated = self.open_isolated(settings, false).await.inspect_err(|_| {
             self.membership.set_isolated(false);
             self.resume_without_isolation();
@@ -193,10 +200,12 @@ impl Engine {
         let host = self.host.clone();
         let dir = self.data_dir.alone_dir();
         let lost = self.membership.lost().unwrap_or_default();
+
         let opening = tokio::task::spawn_blocking(move || {
             if !fork::exists(&dir) {
                 fork::make(&host, &dir, lost)?;
             }
+
             *host.isolation.lock() = fork::left_over(&dir);
             let data_dir = DataDir::open(&dir).map_err(Failure::transient)?;
             let mut options = (settings.options)(&data_dir)?;
@@ -204,6 +213,7 @@ impl Engine {
             options.server.clone_from(&host.options.server);
             (options.cluster, options.alone) = (None, None);
             options.deliveries.provisional = true;
+
             let log_bytes_max = log_capacity(&dir, settings.log_bytes_max);
             options.log_segment_bytes =
                 options.log_segment_bytes.min((log_bytes_max / 8).max(SEGMENT_BYTES_MIN));

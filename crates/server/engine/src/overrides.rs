@@ -44,10 +44,12 @@ impl Engine {
         let replicated = self.catalog().config_overrides().clone();
         let mut overrides = configuration.overrides(&replicated).unwrap_or_default();
         let there: Vec<(String, usize)> = overrides.sizes().collect();
+
         overrides.change(&configuration.base, section, element, change).map_err(TaskError::Invalid)?;
         let before = there.iter().map(|(_, bytes)| bytes).sum();
         let now = overrides.sizes().map(|(_, bytes)| bytes).sum();
         self.check_memory(limits::Share::Overrides, there.into_iter(), before, now)?;
+
         let element = element.unwrap_or_default();
         block_in_place(|| self.host.try_overrides(&overrides, section, element))?;
         let json = serde_json::to_string(&overrides).map_err(TaskError::invalid)?;
@@ -56,9 +58,11 @@ impl Engine {
             section: section.to_owned(),
             element: element.to_owned(),
         };
+
         if let Some(why) = self.membership.call_all(&call).await.values().flatten().next() {
             return Err(TaskError::Invalid(why));
         }
+
         self.enforce(Command::SetConfigOverrides { before: replicated.revision, json }).await?;
         drop(one);
         let nodes = nodes_that_read(&server, &configuration.server.load());
@@ -66,6 +70,7 @@ impl Engine {
             let restarted = tokio::spawn(async move { engine.restart_tasks_with(&nodes).await });
             let _ = tokio::time::timeout(RESTART_TIMEOUT, restarted).await;
         }
+
         let mut unusable = self.host.unusable_services();
         unusable.retain(|service| !unusable_before.contains(service));
         Ok(unusable)

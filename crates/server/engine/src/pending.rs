@@ -31,6 +31,7 @@ impl Engine {
                 nodes.extend((period > 0).then(|| (task.id.clone(), at, period)));
             }
         }
+
         let asked = nodes.into_iter().map(|(task, node, period)| async move {
             let (rows, missing) = self.shown(&task, node).await;
             let pending = rows.into_iter().flatten().filter_map(|row| match &row.values.first()?[..] {
@@ -46,6 +47,7 @@ impl Engine {
             });
             (pending.collect::<Vec<_>>(), missing)
         });
+
         let (pending, missing): (Vec<_>, Vec<_>) =
             stream::iter(asked).buffer_unordered(CONCURRENT_NODES_MAX).unzip().await;
         let mut pending = pending.concat();

@@ -37,11 +37,13 @@ impl Engine {
         let stored = stored.as_ref().map_or(&Value::Null, |routes| &routes.document);
         let mut errors = secrets::restore(&mut document, stored);
         let bytes = document.to_string().len();
+
         if bytes > BYTES_MAX {
             return Err(TaskError::Invalid(format!(
                 "the tree has {bytes} bytes, and {BYTES_MAX} are allowed"
             )));
         }
+
         let (routes, findings) = Routes::read(document);
         let findings = handler::receivers::check(&routes, findings);
         errors.extend(findings.errors);
@@ -50,11 +52,13 @@ impl Engine {
                 errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"),
             ));
         }
+
         let differs = routes.document != *stored;
         if differs && !is_dry_run {
             self.propose(Command::SetRoutes { json: Some(routes.document.to_string()), now: self.now() })
                 .await?;
         }
+
         let keeps_urgency = urgency == Urgency::Level && routes.urgency.is_none();
         let warnings = findings.warnings.iter().map(ToString::to_string).collect();
         Ok(AppliedRoutes { differs, warnings, notice: keeps_urgency.then_some(KEPT_URGENCY) })

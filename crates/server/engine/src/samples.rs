@@ -39,6 +39,7 @@ impl Engine {
         let Responses { received, missing } = self.membership.call_all(&GetTargets).await;
         let mut all = self.host.targets.all();
         all.extend(received.into_iter().flat_map(|(_, scrapes)| scrapes));
+
         // A target that has just moved is reported by two members.
         all.sort_by(|a, b| {
             (&a.scraper, &a.tags, &a.address, b.time).cmp(&(&b.scraper, &b.tags, &b.address, a.time))

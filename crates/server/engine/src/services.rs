@@ -69,6 +69,7 @@ impl Engine {
             let cluster = options.get("cluster").and_then(Value::as_str).unwrap_or_default();
             return Some(self.ping_influxdb(cluster).await);
         }
+
         if let Some(platform) = SCALED.into_iter().find(|platform| platform.table() == name) {
             let id = options.get("id").and_then(Value::as_str).unwrap_or_default();
             let scalers = self.host.effects.scalers.load_full();
@@ -77,6 +78,7 @@ impl Engine {
                 Err(why) => Err(why),
             });
         }
+
         if UNTESTED.iter().any(|(untested, _)| *untested == name) {
             return Some(Err(permanent!(
                 "there is no test for [[{name}]]; the server's log says why targets cannot be found or scraped"

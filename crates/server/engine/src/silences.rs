@@ -64,10 +64,12 @@ impl Engine {
         if member::renewal::renew(&engine.host, &*engine.membership, &alerts).await {
             return Ok(());
         }
+
         let receive = async |alerts| {
             let limits = engine.host.replicated.outbox_limits();
             engine.propose(Command::ReceiveAlerts { alerts, now: engine.now(), limits }).await.map(drop)
         };
+
         let mut result = Ok(());
         for mut alerts in command_parts(alerts, |(event, _)| event) {
             match receive(alerts.clone()).await {

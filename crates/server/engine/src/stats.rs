@@ -119,6 +119,7 @@ impl Engine {
             let bounds = host.recovery.log.bounds(group(shard));
             bounds.last.max(bounds.purged).map_or(0, |last| last + 1)
         };
+
         EngineStats {
             groups,
             groups_expired,

@@ -51,6 +51,7 @@ impl<'t> Readers<'t> {
         let suggestion = |meant: Option<&str>| {
             meant.map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"))
         };
+
         let read = self.keys(row);
         if read.is_empty() {
             let meant =
@@ -60,6 +61,7 @@ impl<'t> Readers<'t> {
                 suggestion(meant)
             )];
         }
+
         let warning = |(key, value): (&String, &Value)| {
             let place = format!("the key {key:?} in the row {row:?} of the table {table:?}");
             if !read.contains(key.as_str()) {
@@ -83,12 +85,14 @@ impl Engine {
                 "the name of a table must contain only letters, numbers, '-', '.' and '_': {name:?}"
             )));
         }
+
         let is_flat = |row: &Value| {
             row.is_null()
                 || row
                     .as_object()
                     .is_some_and(|row| row.values().all(|one| !one.is_array() && !one.is_object()))
         };
+
         if let Some((row, _)) = rows.iter().find(|(_, row)| !is_flat(row)) {
             return Err(TaskError::Invalid(format!(
                 "row {row:?} must map keys to numbers, strings or booleans"

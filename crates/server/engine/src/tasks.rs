@@ -46,6 +46,7 @@ impl Engine {
         if self.membership.ready(Duration::ZERO).await.is_ok() {
             return self.reconcile_now().await;
         }
+
         let engine = self.weak.clone();
         tokio::spawn(async move {
             while let Some(engine) = engine.upgrade() {
@@ -67,11 +68,13 @@ impl Engine {
                 catalog.tasks().filter(|task| is_enabled(&task.id) && catalog.run(&task.id).is_none());
             (stops.collect::<Vec<_>>(), starts.cloned().collect::<Vec<_>>())
         };
+
         for id in stops {
             if let Err(error) = self.stop_task(&id).await {
                 tracing::error!(task = &*id, %error, "cannot stop a task that is not enabled any more");
             }
         }
+
         for task in starts {
             // The request that enabled it may start it concurrently; it must not lose its state again.
             let started = self.start_task(&task, Before::Same).await;
@@ -83,6 +86,7 @@ impl Engine {
                 tracing::error!(task = &*task.id, %error, "an enabled task does not start");
             }
         }
+
         let index = self.catalog().applied();
         self.host.settle(index, Settled::InForce).await;
         self.host.log_unusable_since(&[]);
@@ -149,6 +153,7 @@ impl Engine {
         self.check_running([task])?;
         let effects = &self.host.effects;
         let mut definitions = task.graph.nodes.iter().map(|node| &node.definition);
+
         let known = definitions.try_for_each(|definition| {
             if let Some(name) = definition.influxdb().filter(|name| !name.is_empty()) {
                 effects.influx.load().find(name)?;
@@ -212,6 +217,7 @@ impl Engine {
         let built = self.compile(|| self.build_placed(&mut definition, &before)).await?;
         self.check_handlers(&built)?;
         self.check_functions(&built).await?;
+
         // Each shard's leader reads its own copy; this only checks that the sources are readable.
         self.host.effects.read_sources(&built).await.map_err(|why| TaskError::Start(why.into()))?;
         let topics = topics(&built).map(|(name, handlers)| (name.into(), handlers)).collect();
@@ -229,6 +235,7 @@ impl Engine {
         if self.catalog().run(id).is_none() {
             return Ok(());
         }
+
         self.check_disk_space()?;
         let inhibits = self.catalog().inhibitors().of_task(id).next().is_some();
         if inhibits {
@@ -237,9 +244,11 @@ impl Engine {
             let limits = self.host.replicated.outbox_limits();
             self.propose(Command::PublishEvents { events: Vec::new(), now, limits }).await?;
         }
+
         let index = self.enforce(Command::StopTask { id: id.into() }).await?;
         let topics = end::open_topics(&self.catalog(), id);
         self.end_task(&id.into(), topics, index);
+
         // It usually ends within this time, so that the client finds its topics closed.
         let _ = tokio::time::timeout(END_TIMEOUT, self.ending.ended(id)).await;
         Ok(())

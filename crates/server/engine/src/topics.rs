@@ -21,9 +21,11 @@ impl Engine {
             // Its tasks would not learn of them. The end of the trial takes over what still fires then.
             return Ok(0);
         }
+
         if let Some(topic) = self.catalog().topic(topic) {
             states.retain(|state| topic.event(&state.id).is_none());
         }
+
         let count = states.len();
         let now = self.now();
         let commands =
@@ -66,6 +68,7 @@ impl Engine {
         let bytes = |topic: &alerting::Topic| Some(topic.handler(id)?.spec.bytes());
         let before = self.catalog().topic(topic).and_then(bytes);
         self.check_handler_memory(before.unwrap_or_default(), &handler)?;
+
         let topic = topic.into();
         let id = id.into();
         let now = self.now();
@@ -105,6 +108,7 @@ impl Engine {
         self.check_topic(topic)?;
         alert_types::check_new_name(&spec.id).map_err(TaskError::invalid)?;
         spec.options.values().try_for_each(alert_types::spec::check_bounds).map_err(TaskError::invalid)?;
+
         let inside =
             [alert_types::PUBLISH, alert_types::AGGREGATE, alert_types::ESCALATE, alert_types::ROUTE]
                 .contains(&&*spec.kind);
@@ -116,6 +120,7 @@ impl Engine {
             }
             Err(error) => return Err(TaskError::Invalid(error.to_string())),
         }
+
         let handler = alert_types::Handler::new(spec.clone()).map_err(TaskError::invalid)?;
         match handler.role {
             Role::Deliver | Role::Route => Ok(()),

@@ -66,6 +66,7 @@ impl Engine {
         if !self.awaits_trial() || self.catalog().is_outdated() && self.catalog().may_notify() {
             return Ok(());
         }
+
         let mut applied = self.host.replicated.applied.subscribe();
         let is_raised = async { while self.catalog().is_outdated() && applied.changed().await.is_ok() {} };
         if tokio::time::timeout(VERSION_TIMEOUT, is_raised).await.is_err() {
@@ -73,6 +74,7 @@ impl Engine {
                 "the trial has not begun, because the cluster has not formed or has an earlier release; see kapacitorctl status"
             ));
         }
+
         self.membership.change(Command::BeginTrial { now: self.now() }).await.map(drop)
     }
 
@@ -83,6 +85,7 @@ impl Engine {
         for (_, state) in shown.iter_mut() {
             state.details = String::new();
         }
+
         self.follow_renames(&mut shown);
         let mut cutover = self.preview_cutover(&shown)?;
         let index = self.propose(Command::EndTrial { shown, now: self.now() }).await?.index;
@@ -114,6 +117,7 @@ impl Engine {
             }
             Trial::Ended { .. } => return Err(TaskError::invalid("the trial has already ended")),
         }
+
         let levels: BTreeMap<(&str, &str), Level> =
             shown.iter().map(|(topic, state)| ((&**topic, &*state.id), state.level)).collect();
         let mut cutover = Cutover::default();
@@ -126,10 +130,12 @@ impl Engine {
                 }
             }
         }
+
         let is_foreign = |(topic, id): &&(&str, &str)| {
             catalog.topic(topic).is_some() && catalog.alerting().topics.level(topic, id) == Level::Ok
         };
         cutover.foreign = levels.keys().filter(is_foreign).count();
+
         let topics: BTreeSet<&str> = levels.keys().map(|(topic, _)| *topic).collect();
         cutover.unknown_topics =
             topics.into_iter().filter(|topic| catalog.topic(topic).is_none()).map(str::to_owned).collect();

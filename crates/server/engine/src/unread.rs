@@ -70,6 +70,7 @@ impl Unread {
         if !self.add(db, Reason::NoRetentionPolicy, points) {
             return;
         }
+
         if default.is_empty() {
             tracing::warn!(
                 database = &**db,

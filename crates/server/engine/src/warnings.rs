@@ -71,6 +71,7 @@ impl Engine {
             open.flat_map(|(name, topic)| topic.handlers().iter().map(move |one| (name, one.spec.clone())))
                 .collect()
         };
+
         let warnings = handlers.into_iter().flat_map(|(topic, spec)| {
             let found = self.handler_warnings(&spec).into_iter();
             found.map(move |warning| format!("handler {topic}/{}: {warning}", spec.id))

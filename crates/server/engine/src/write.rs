@@ -82,9 +82,11 @@ impl Write<'_> {
         let Database { index, routes, .. } = &mut *database;
         let known_keys = index.len();
         self.parser.feed(chunk, index, routes, &mut self.builder);
+
         if index.len() != known_keys {
             self.new_series.claim_new(database.directories());
         }
+
         database.bound_index();
         let is_first = self.bytes == 0;
         self.bytes += chunk.len() as u64;
@@ -141,6 +143,7 @@ impl Write<'_> {
         let counts = self.builder.counts_by_plan().collect();
         let position = self.admit().await?;
         let refused = self.count(counts);
+
         if let Some(position) = position
             && self.engine.host.options.sync == store::Sync::Always
         {
@@ -155,9 +158,11 @@ impl Write<'_> {
         let limit = host.options.write_timeout;
         let deadline = tokio::time::Instant::now() + limit.saturating_sub(self.waited);
         self.wait_for_room(deadline).await?;
+
         let mut lanes: Lanes = self.builder.take().collect();
         let recorded = lanes.split_off(lanes.partition_point(|(lane, _)| *lane < host.options.shards));
         self.engine.drop_far_ahead(&mut lanes);
+
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
         let submission = (!lanes.is_empty()).then(|| {
             let points = Points {
@@ -168,6 +173,7 @@ impl Write<'_> {
             let recycle = |run| self.builder.recycle(run);
             group_commit.submit(&mut self.request, points, self.key, self.bytes, recycle)
         });
+
         // The next write can use the builder while this one waits.
         self.engine.builders.give(std::mem::take(&mut self.builder));
         let mut position = None;
@@ -178,6 +184,7 @@ impl Write<'_> {
                 position = timeout_at(deadline, commit.clone()).await.map_err(unconfirmed)??;
             }
         }
+
         host.record(recorded).await;
         Ok(position)
     }
@@ -190,6 +197,7 @@ impl Write<'_> {
             host.effects.wait_for_room().await;
             host.backlog.wait_for_room().await;
         };
+
         if must_wait && timeout_at(deadline, room).await.is_err() {
             self.engine.refused.fetch_add(1, Relaxed);
             return Err(WriteError::Busy(host.options.write_timeout, host.backlog.bytes()));
@@ -208,15 +216,18 @@ impl Write<'_> {
             }
             all += points;
         }
+
         let db = database.name().clone();
         let default = database.policy().clone();
         drop(database);
+
         let router = &self.engine.host.router;
         let missed = (self.lacks_policy && all > 0).then(|| router.policy_read(&db, &default)).flatten();
         if without_number > 0 {
             self.engine.unread.of_new_series(&db, without_number);
             self.engine.host.cardinality.note_refusal(&db);
         }
+
         if let Some(policy) = missed {
             self.engine.unread.without_policy(&db, &default, &policy, all);
         }

@@ -59,6 +59,7 @@ async fn open_clustered(dir: &Path) -> Member {
         (led && runs).then_some(()).ok_or(status)
     })
     .await;
+
     member.engine.settle().await;
     member
 }
@@ -69,8 +70,10 @@ async fn what_a_member_alone_has_becomes_its_cluster() {
     let whole = tempfile::tempdir().unwrap();
     let never = Member::open(whole.path()).await;
     never.define("t", COUNT).await;
+
     let alone = Member::open_with(dir.path(), identity).await;
     alone.define("t", COUNT).await;
+
     // Some of it in a checkpoint, some only in the log.
     for (from, checkpoint) in [(0, true), (12, false)] {
         for member in [&alone, &never] {
@@ -80,6 +83,7 @@ async fn what_a_member_alone_has_becomes_its_cluster() {
             alone.checkpoint().await;
         }
     }
+
     alone.crash().await;
     for from in [24, 48] {
         // Once adopted, once found as it was left.
@@ -91,6 +95,7 @@ async fn what_a_member_alone_has_becomes_its_cluster() {
         assert_eq!(member.rows("t", "n").await, never.rows("t", "n").await);
         member.stop().await;
     }
+
     let refused = Member::try_open(dir.path(), identity).await.err().expect("it belongs to a cluster");
     assert!(refused.contains("[cluster] enabled = true"), "{refused}");
 }
@@ -99,10 +104,12 @@ async fn what_a_member_alone_has_becomes_its_cluster() {
 async fn restore(member: &Member, dir: &Path) {
     let mut backup = member.engine.backup().await.expect("it is the only one");
     assert!(backup.missing.is_empty(), "{:?}", backup.missing);
+
     let mut bytes = Vec::new();
     while let Some(chunk) = backup.chunks.recv().await {
         bytes.extend(chunk.expect("all of it"));
     }
+
     let restored = tokio::task::block_in_place(|| {
         let data_dir = DataDir::open(dir).expect("an empty directory");
         engine::backup::restore(&data_dir, SERVER_ID, 0, &*bytes)
@@ -158,6 +165,7 @@ async fn shards_without_a_checkpoint_have_a_voter_after_a_restore() {
     let member = Member::open_with(dirs[0].path(), identity).await;
     restore(&member, dirs[1].path()).await;
     member.stop().await;
+
     {
         let data_dir = DataDir::open(dirs[1].path()).unwrap();
         let state = State::open(data_dir.state_dir()).unwrap();
@@ -166,6 +174,7 @@ async fn shards_without_a_checkpoint_have_a_voter_after_a_restore() {
         // The group of shard 2.
         log.forget(3).unwrap();
     }
+
     let member = open_clustered_without_tasks(dirs[1].path()).await;
     member.define("t", COUNT).await;
     member.write(&points(0..12)).await;
@@ -189,11 +198,13 @@ async fn a_backup_goes_on_as_a_cluster_and_alone() {
     for member in [&member, &never] {
         member.define("t", COUNT).await;
     }
+
     for step in 0..3 {
         for member in [&member, &never] {
             member.write(&points(step * 24..(step + 1) * 24)).await;
             member.engine.settle().await;
         }
+
         assert_eq!(member.rows("t", "n").await, never.rows("t", "n").await, "{step}");
         let Some(next) = dirs.get(step as usize + 2) else { break };
         restore(&member, next.path()).await;
@@ -247,6 +258,7 @@ async fn a_page_that_was_pending_in_a_backup_is_sent_after_the_restore() {
     until("the queued page", || member.engine.catalog().deliveries().count() == 1).await;
     restore(&member, dirs[1].path()).await;
     member.crash().await;
+
     let member = Member::open_with(dirs[1].path(), identity).await;
     receivers.set_down(false);
     receivers.wait_for("script", "a", CRITICAL).await;

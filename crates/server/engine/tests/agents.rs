@@ -15,6 +15,7 @@ async fn open(dir: &Path) -> Member {
         for kind in ["number", "forget"] {
             options.functions.insert(kind.into(), function(kind, Duration::from_secs(20)));
         }
+
         // They answer the first requests. Then one falls silent, and the other prints text.
         for (name, then) in [("hang", ""), ("talk", "echo Loading the model;")] {
             let script = format!(r"printf '\2\12\0\4\22\2\10\1'; {then} exec sleep 60");
@@ -71,6 +72,7 @@ async fn an_agent_goes_on_where_its_output_ends_whatever_crashes() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let mut member = open(dir.path()).await;
     member.define("t", SCRIPT).await;
@@ -82,6 +84,7 @@ async fn an_agent_goes_on_where_its_output_ends_whatever_crashes() {
         if round % 3 == 0 {
             has_numbered(&member, "t", round * 50 + 50).await;
         }
+
         if round == 4 {
             member.stop().await;
         } else {
@@ -89,15 +92,19 @@ async fn an_agent_goes_on_where_its_output_ends_whatever_crashes() {
         }
         member = open(dir.path()).await;
     }
+
     let pid = has_numbered(&member, "t", 300).await;
     // An agent that dies costs nothing either.
     kill(pid);
     write(&member, 300..350).await;
+
     let next = has_numbered(&member, "t", 350).await;
     assert_ne!(pid, next);
+
     member.engine.reload_task("t", false).await.expect("it is reloaded");
     write(&member, 350..360).await;
     assert_eq!(has_numbered(&member, "t", 360).await, next, "the agent stays");
+
     member.engine.delete_task("t").await.expect("it is deleted");
     until("the agent to end", || !runs(next)).await;
     member.stop().await;
@@ -108,6 +115,7 @@ async fn agents_that_hang_or_talk_nonsense_fail_their_task_and_no_other() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
     member.define("t", SCRIPT).await;
@@ -121,6 +129,7 @@ async fn agents_that_hang_or_talk_nonsense_fail_their_task_and_no_other() {
         let why = view(&member, agent).error();
         assert!(why.starts_with(expected), "{why}");
     }
+
     write(&member, 10..20).await;
     has_numbered(&member, "t", 20).await;
     member.stop().await;
@@ -131,12 +140,14 @@ async fn an_agent_without_snapshots_begins_anew() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path()).await;
     member.define("t", &SCRIPT.replace("number", "forget")).await;
     write(&member, 0..10).await;
     has_numbered(&member, "t", 10).await;
     member.crash().await;
+
     let member = open(dir.path()).await;
     write(&member, 10..15).await;
     until_async("the numbering to start again", async || match last(&member, "t").await {
@@ -152,6 +163,7 @@ async fn an_agent_that_keeps_a_batch_open_gets_further_input() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let log = dir.path().join("log");
     let member = Member::open_with(&dir.path().join("data"), |options| {
@@ -164,11 +176,13 @@ async fn an_agent_that_keeps_a_batch_open_gets_further_input() {
     write(&member, 0..1).await;
     until("the server to ask for the state in the middle of the batch", || !lines(&log).is_empty()).await;
     write(&member, 1..2).await;
+
     let shown = until_async("the batch", async || match &member.rows("t", "n").await[..] {
         [shown] => Some(shown.clone()),
         _ => None,
     })
     .await;
+
     assert!(
         shown.contains("[\"1970-01-01T00:00:00Z\",") && shown.contains("[\"1970-01-01T00:00:01Z\","),
         "{shown}"
@@ -229,6 +243,7 @@ async fn the_options_are_those_of_the_agent_as_it_is_now() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let program = dir.path().join("agent.sh");
     let become_agent = |kind: &str| {
@@ -236,6 +251,7 @@ async fn the_options_are_those_of_the_agent_as_it_is_now() {
         std::fs::write(&program, format!("exec python3 {args}")).expect("written");
     };
     become_agent("number");
+
     let data = dir.path().join("data");
     std::fs::create_dir(&data).expect("a folder");
     let member = Member::open_with(&data, |options| {
@@ -245,9 +261,11 @@ async fn the_options_are_those_of_the_agent_as_it_is_now() {
         options.functions.insert("changing".into(), changing);
     })
     .await;
+
     let script = "stream|from()@changing().field('v').size(3)|httpOut('n')";
     let error = member.try_define("t", script).await.expect_err("it has no options").to_string();
     assert!(error.contains("field"), "{error}");
+
     become_agent("average");
     until_async("the new options", async || member.try_define("t", script).await).await;
     member.stop().await;

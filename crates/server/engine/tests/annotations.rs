@@ -21,10 +21,12 @@ async fn every_member_has_the_full_annotations_of_the_last_renewal() {
             duration: 0,
             level: Level::Critical,
         };
+
         let annotations = vec![("runbook".into(), Value::Str(runbook.as_str().into()))];
         let event = Arc::new(catalog::received::event(state, Level::Ok, TagSet::empty(), annotations));
         let send = async || members[0].engine.receive_alerts(vec![(event.clone(), now + DAY)]).await;
         test_support::until_async("the alert to be accepted", send).await;
+
         let expected = TagSet::new([("runbook", runbook.as_str())]);
         for member in &members {
             let found = || {
@@ -42,6 +44,7 @@ async fn every_member_has_the_full_annotations_of_the_last_renewal() {
             until("the annotations", || found().as_ref() == Some(&expected)).await;
         }
     }
+
     for member in members {
         member.stop().await;
     }

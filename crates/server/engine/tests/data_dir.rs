@@ -60,6 +60,7 @@ async fn damaged() {
     for at in 0..50 {
         member.write(&format!("m,host=h{at} v=1 {at}\n")).await;
     }
+
     member.crash().await;
     let log = dir.path().join("log");
     let largest = std::fs::read_dir(&log)
@@ -68,10 +69,12 @@ async fn damaged() {
         .max_by_key(|path| path.metadata().map_or(0, |facts| facts.len()))
         .expect("a segment");
     let mut bytes = std::fs::read(&largest).expect("a segment");
+
     // In the middle of what is written: the rest of the segment is zeros.
     let written = bytes.iter().rposition(|byte| *byte != 0).expect("something is written");
     bytes[written / 2] ^= 0xff;
     std::fs::write(&largest, &bytes).expect("written");
+
     let error = refused(dir.path(), |_| {}).await;
     let name = largest.file_name().expect("a name").to_string_lossy().into_owned();
     assert!(error.contains(&name) && error.contains("is damaged at byte"), "{error}");

@@ -40,13 +40,16 @@ async fn a_replayed_event_is_taken_once() {
     write_events(&member, 0, 40).await;
     member.delivered().await;
     assert_eq!(lines(&file).len(), 40);
+
     let taken: Vec<_> =
         (0..4).map(|shard| member.engine.catalog().alerting().marks.taken_of(shard)).collect();
+
     // No checkpoint was made: all of the log is replayed.
     member.crash().await;
     let member = Member::open(&data).await;
     member.delivered().await;
     assert_eq!(lines(&file).len(), 40, "nothing is told twice");
+
     {
         let catalog = member.engine.catalog();
         assert_eq!((0..4).map(|shard| catalog.alerting().marks.taken_of(shard)).collect::<Vec<_>>(), taken);
@@ -58,6 +61,7 @@ async fn a_replayed_event_is_taken_once() {
             );
         }
     }
+
     write_events(&member, 40, 5).await;
     member.delivered().await;
     assert_eq!(lines(&file).len(), 45, "new ones are");
@@ -78,17 +82,20 @@ async fn deliveries_go_on_after_a_crash() {
     .await;
     member.crash().await;
     assert_eq!(sink.accepted().len(), 0);
+
     let member = Member::open(dir.path()).await;
     assert!(
         member.engine.catalog().deliveries().any(|delivery| delivery.attempts > 0),
         "attempts are remembered"
     );
+
     sink.answer(200);
     member.delivered().await;
     let accepted = sink.accepted();
     let keys: BTreeSet<&String> = accepted.iter().map(|(key, _)| key).collect();
     let bodies: BTreeSet<&String> = accepted.iter().map(|(_, body)| body).collect();
     assert_eq!((keys.len(), bodies.len()), (20, 20), "each event has a key of its own");
+
     for host in 0..5 {
         let of_host = accepted.iter().filter(|(_, body)| body.contains(&format!("\"id\":\"h{host}\"")));
         let times: Vec<String> = of_host
@@ -111,6 +118,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
     write_events(&member, 0, 5).await;
     member.engine.settle().await;
     member.crash().await;
+
     support::change_catalog(dir.path(), |catalog| {
         let known = catalog.deliveries().next().expect("a delivery that waits").event.clone();
         let of_lost = |shard| {
@@ -120,6 +128,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
         let events = (0..4).map(of_lost).collect();
         vec![Command::PublishEvents { events, now: 0, limits: OutboxLimits::default() }]
     });
+
     sink.answer(200);
     let member = Member::open(dir.path()).await;
     write_events(&member, 5, 5).await;
@@ -135,15 +144,18 @@ async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 20)).await;
     member.define("t", &alert(&format!(".topic('named'){}", log_to(&file)))).await;
+
     let points: String = (0..5000).map(|at| format!("m,host=h{at} v=11 {at}\n")).collect();
     member.write(&points).await;
     member.delivered().await;
     until("the topics to be small", || member.engine.catalog().alerting().topics.bytes() <= 1 << 20).await;
+
     {
         let catalog = member.engine.catalog();
         let is_known = |id| catalog.topic("named").is_some_and(|topic| topic.event(id).is_some());
         assert!(is_known("h4999") && !is_known("h0"));
     }
+
     member.write("m,host=h0 v=1 5000\n").await;
     member.delivered().await;
     let told = lines(&file);
@@ -168,9 +180,11 @@ async fn a_dead_receiver_holds_nothing_up() {
     member.engine.settle().await;
     until("the dead receiver to be asked", || sink.asked() > 0).await;
     until("the other handler to have all", || lines(&file).len() == 100).await;
+
     // The request times out after an hour, so the stop must end while it is still pending.
     tokio::time::timeout(LIMIT, member.engine.stop(Duration::from_secs(2))).await.expect("it stops");
     assert_eq!(sink.accepted(), []);
+
     member.crash().await;
     sink.answer(200);
     let member = Member::open(&data).await;
@@ -194,6 +208,7 @@ async fn stopping_delivers_what_was_written_just_before() {
         member.stop().await;
         assert_eq!(lines(&file).len(), 7 * round);
     }
+
     let member = Member::open(&data).await;
     assert_eq!(member.engine.catalog().deliveries().count(), 0, "and that they arrived is written down");
     member.stop().await;
@@ -206,13 +221,16 @@ async fn a_task_started_again_finds_the_levels_it_left() {
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
     member.define("t", &alert(&format!(".stateChangesOnly(){}", log_to(&file)))).await;
+
     for round in 0..5 {
         let at = round * 10;
         // The event may still be on its way when the task is stopped.
         member.write(&format!("m,host=a v=50 {at}\n")).await;
         member.apply(&Op::Enable("t".into(), false)).await;
+
         let open = member.engine.catalog().topic("main:t:alert2").map(|topic| topic.is_open());
         assert_eq!(open, Some(false), "its topic is closed, and remembers");
+
         member.apply(&Op::Enable("t".into(), true)).await;
         member.write(&format!("m,host=a v=50 {}\nm,host=a v=1 {}\n", at + 1, at + 2)).await;
         member.delivered().await;
@@ -222,11 +240,13 @@ async fn a_task_started_again_finds_the_levels_it_left() {
             "CRITICAL before, OK after, not CRITICAL again"
         );
     }
+
     // A new name does not lose them either.
     member.write("m,host=a v=50 100\n").await;
     member.apply(&Op::Rename("t".into(), "u".into())).await;
     member.write("m,host=a v=1 101\n").await;
     member.delivered().await;
+
     let told = lines(&file);
     assert_eq!(told.len(), 12);
     assert!(told[11].contains("\"previousLevel\":\"CRITICAL\""), "{}", told[11]);
@@ -243,9 +263,11 @@ async fn the_log_is_on_the_platter_before_the_events_it_led_to() {
     member.write("m,host=a v=1 1\n").await;
     member.engine.settle().await;
     assert!(member.engine.stats().log.pending_bytes > 0, "points alone may wait");
+
     member.write("m,host=a v=50 2\n").await;
     member.engine.settle().await;
     assert_eq!(member.engine.stats().log.pending_bytes, 0);
+
     member.write("m,host=a v=1 3\n").await;
     member.checkpoint().await;
     let marks = 4 * 40;

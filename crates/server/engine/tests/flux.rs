@@ -24,6 +24,7 @@ fn with(url: &str, history: Option<&str>) -> impl Fn(&mut Options) + use<> {
     };
     let tasks = settings(url);
     let history = history.map(settings);
+
     move |options| {
         let fluxtask = Fluxtask {
             enabled: true,
@@ -35,6 +36,7 @@ fn with(url: &str, history: Option<&str>) -> impl Fn(&mut Options) + use<> {
         options.services.config = Arc::new(Config { fluxtask, ..Config::default() });
         options.influx = InfluxClusters::new("tasks".into());
         options.influx.add("tasks".into(), Cluster::new(tasks.clone()).expect("settings"), None);
+
         if let Some(history) = &history {
             let history = Settings { credentials: Credentials::None, ..history.clone() };
             options.influx.add("history".into(), Cluster::new(history).expect("settings"), None);
@@ -161,6 +163,7 @@ async fn an_answer_without_end_fails_its_run_and_no_other() {
         let member = Member::open_with(dir.path(), with_memory).await;
         let new = NewFluxTask { active: false, ..task("every: 1h", "x()") };
         let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
+
         for (endless, status) in [(true, FluxStatus::Failed), (false, FluxStatus::Success)] {
             influxdb.state().endless = endless;
             let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
@@ -177,12 +180,14 @@ async fn an_influxdb_that_hangs_stops_no_tasks_of_others() {
     let influxdb = FakeInfluxdb::start();
     let hanging = FakeInfluxdb::start();
     hanging.state().silent = true;
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let script = format!("from(bucket: \"b\", host: \"{}\", token: \"t\")", hanging.url);
     for _ in 0..60 {
         member.jobs.create_flux_task(task("every: 1s", &script)).await.expect("a task");
     }
+
     until("the places of one InfluxDB to be taken", || hanging.times().len() == 50).await;
     member.jobs.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
     until("runs of the other one", || influxdb.times().len() >= 3).await;
@@ -208,6 +213,7 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
     let script = "from(bucket: \"a/b\") |> mean() |> to(bucket: \"hourly/autogen\")";
     let new = NewFluxTask { active: false, ..task("every: 1h", script) };
     let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
+
     for (version, ending, writes) in [
         ("1.8.10", "|> mean() ", vec!["cpu,dc=eu,host=a\\ b idle=1.5 1000000000\n"]),
         ("1.11.8", "to(bucket: \"hourly/autogen\")", vec![]),
@@ -218,8 +224,10 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
         let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
         let run = ended(&member, task.id, run.id).await;
         assert_eq!(run.status, FluxStatus::Success, "{run:?}");
+
         let state = influxdb.state();
         assert!(state.queries[0].query.ends_with(ending), "{version}: {:?}", state.queries);
+
         let expected = writes
             .into_iter()
             .map(|lines| ("/write?db=hourly&rp=autogen&precision=ns".to_owned(), lines.to_owned()));
@@ -237,18 +245,22 @@ async fn older_runs_are_read_back_from_a_real_influxdb() {
     let jobs = &member.jobs;
     let new = NewFluxTask { active: false, ..task("every: 1h, concurrency: 5", "x(a: \"b\\\\\")") };
     let (task, _) = jobs.create_flux_task(new).await.expect("a task");
+
     let mut runs = Vec::new();
     for at in 1..=25 {
         let run = jobs.run_flux_task(task.id, at * 1_000_000_000).await.expect("a run");
         runs.push(ended(&member, task.id, run.id).await);
     }
+
     let (_, known) = jobs.flux_task(task.id).await.expect("the task");
     assert_eq!(known.runs.len(), 20, "the members remember the latest");
+
     let written = || history.rows("SELECT runID FROM logs..runs").len();
     until("all runs to be written", || written() >= 25).await;
     let filter = FluxFilter { limit: 100, ..FluxFilter::default() };
     let (found, missing) = jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((found.len(), missing), (25, None));
+
     let oldest = FluxRun { member: None, ..runs[0].clone() };
     assert_eq!(found.last(), Some(&oldest));
     assert_eq!(jobs.flux_run(task.id, oldest.id).await.expect("the run"), oldest);
@@ -321,6 +333,7 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
             .expect("a task");
         tasks.push(task);
     }
+
     // What each task was asked for, in seconds.
     let times = |number: usize| -> Vec<i64> {
         let state = influxdb.state();
@@ -329,10 +342,12 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
     };
     let all_have = |count: usize| (0..6).all(|number| times(number).len() >= count);
     until("runs of all tasks", || all_have(3)).await;
+
     for number in 0..6 {
         let times = times(number);
         assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "task {number}: {times:?}");
     }
+
     // One of the three had some of the tasks.
     members.remove(0).crash().await;
     let before: Vec<usize> = (0..6).map(|number| times(number).len()).collect();
@@ -341,6 +356,7 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
         go_on().then_some(()).ok_or_else(|| (&before, (0..6).map(times).collect::<Vec<_>>()))
     })
     .await;
+
     for number in 0..6 {
         let mut times = times(number);
         let made = times.len();
@@ -349,6 +365,7 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
         assert!(made - times.len() <= 1, "only the run that was interrupted is made again");
         assert!(times.windows(2).all(|pair| pair[1] == pair[0] + 1), "task {number}: {times:?}");
     }
+
     for member in members {
         member.crash().await;
     }

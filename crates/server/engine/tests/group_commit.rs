@@ -27,22 +27,27 @@ async fn write_as_a_fleet(members: Vec<Member>) {
                 let lines: String = (0..HOSTS)
                     .map(|host| format!("m,host=h{host} square={} {time}\n", time * time))
                     .collect();
+
                 let mut write = members[0].engine.write("db", "rp", line::Precision::Second);
                 // The others do not wait for the window, and must not overtake those that do.
                 if time % 50 != 0 {
                     write.set_client(engine::Client::new(time, None));
                 }
+
                 write.feed(lines.as_bytes());
                 let mut write = Box::pin(async move { write.finish().await.expect("the write is accepted") });
+
                 // The first poll submits it.
                 if futures::poll!(tokio::task::unconstrained(&mut write)).is_pending() {
                     pending.push(write);
                 }
+
                 // In bursts, so that the rate opens the window even if a busy machine stretches each pause.
                 if time % 20 == 0 {
                     tokio::time::sleep(Duration::from_millis(1)).await;
                 }
             }
+
             while pending.next().await.is_some() {}
             // Alone, each write would have an entry in several shards.
             if entries(&members) - before < 200 {
@@ -53,6 +58,7 @@ async fn write_as_a_fleet(members: Vec<Member>) {
     tokio::time::timeout(support::LIMIT, rounds).await.expect("writes share entries");
     drop(pending);
     futures::future::join_all(members.iter().map(|member| member.engine.settle())).await;
+
     let rows = members[0].rows("t", "sum").await;
     let sum = format!(",{}]", time * time - 1);
     assert!(rows.len() == HOSTS && rows.iter().all(|row| row.contains(&sum)), "{sum}: {rows:?}");

@@ -41,6 +41,7 @@ async fn costs(tasks: usize) -> [isize; 3] {
     for number in 0..tasks {
         define(&member, &format!("s{number}")).await;
     }
+
     write(&member, 0..tasks, 0).await;
     let memory = (allocator::live() - empty) / tasks as isize;
     let defining = cost(async |round| define(&member, &format!("more{round}")).await).await;
@@ -66,12 +67,14 @@ async fn costs_of_series(series: usize, value: u32) -> [isize; 3] {
     let script =
         "stream|from().groupBy('pod')|alert().crit(lambda: \"v\" > 90.0).stateChangesOnly().topic('pods')";
     member.define("t", script).await;
+
     let write = async |pods: std::ops::Range<usize>, value: u32| {
         member.write(&pods.map(|pod| format!("m,pod=p{pod:06} v={value}\n")).collect::<String>()).await;
         member.engine.settle().await;
     };
     let empty = allocator::live();
     write(0..series, value).await;
+
     let memory = (allocator::live() - empty) / series as isize;
     let known = cost(async |round| write(0..FEW, value * (round as u32 % 2)).await).await;
     let new = cost(async |round| write(series + round * FEW..series + (round + 1) * FEW, value).await).await;

@@ -126,12 +126,15 @@ async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
     let member = Member::open_with(dir.path(), with(&influxd.url, None)).await;
     let script = "stream|from()|influxDBOut().database('out').retentionPolicy('autogen').buffer(101)";
     member.define("t", script).await;
+
     let long = format!("m v=1000,s=\"{}\" 50\n", "x".repeat(400));
     let point = |at: i64| if at == 50 { long.clone() } else { format!("m v={at} {at}\n") };
     member.write(&(1..=101).map(point).collect::<String>()).await;
+
     let done = || member.engine.influx_views()[0].points_written == 100;
     until("all others to be written", done).await;
     assert_eq!(numbers(&influxd), (1..=101).filter(|at| *at != 50).collect::<Vec<_>>());
+
     until("the long one to be dropped", || member.engine.influx_views()[0].points_dropped == 1).await;
     let told = async || {
         let reasons = member.engine.task("t").await.expect("the task").reasons();
@@ -189,12 +192,14 @@ async fn flows(influxd: &Influxd, member: &Member, round: &str) {
         for _ in 0..100 {
             influxd.write("db", &format!("{measurement} v=1"));
         }
+
         sent.push(measurement);
         member.engine.settle().await;
         let mut counts = Vec::new();
         for measurement in &sent {
             counts.push(counted(member, measurement).await);
         }
+
         counts.contains(&100).then_some(()).ok_or(counts)
     })
     .await;
@@ -252,6 +257,7 @@ async fn a_subscription_has_a_token_for_its_database() {
         rows.first().and_then(|(_, row)| row[3][0].as_str().map(str::to_owned))
     };
     until("a subscription", || destination().is_some()).await;
+
     let url = destination().expect("a URL");
     let token = url.strip_prefix("http://~subscriber:").and_then(|rest| rest.strip_suffix("@127.0.0.1:1"));
     let token = token.unwrap_or_else(|| panic!("{url} has no token"));
@@ -278,6 +284,7 @@ async fn subscriptions_are_renewed_when_somebody_asks() {
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
     member.listeners.renew_subscriptions().await.expect("InfluxDB answers");
     assert_eq!(influxd.rows("SHOW SUBSCRIPTIONS").len(), 1);
+
     influxd.stop();
     let error = member.listeners.renew_subscriptions().await.expect_err("InfluxDB is away").to_string();
     assert!(error.starts_with("cannot subscribe to the InfluxDB here: "), "{error}");
@@ -367,6 +374,7 @@ fn slow_influxdb(delay: Duration) -> Server {
         if request.target().contains("slow") {
             std::thread::sleep(delay);
         }
+
         let value = if broken { 1 } else { 2 };
         let rows = format!(
             r#"{{"results":[{{"series":[{{"name":"m","columns":["time","v"],"values":[[1,{value}]]}}]}}]}}"#
@@ -387,21 +395,25 @@ async fn queries_may_take_minutes_and_count_only_when_their_answer_is_whole() {
     let influxdb = slow_influxdb(delay);
     let member = Member::open_with(dir.path(), with(&influxdb.url(), None)).await;
     let begun = Instant::now();
+
     for name in ["broken", "slow"] {
         let query = format!(
             "batch|query('SELECT v FROM \"db\".\"rp\".\"{name}\"').period(1s).every(1s)|httpOut('n')"
         );
         member.define(name, &query).await;
     }
+
     let shown = async |task: &str| {
         until_async(task, async || {
             member.rows(task, "n").await.pop().ok_or_else(|| member.engine.influx_views())
         })
         .await
     };
+
     // The first answer, which broke off, had another value.
     assert!(shown("broken").await.ends_with("[[\"1970-01-01T00:00:00.000000001Z\",2]]}"));
     assert_eq!(member.engine.influx_views()[0].queries_failed, 1);
+
     tokio::time::sleep(delay / 2).await;
     assert!(shown("slow").await.contains("00001Z\",2]"));
     assert!(begun.elapsed() > delay);

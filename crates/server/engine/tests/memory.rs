@@ -25,11 +25,14 @@ async fn round(member: &Member, round: usize, file: &std::path::Path) {
          s|alert().crit(lambda: TRUE).stateChangesOnly().log('{file}')"
     );
     member.define(&id, &script).await;
+
     for at in 0..20 {
         member.write(&format!("m,host=h{} v=1 {at}\n", at % 4)).await;
     }
+
     member.engine.settle().await;
     assert_eq!(member.engine.task(&id).await.map(|view| view.executing()), Some(true));
+
     member.delivered().await;
     member.engine.delete_task(&id).await.expect("deleted");
 }

@@ -44,20 +44,24 @@ async fn only_edits_that_remove_the_source_resolve_an_alert() {
         ("id", "|alert()", "|alert().id('new')", Some("this alert ID")),
         ("moved", "moved", "other", Some("another topic")),
     ];
+
     let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
     member.engine.define_handler("renumbered", publish).await.expect("a valid handler");
     for task in edits.iter().map(|edit| edit.0).chain(["disabled", "deleted"]) {
         member.define(task, &script(task)).await;
     }
+
     member.write("m,host=a v=95 1\n").await;
     member.delivered().await;
     let disable = TaskChange { status: Some(catalog::Status::Disabled), ..TaskChange::default() };
     member.engine.update_task("disabled", disable).await.expect("it exists");
+
     for (task, old, new, _) in edits {
         let change = TaskChange { script: Some(script(task).replace(old, new)), ..TaskChange::default() };
         member.engine.update_task(task, change).await.expect("a valid script");
         member.engine.reload_task(task, false).await.expect("it starts");
     }
+
     // This timer starts last.
     member.engine.delete_task("deleted").await.expect("it exists");
     expect_recovery(&member, "deleted", "its task was deleted").await;
@@ -80,6 +84,7 @@ async fn expect_expiry(member: &Member, line: &str, topics: &[&str]) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
+
     let recoveries = async {
         for topic in topics {
             expect_recovery(member, topic, "gone is OK, resolved: its group expired without new points")
@@ -87,6 +92,7 @@ async fn expect_expiry(member: &Member, line: &str, topics: &[&str]) {
         }
     };
     tokio::select! { () = keep_writing => {}, () = recoveries => {} }
+
     for topic in topics {
         let firing = messages(member, topic, Level::Critical);
         assert!(matches!(&firing[..], [one] if one.ends_with("stays is CRITICAL")), "{topic}: {firing:?}");
@@ -103,6 +109,7 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
     let member = open(dir.path()).await;
     let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
     member.engine.define_handler("expiring", publish).await.expect("a valid handler");
+
     // No later point reaches the alert nodes of the tasks with this filter.
     let filtered = expiring("filtered").replace("|alert", "|where(lambda: \"v\" == 95)|alert");
     let regrouped = filtered.replace("'host'", "*").replace("|alert", "|groupBy('host')|alert");
@@ -113,9 +120,11 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
         ("tagged", filtered.replace("filtered", "tagged") + ".id('{{ index .Tags \"dc\" }}/{{ .Group }}')"),
         ("regrouped", regrouped.replace("filtered", "regrouped")),
     ];
+
     for (task, script) in &tasks {
         member.define(task, script).await;
     }
+
     member.write("m,dc=a,host=gone v=95\nm,dc=a,host=stays v=95\n").await;
     member.delivered().await;
     for status in [catalog::Status::Disabled, catalog::Status::Enabled] {
@@ -124,12 +133,14 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
             member.engine.update_task(task, change).await.expect("it exists");
         }
     }
+
     expect_expiry(
         &member,
         "m,dc=a,host=stays v=96\n",
         &["expiring", "copy", "filtered", "regrouped", "tagged"],
     )
     .await;
+
     assert_eq!(messages(&member, "plain", Level::Critical).len(), 2);
     member.stop().await;
 }
@@ -143,10 +154,12 @@ async fn a_series_that_disappears_before_an_edit_still_expires() {
         ("grouping", "'host')", "'host', 'dc')"),
         ("nodes", "|alert", "|default().field('x', 1)|alert"),
     ];
+
     let script = |task| expiring(task) + ".id('{{ index .Tags \"host\" }}')";
     for (task, ..) in edits {
         member.define(task, &script(task)).await;
     }
+
     member.write("m,dc=a,host=gone v=95\nm,dc=a,host=stays v=95\n").await;
     member.delivered().await;
     for (task, old, new) in edits {
@@ -154,6 +167,7 @@ async fn a_series_that_disappears_before_an_edit_still_expires() {
         member.engine.update_task(task, change).await.expect("a valid script");
         member.engine.reload_task(task, false).await.expect("it starts");
     }
+
     expect_expiry(&member, "m,dc=a,host=stays v=95\n", &edits.map(|edit| edit.0)).await;
     member.stop().await;
 }
@@ -170,21 +184,26 @@ async fn a_summary_ends_with_its_aggregate() {
             .await
             .expect("a valid handler");
     };
+
     let topics = ["kept", "regrouped", "deleted"];
     for topic in topics {
         define(topic, "dc").await;
     }
+
     member.define("t", &script("t")).await;
     member.write("m,dc=eu,host=a v=95 1\n").await;
     let is_firing = |topic: &str| messages(&member, topic, Level::Critical).len() == 1;
     until("the summaries", || topics.into_iter().all(is_firing)).await;
+
     for topic in &topics[1..] {
         member.engine.delete_handler("t", topic).await.expect("it exists");
     }
+
     define("regrouped", "host").await;
     for topic in &topics[1..] {
         expect_recovery(&member, topic, "its aggregate was changed or deleted").await;
     }
+
     assert!(is_firing("kept"));
     member.stop().await;
 }
@@ -209,6 +228,7 @@ async fn a_task_that_replaces_another_continues_its_alert() {
         let dir = tempfile::tempdir().expect("a folder");
         let member = open(&dir.path().join("data")).await;
         let file = dir.path().join("events");
+
         let mut rule = if has_topic { script("t") } else { script("t").replace(".topic('t')", "") };
         if has_handler {
             rule += &format!(".log('{}')", file.display());
@@ -219,10 +239,12 @@ async fn a_task_that_replaces_another_continues_its_alert() {
                 .await
                 .expect("a valid handler");
         }
+
         let has_firing = |task: &str| member.engine.catalog().alerting().topics.has_firing(task);
         member.define("old", &rule).await;
         member.write("m,host=a v=95 1\n").await;
         member.delivered().await;
+
         let disable = TaskChange { status: Some(catalog::Status::Disabled), ..TaskChange::default() };
         member.engine.update_task("old", disable).await.expect("it exists");
         member.define("new", &rule).await;
@@ -230,9 +252,11 @@ async fn a_task_that_replaces_another_continues_its_alert() {
         until("the new task's alert", || has_firing("new")).await;
         member.engine.delete_task("old").await.expect("it exists");
         until("the end of the old task's alert", || !has_firing("old")).await;
+
         let recoveries = || lines(&file).iter().filter(|line| line.contains("is OK")).count();
         member.delivered().await;
         assert_eq!(recoveries(), 0, "{rule}");
+
         member.write("m,host=a v=1 3\n").await;
         until("the recovery", || recoveries() == 1).await;
         member.stop().await;
@@ -249,6 +273,7 @@ async fn an_alert_with_its_own_handler_moves_to_a_new_topic() {
     member.define("t", &rule("old")).await;
     member.write("m,host=a v=95 1\n").await;
     until("the escalation", || messages(&member, "escalated", Level::Critical).len() == 1).await;
+
     let change = TaskChange { script: Some(rule("new")), ..TaskChange::default() };
     member.engine.update_task("t", change).await.expect("a valid script");
     member.engine.reload_task("t", false).await.expect("it starts");
@@ -268,11 +293,13 @@ async fn a_copy_whose_handler_is_deleted_ends_after_its_original() {
     member.write("m,host=a v=95 1\nm,host=b v=95 1\n").await;
     until("the copies", || messages(&member, "copy", Level::Critical).len() == 2).await;
     member.engine.delete_handler("t", "p").await.expect("it exists");
+
     for (host, firing) in [("a", 1), ("b", 0)] {
         member.write(&format!("m,host={host} v=1 2\n")).await;
         until("its recovery", || messages(&member, "copy", Level::Ok).len() >= 2 - firing).await;
         assert_eq!(messages(&member, "copy", Level::Critical).len(), firing);
     }
+
     expect_recovery(&member, "copy", "no longer forwards it").await;
     member.stop().await;
 }

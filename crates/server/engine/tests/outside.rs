@@ -63,14 +63,17 @@ async fn posts_come_in_order_each_with_a_key_of_its_own() {
     let url = format!("http://{}/", sink.address);
     let script = format!("stream|from().measurement('m')|httpPost('{url}')|httpOut('n')");
     define(&member, "t", ("db", "rp"), &script).await;
+
     for at in 1..=20 {
         member.write(&format!("m,host=a v={at} {at}\n")).await;
     }
+
     until("20 posts", || sink.accepted().len() == 20).await;
     let accepted = sink.accepted();
     for (at, (_, body)) in accepted.iter().enumerate() {
         assert!(body.contains(&format!(",{}]]", at + 1)), "{at}: {body}");
     }
+
     let mut keys: Vec<&String> = accepted.iter().map(|(key, _)| key).collect();
     keys.sort();
     keys.dedup();
@@ -87,16 +90,19 @@ async fn failed_posts_are_errors_of_the_node_and_codes_are_fields() {
     let url = format!("http://{}/", sink.address);
     let script = format!("stream|from().measurement('m')|httpPost('{url}').codeField('code')|httpOut('n')");
     define(&member, "t", ("db", "rp"), &script).await;
+
     let nowhere =
         "stream|from().measurement('m')|httpPost('http://127.0.0.1:1/').codeField('code')|httpOut('n')";
     define(&member, "nowhere", ("db", "rp"), nowhere).await;
     member.write("m v=1 1\n").await;
+
     rows_hold(
         &member,
         "t",
         "\"columns\":[\"time\",\"code\",\"v\"],\"values\":[[\"1970-01-01T00:00:01Z\",503,1]]",
     )
     .await;
+
     rows_hold(&member, "nowhere", "[\"1970-01-01T00:00:01Z\",0,1]").await;
     let (count, why) = errors(&member, "t", "http_post2").await;
     assert_eq!(count, 1);
@@ -104,8 +110,10 @@ async fn failed_posts_are_errors_of_the_node_and_codes_are_fields() {
         why,
         "POST returned non 2xx status code: unknown error, use .captureResponse() to capture the HTTP response"
     );
+
     let (count, why) = errors(&member, "nowhere", "http_post2").await;
     assert!(count == 1 && why.starts_with("failed to POST data: "), "{why}");
+
     sink.answer(200);
     member.write("m v=2 2\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:02Z\",200,2]").await;
@@ -119,13 +127,16 @@ async fn a_receiver_that_never_answers_stops_nobody_and_is_asked_again_after_a_c
     let sink = Sink::start(SILENT);
     let url = format!("http://{}/", sink.address);
     define(&member, "t", ("db", "rp"), &format!("stream|from()|httpPost('{url}')|httpOut('n')")).await;
+
     for at in 1..=50 {
         member.write(&format!("m v={at} {at}\n")).await;
     }
+
     rows_hold(&member, "t", "[\"1970-01-01T00:00:50Z\",50]").await;
     until("a first request", || sink.asked() > 0).await;
     member.crash().await;
     sink.answer(200);
+
     let member = Member::open(dir.path()).await;
     until("all posts", || sink.accepted().len() == 50).await;
     let bodies: Vec<String> = sink.accepted().into_iter().map(|(_, body)| body).collect();
@@ -143,10 +154,12 @@ async fn posts_are_made_again_under_the_same_key() {
     member.write("m v=1 1\n").await;
     until("a post", || sink.accepted().len() == 1).await;
     member.crash().await;
+
     let member = Member::open(dir.path()).await;
     until("it is made again", || sink.accepted().len() == 2).await;
     let accepted = sink.accepted();
     assert_eq!(accepted[0], accepted[1]);
+
     member.checkpoint().await;
     member.crash().await;
     let member = Member::open(dir.path()).await;
@@ -182,6 +195,7 @@ async fn points_that_tasks_write_back_are_taken_once_whatever_crashes() {
     let mut member = Member::open(dir.path()).await;
     define(&member, "writer", ("db", "rp"), LOOP).await;
     define(&member, "reader", ("d", "r"), COUNT).await;
+
     for round in 0..8usize {
         // Some of these have been written back when the crash comes, others not.
         for at in 0..5usize {
@@ -190,9 +204,11 @@ async fn points_that_tasks_write_back_are_taken_once_whatever_crashes() {
                 member.checkpoint().await;
             }
         }
+
         if round % 3 == 0 {
             twelve_have(&member, (round + 1) * 5).await;
         }
+
         if round == 5 {
             member.stop().await;
         } else {
@@ -200,10 +216,12 @@ async fn points_that_tasks_write_back_are_taken_once_whatever_crashes() {
         }
         member = Member::open(dir.path()).await;
     }
+
     // The counts never fall, so one that is too high would stay.
     twelve_have(&member, 40).await;
     twelve(&member, 41).await;
     twelve_have(&member, 41).await;
+
     let rows = shown(&member, "reader").await;
     assert!(rows.iter().all(|row| row.contains("\"by\":\"loop\"")), "{rows:?}");
     member.stop().await;
@@ -218,23 +236,30 @@ async fn circles_of_tasks_are_refused() {
     };
     define(&member, "a", ("one", "r"), &to("two", "")).await;
     define(&member, "b", ("two", "r"), &to("three", "")).await;
+
     let error = try_define(&member, "c", ("three", "r"), &to("one", "")).await.expect_err("a circle");
     assert!(error.to_string().contains("c -> a -> b -> c"), "{error}");
+
     let own = try_define(&member, "own", ("x", "r"), &to("x", "")).await.expect_err("its own");
     assert_eq!(own.to_string(), "loop detected on dbrp: \"x\".\"r\"");
+
     // It is there with its error, and does not run.
     assert!(member.engine.catalog().task("c").is_some_and(|task| task.error.contains("loop detected")));
+
     // Measurements tell what can come back from what cannot.
     define(&member, "e", ("m1", "r"), &to("m2", ".measurement('cpu')")).await;
     let back = to("m1", ".measurement('cpu')") + ".measurement('other')";
     define(&member, "f", ("m2", "r"), &back).await;
+
     let back = to("m1", ".measurement('cpu')") + ".measurement('cpu')";
     let error = try_define(&member, "g", ("m2", "r"), &back).await.expect_err("a circle");
     assert!(error.to_string().contains("g -> e -> g"), "{error}");
+
     // Without the first there is none.
     member.engine.delete_task("e").await.expect("it goes");
     let change = engine::TaskChange { status: Some(Status::Disabled), ..Default::default() };
     member.engine.update_task("g", change).await.expect("it is disabled");
+
     let change = engine::TaskChange { status: Some(Status::Enabled), ..Default::default() };
     member.engine.update_task("g", change).await.expect("it starts");
     member.stop().await;
@@ -302,12 +327,14 @@ async fn a_source_can_be_an_http_server() {
         Response::new(200, &[], body)
     });
     let address = source.address();
+
     let endpoint = pipeline::nodes::http_post::Endpoint {
         url: format!("http://{address}/values"),
         username: "user".into(),
         password: "word".into(),
         ..Default::default()
     };
+
     let member = Member::open_with(dir.path(), |options| {
         options.server.endpoints.insert("values".into(), endpoint);
     })
@@ -315,13 +342,17 @@ async fn a_source_can_be_an_http_server() {
     let script =
         "stream|from()|sideload().source('values').order('{{.host}}').field('limit', 1.0)|httpOut('n')";
     define(&member, "t", ("db", "rp"), script).await;
+
     let head = until("the request", || source.requests().into_iter().next()).await.dump();
     assert!(head.starts_with("GET /values ") && head.contains("Basic dXNlcjp3b3Jk"), "{head}");
+
     member.write("m,host=a v=1 1\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:01Z\",98.5,1]").await;
     member.engine.reload_sources().await.expect("it is read again");
+
     let error = member.engine.reload_sources().await.expect_err("no JSON").to_string();
     assert!(error.contains("Error fetching sideload data"), "{error}");
+
     member.write("m,host=a v=1 2\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:02Z\",98.5,1]").await;
     member.stop().await;
@@ -335,9 +366,11 @@ async fn posts_beyond_what_can_wait_are_counted_and_dropped() {
     let url = format!("http://{}/", sink.address);
     let script = format!("stream|from()|httpPost('{url}').quiet()|httpOut('n')");
     define(&member, "t", ("db", "rp"), &script).await;
+
     let lines: String = (1..=10_100).map(|at| format!("m v={at} {at}\n")).collect();
     member.write(&lines).await;
     rows_hold(&member, "t", ",10100]]").await;
+
     let (count, why) = until_async("the dropped posts to be counted", async || {
         let errors = errors(&member, "t", "http_post2").await;
         // One may be on its way and not wait any more.

@@ -23,6 +23,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
     let mut config = Config { data_dir: "/d".into(), ..Config::default() };
     change(&mut config);
     options.services.config = Arc::new(config);
+
     // As the server does.
     options.configure = Configure::new(|config, server| {
         // It reads files for some sections.
@@ -30,6 +31,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
         if file.starts_with('/') && !Path::new(file).exists() {
             return Err(limits::permanent!("cannot read {file}"));
         }
+
         let endpoints = config.httppost.iter().map(|table| {
             (table.endpoint.clone(), Endpoint { url: table.url.clone(), ..Endpoint::default() })
         });
@@ -38,6 +40,7 @@ fn with(options: &mut Options, change: impl FnOnce(&mut Config)) {
             endpoints: endpoints.collect(),
             ..server.clone()
         };
+
         let services = handler::Services { config: Arc::new(config.clone()), ..Default::default() };
         Ok(Configured { server, services, influx: Default::default(), scalers: Default::default() })
     });
@@ -162,6 +165,7 @@ async fn whoever_switches_a_service_off_learns_who_needs_it() {
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
+
     for (enabled, needed) in [(false, vec![SLACK]), (true, vec![]), (true, vec![])] {
         let set = json!({"set": {"enabled": enabled}});
         let unusable = change(&member.engine, "slack", Some(""), set).await.expect("as in Kapacitor");
@@ -178,6 +182,7 @@ async fn what_a_service_refuses_changes_nothing() {
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
+
     for (section, element, set, expected) in [
         ("slack", "", json!({"ssl-ca": "/nosuch.pem"}), "failed to update configuration slack/: "),
         (
@@ -192,6 +197,7 @@ async fn what_a_service_refuses_changes_nothing() {
         let error = refused.expect_err("it cannot work").to_string();
         assert!(error.starts_with(expected), "{error}");
     }
+
     assert_eq!(member.engine.catalog().config_overrides().revision, 0);
     member.write("m v=1 1\n").await;
     until("the alert", || sink.accepted().len() == 1).await;
@@ -208,6 +214,7 @@ async fn a_handler_for_all_alerts_is_added_to_running_tasks_which_keep_their_sta
     member.define("t", script).await;
     member.write("m v=1 1\n").await;
     change(&member.engine, "slack", Some(""), json!({"set": {"global": true}})).await.expect("it works");
+
     // The task has the handler a moment later.
     let mut count = 1;
     until_async("an alert", async || {
@@ -216,6 +223,7 @@ async fn a_handler_for_all_alerts_is_added_to_running_tasks_which_keep_their_sta
         !sink.accepted().is_empty()
     })
     .await;
+
     let (_, alert) = sink.accepted().remove(0);
     let went_on = |number| alert.contains(&format!("\"{number} is CRITICAL"));
     assert!((2..=count).any(went_on), "{alert}");

@@ -112,8 +112,10 @@ fn a_task_that_an_entry_kills_is_set_aside() {
     member.apply(&Op::Define("doubling".into(), doubling()));
     member.apply(&write("", 1));
     member.die_of(&write("x", 2));
+
     let (mut member, died) = start_again(dir.path(), PIECE);
     assert_eq!(died, 1, "the entry is given one more chance");
+
     member.apply(&write("x", 3));
     let seen = member.seen();
     let error = &seen.tasks["doubling"];
@@ -123,18 +125,22 @@ fn a_task_that_an_entry_kills_is_set_aside() {
     );
     assert!(seen.tasks["count"].ends_with("\"\""), "{:?}", seen.tasks);
     assert_eq!(counted(&seen), 3);
+
     // It stays so, with and without a checkpoint, until somebody starts the task again.
     member.kill();
     let mut member = start(dir.path(), PIECE).expect("it starts");
     assert_eq!(member.seen(), seen);
+
     member.apply(&Op::Checkpoint);
     member.kill();
     let mut member = start(dir.path(), PIECE).expect("it starts");
     assert_eq!(member.seen(), seen);
+
     member.apply(&Op::Enable("doubling".into(), false));
     member.apply(&Op::Enable("doubling".into(), true));
     member.apply(&write("", 4));
     member.kill();
+
     let seen = start(dir.path(), PIECE).expect("it starts").seen();
     assert!(seen.tasks["doubling"].ends_with("\"\""), "{:?}", seen.tasks);
     assert_eq!(value(&seen.rows["doubling/s"], "s"), "");
@@ -143,6 +149,7 @@ fn a_task_that_an_entry_kills_is_set_aside() {
 #[test]
 fn tasks_that_only_run_at_the_same_time_are_not_blamed() {
     const POINTS: usize = 30_000;
+
     let slow = format!(
         "stream|from().measurement('n'){}|stateCount(lambda: TRUE)|httpOut('n')",
         r#"|eval(lambda: "v" + 1.0).as('v')"#.repeat(20)
@@ -150,18 +157,22 @@ fn tasks_that_only_run_at_the_same_time_are_not_blamed() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut member = start(dir.path(), PIECE).expect("it starts");
     member.apply(&Op::Define("doubling".into(), doubling()));
+
     // At least one is on the other thread.
     let ids = ["a", "b", "c", "d"];
     for id in ids.iter() {
         member.apply(&Op::Define((*id).into(), slow.clone()));
     }
+
     member.die_of(&Op::Write(format!("m s=\"x\" 1\n{}", "n v=1 1\n".repeat(POINTS))));
     let (mut member, died) = start_again(dir.path(), PIECE);
     assert_eq!(died, 1);
+
     let seen = member.seen();
     let failed: Vec<&String> =
         seen.tasks.iter().filter(|(_, task)| !task.ends_with("\"\"")).map(|(id, _)| id).collect();
     assert_eq!(failed, ["doubling"]);
+
     for id in ids {
         assert_eq!(value(&seen.rows[&format!("{id}/n")], "state_count"), POINTS, "{id}");
     }
@@ -174,9 +185,11 @@ fn a_write_that_kills_every_task_is_skipped() {
     for id in ["a", "b", "c", "d", "e", "f", "g", "h"] {
         member.apply(&Op::Define(id.into(), doubling()));
     }
+
     member.die_of(&write("x", 1));
     let (mut member, died) = start_again(dir.path(), PIECE);
     assert!((1..=3).contains(&died), "{died} starts failed, not two for each task");
+
     member.apply(&write("", 2));
     let seen = member.seen();
     let runs = seen.tasks.values().filter(|task| task.ends_with("\"\"")).count();
@@ -191,9 +204,11 @@ fn an_entry_that_cannot_even_be_read_is_skipped_and_kept() {
     member.apply(&Op::Write("m v=1 5\n".repeat(1 << 18)));
     member.apply(&Op::Write("m,host=a v=1 6\n".into()));
     member.kill();
+
     // The next machine is smaller. The entry is short, but the times of its points alone take 2 MB.
     let (mut member, died) = start_again(dir.path(), (2 << 20) - 1);
     assert_eq!(died, 2);
+
     let seen = member.seen();
     assert_eq!(counted(&seen), 1);
     assert_eq!(std::fs::read_dir(dir.path().join("set-aside")).expect("a folder").count(), 1);
@@ -206,6 +221,7 @@ async fn an_entry_that_is_damaged_keeps_no_server_from_starting() {
     member.define("count", COUNT).await;
     member.write("m v=1 1\n").await;
     member.engine.settle().await;
+
     let next: Vec<u64> = member.engine.stats().next_index;
     member.crash().await;
     let (log, _) = Log::open(dir.path().join("log"), store::Options::default()).expect("the log");
@@ -214,10 +230,12 @@ async fn an_entry_that_is_damaged_keeps_no_server_from_starting() {
             log.append(&[Record { group, index, kind, parts: &[b"\x01 no entry"] }]).expect("appended");
         }
     }
+
     drop(log);
     let member = Member::open(dir.path()).await;
     member.engine.settle().await;
     assert_eq!(member.engine.stats().entries_skipped, 12);
+
     member.write("m v=1 2\n").await;
     member.engine.settle().await;
     let rows = member.rows("count", "n").await;

@@ -27,6 +27,7 @@ fn hold(member: &Member) -> Held {
         let _ = holding.send(());
         let _ = released.recv();
     });
+
     held.recv().expect("it holds");
     Held(release)
 }
@@ -61,6 +62,7 @@ async fn a_writer_is_refused_when_nothing_moves() {
     let member = open(dir.path(), Duration::from_millis(100)).await;
     let held = hold(&member);
     let mut taken = 0;
+
     let refusal = loop {
         match member.try_write(&format!("m v=1 {taken}\n")).await {
             Ok(()) => taken += 1,
@@ -68,13 +70,16 @@ async fn a_writer_is_refused_when_nothing_moves() {
         }
         assert!(taken < 100_000, "the queue has no end");
     };
+
     assert!(
         matches!(refusal, WriteError::Busy(waited, bytes) if waited == Duration::from_millis(100) && bytes >= ROOM)
     );
     assert!(refusal.to_string().starts_with("timeout: tasks have been behind for 100ms"), "{refusal}");
     assert_eq!(member.engine.stats().writes_refused, 1);
+
     held.release();
     assert!(counted(&member).await.contains(&format!(",{taken},1]")), "all that was taken, and nothing else");
+
     member.write("m v=1 999999\n").await;
     member.crash().await;
     let member = Member::open(dir.path()).await;
@@ -87,6 +92,7 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Arc::new(open(dir.path(), support::LIMIT).await);
     let held = hold(&member);
+
     // Fills the way to the control thread.
     let mut before = 0;
     while member.engine.waiting().total() < ROOM {
@@ -96,6 +102,7 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
         // It takes more room than the point, and the next write would wait for it.
         until("an event", || member.engine.waiting().events > events).await;
     }
+
     let body: String = (0..200).map(|at| format!("m v=1 {}\n", 1_000_000 + at)).collect();
     let writers: Vec<_> = (0..50)
         .map(|_| {
@@ -104,8 +111,10 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
             tokio::spawn(async move { member.write(&body).await })
         })
         .collect();
+
     let full = member.engine.waiting().total();
     assert!(full < ROOM + 20_000, "{full}");
+
     let largest = {
         let member = member.clone();
         tokio::spawn(async move {
@@ -121,16 +130,20 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
             }
         })
     };
+
     held.release();
     for writer in writers {
         writer.await.expect("written");
     }
+
     // One write of 200 points takes about 4000 bytes; two threads may be at it at once.
     let largest = largest.await.expect("looked");
     assert!(largest.points < ROOM + 20_000, "{largest:?}");
+
     // Those of one such write and of what was there before: 10,000 events were made.
     assert!(largest.events < 500_000, "{largest:?}");
     assert!(counted(&member).await.contains(&format!(",{},1]", before + 50 * 200)));
+
     until("the queue to be empty", || member.engine.waiting().total() == 0).await;
     Arc::into_inner(member).expect("the last one").stop().await;
 }
@@ -142,10 +155,12 @@ async fn events_that_wait_hold_writers_up() {
     let held = hold(&member);
     let body: String = (0..200).map(|at| format!("m v=1 {at}\n")).collect();
     member.write(&body).await;
+
     let only_events = || member.engine.waiting().points == 0 && member.engine.waiting().events > ROOM;
     until("the points to be events", only_events).await;
     let refused = member.try_write("m v=1 999\n").await;
     assert!(matches!(refused, Err(WriteError::Busy(_, bytes)) if bytes > ROOM), "{refused:?}");
+
     held.release();
     assert!(counted(&member).await.contains(",200,1]"));
     assert_eq!(member.engine.waiting(), Waiting::default());
@@ -155,11 +170,13 @@ async fn events_that_wait_hold_writers_up() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
     const EVENTS: u64 = 12_000;
+
     let dir = tempfile::tempdir().expect("a folder");
     let mut member = open(dir.path(), support::LIMIT).await;
     let held = hold(&member);
     let body: String = (0..EVENTS).map(|at| format!("m v=1 {at}\n")).collect();
     member.write(&body).await;
+
     let is_half_done = || member.engine.waiting().points > 0 && member.engine.waiting().events > 0;
     until("events of an entry that still runs", is_half_done).await;
     held.release();
@@ -176,25 +193,31 @@ async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn changes_overtake_events() {
     const EVENTS: usize = 100;
+
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
+
     // A change cannot overtake the events of the command that is already submitted.
     let member = Member::open_with(&data, |options| options.events_per_turn = 1).await;
     member.define("t", SCRIPT).await;
+
     let held = hold(&member);
     for at in 0..EVENTS {
         member.write(&format!("m v=1 {at}\n")).await;
     }
+
     until("all points to be events", || member.engine.waiting().points == 0).await;
     let path = file.display().to_string().into();
     let handler =
         alert_types::HandlerSpec::new("late", "log", [("path".to_owned(), path)].into_iter().collect());
     let mut change = Box::pin(member.engine.define_handler("t", handler));
     assert!(futures::poll!(change.as_mut()).is_pending(), "it waits behind the events");
+
     held.release();
     change.await.expect("the handler");
     member.delivered().await;
+
     // The control thread may have had the first in its hands.
     let told = lines(&file).len();
     assert!(told >= EVENTS - 1, "the handler saw {told} events that came before it was defined");
@@ -206,15 +229,18 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
     let storm: usize = if test_support::is_full_run() { 40_000 } else { 10_000 };
     let dir = tempfile::tempdir().expect("a folder");
     let member = Arc::new(Member::open_with(dir.path(), |options| options.queue_bytes_max = 1 << 30).await);
+
     // Its own handlers have a topic that ends with the task.
     let script = format!("{SCRIPT}.log('{}')", dir.path().join("events").display());
     member.define("t", &script).await;
     member.define("u", &script).await;
+
     let held = hold(&member);
     for from in (0..storm).step_by(1000) {
         let body: String = (from..from + 1000).map(|at| format!("m v=1 {at}\n")).collect();
         member.write(&body).await;
     }
+
     let changes = {
         let member = member.clone();
         tokio::spawn(async move {
@@ -223,9 +249,11 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
             member.define("u", &script).await;
         })
     };
+
     held.release();
     changes.await.expect("the changes");
     member.engine.settle().await;
+
     let topic = |name: &str| {
         let catalog = member.engine.catalog();
         catalog.topic(name).map(|topic| (topic.is_open(), topic.collected()))
@@ -257,13 +285,16 @@ async fn a_task_that_is_behind_when_it_is_stopped_says_everything() {
     let script =
         format!("stream|from().measurement('m')|alert().crit(lambda: TRUE).log('{}')", file.display());
     member.define("t", &script).await;
+
     // One entry that takes the shard longer than logging the stop takes.
     const EVENTS: usize = 4000;
+
     let body: String = (0..EVENTS).map(|at| format!("m v=1 {at}\n")).collect();
     member.write(&body).await;
     member.apply(&Op::Enable("t".into(), false)).await;
     member.delivered().await;
     assert_eq!(lines(&file).len(), EVENTS);
+
     let topic = member.engine.catalog().topic("main:t:alert2").map(|topic| (topic.is_open(), topic.level()));
     assert_eq!(topic, Some((false, model::Level::Critical)));
     member.stop().await;

@@ -127,6 +127,7 @@ async fn a_resolved_inhibitor_releases_its_alerts_until_it_fires_again() {
     for (measurement, host) in [("up", "a"), ("up", "ab"), ("m", "a"), ("m", "ab")] {
         server.write_to(measurement, host, CRITICAL).await;
     }
+
     let alerts = vec![Selected { topic: "hosts".into(), id: "a".into(), task: None, level: Level::Critical }];
     server.member.engine.resolve(alerts, "ann".into(), String::new()).await.expect("it is firing");
     server.receivers.wait_for("script", "a", CRITICAL).await;
@@ -154,18 +155,21 @@ async fn a_recovery_is_sent_once_and_during_a_silence() {
     for (topic, spec) in server.receivers.routes() {
         server.define_handler(topic, spec).await;
     }
+
     server.write(CRITICAL).await;
     server.reconciled().await;
     server.member.engine.put_silence(silence("a"), None).await.expect("a valid silence");
     server.write(OK).await;
     assert_eq!(server.levels().await, [CRITICAL, OK]);
     assert_eq!(server.receivers.violations(&server.member.engine.catalog()), [""; 0]);
+
     server.disable_and_enable().await;
     server.member.engine.end_silence("a", None).await.expect("it exists");
     server.reconciled().await;
     for receiver in ["topic", "published", "escalated"] {
         assert_eq!(server.receivers.levels(receiver, "a"), [CRITICAL, OK], "{receiver}");
     }
+
     assert_eq!(server.receivers.levels("grouped", &group_id("a")), [CRITICAL, OK]);
     server.end(&[CRITICAL, OK]).await;
 }
@@ -189,11 +193,13 @@ async fn an_alert_recovers_after_a_node_was_inserted() {
         server.write(CRITICAL).await;
         server.member.delivered().await;
         server.edit(server.script(INSERTED, "")).await;
+
         if is_reloaded {
             server.reload().await;
         } else {
             server.disable_and_enable().await;
         }
+
         server.write(OK).await;
         server.end(&[CRITICAL, OK]).await;
     }
@@ -210,16 +216,19 @@ async fn an_alert_keeps_its_receiver_when_another_alert_node_takes_its_number() 
         };
         let before = script(!is_inserted);
         let after = script(is_inserted);
+
         server.member.define("t", &before).await;
         server.write(CRITICAL).await;
         server.write_to("m", "b", CRITICAL).await;
         server.member.delivered().await;
         server.edit(after).await;
+
         if is_reloaded {
             server.reload().await;
         } else {
             server.disable_and_enable().await;
         }
+
         server.write(OK).await;
         let alerts =
             vec![Selected { topic: TOPIC.into(), id: "b".into(), task: None, level: Level::Critical }];
@@ -239,19 +248,23 @@ async fn pending_notifications_of_removed_alert_nodes_keep_their_receivers() {
         names.map(|name| format!("{}.post('{}')\n", alert_script(name, ""), server.receivers.url(name)));
     server.receivers.set_down(true);
     server.member.define("t", &nodes.concat()).await;
+
     for name in names {
         server.write_to(name, name, CRITICAL).await;
     }
+
     for first in [1, 2] {
         server.edit(nodes[first..].concat()).await;
         server.reload().await;
     }
+
     server.receivers.set_down(false);
     server.reconciled().await;
     for name in names {
         let ids: Vec<String> = server.receivers.accepted(name).into_iter().map(|one| one.id).collect();
         assert_eq!(ids, [name]);
     }
+
     server.member.stop().await;
 }
 
@@ -265,6 +278,7 @@ async fn pending_notifications_keep_their_receiver_when_a_handler_is_inserted() 
     server.write_to("m", "b", CRITICAL).await;
     server.receivers.set_down(false);
     server.reconciled().await;
+
     let added: Vec<String> = server.receivers.accepted("added").into_iter().map(|one| one.id).collect();
     assert_eq!(added, ["b"]);
     server.end(&[CRITICAL]).await;
@@ -295,6 +309,7 @@ async fn an_alert_keeps_its_start_time_when_its_task_or_the_server_restarts() {
     server.member = Member::open(server.dir.path()).await;
     server.write(CRITICAL).await;
     server.reconciled().await;
+
     let accepted = server.receivers.accepted("script");
     let seconds: Vec<i64> = accepted.iter().map(|one| one.duration / 1_000_000_000).collect();
     assert_eq!(seconds, [0, 10, 20, 30]);
@@ -310,19 +325,23 @@ async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
     let mut server = Server::with_task(&format!(".topic('{TOPIC}')")).await;
     server.define_handler(TOPIC, escalate("1h")).await;
     server.define_handler("boss", server.receivers.post("boss")).await;
+
     for host in ["acknowledged", "recovered", "warning", "a"] {
         server.write_to("m", host, CRITICAL).await;
     }
+
     let alerts =
         vec![Selected { topic: TOPIC.into(), id: "acknowledged".into(), task: None, level: Level::Critical }];
     server.member.engine.acknowledge(alerts, "ann".into(), String::new(), None).await.expect("it is firing");
     server.write_to("m", "recovered", OK).await;
     server.write_to("m", "warning", WARNING).await;
+
     // The shorter time applies to the timers that are running.
     server.member.engine.replace_handler(TOPIC, "escalate", escalate("1ms")).await.expect("a valid handler");
     server.receivers.wait_for("boss", "a", CRITICAL).await;
     server.write(OK).await;
     server.member.delivered().await;
+
     let accepted = server.receivers.accepted("boss");
     let escalated: Vec<_> = accepted.iter().map(|one| (&*one.id, &*one.level)).collect();
     assert_eq!(escalated, [("a", CRITICAL), ("a", OK)]);
@@ -341,6 +360,7 @@ async fn an_alert_from_two_prometheus_servers_does_not_flap() {
         server.reconciled().await;
         server.receivers.levels("topic", "Down")
     };
+
     // The second server evaluates its rules 7 seconds after the first. Both repeat the end of an alert.
     assert_eq!(send(&[(-300, 900), (-293, 900), (-300, 900)]).await, [CRITICAL]);
     assert_eq!(send(&[(-300, -100), (-293, -93), (-300, -100)]).await, [CRITICAL, OK]);
@@ -357,6 +377,7 @@ async fn a_recovery_is_accepted_beside_alerts_that_exceed_the_limit() {
         std::sync::Arc::make_mut(&mut event).state.id = id.to_string();
         (event, until)
     };
+
     engine.receive_alerts(prometheus_alert(now, -300, 900)).await.expect("accepted");
     engine.receive_alerts((1..catalog::received::RECEIVED_MAX).map(named).collect()).await.expect("accepted");
     assert!(engine.receive_alerts([vec![named(0)], prometheus_alert(now, -300, -1)].concat()).await.is_err());

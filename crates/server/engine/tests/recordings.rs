@@ -115,12 +115,15 @@ async fn a_crash_leaves_no_half_recording() {
     member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     member.write("cpu v=1 1").await;
     member.crash().await;
+
     let member = Member::open(dir.path()).await;
     let view = member.recorded("r").await;
     assert_eq!(view.recording.status, JobStatus::Failed);
     assert!(view.error.contains("the server stopped before it was done"), "{view:?}");
+
     let left = std::fs::read_dir(dir.path().join("replay")).expect("a folder").count();
     assert_eq!(left, 0, "the file is gone");
+
     let error = member.jobs.replay(replay("p", "r")).await.expect_err("it has no data").to_string();
     assert!(error.starts_with("recording r failed and has no data"), "{error}");
 }
@@ -210,13 +213,16 @@ async fn disk_space_has_a_limit() {
     let member = Member::open_with(dir.path(), |options| options.recordings_bytes_max = 2_000).await;
     define(&member, "t", "stream|from()").await;
     member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
+
     let noise =
         |n: u64| (0..2000).map(|i| (i * n * 2_654_435_761 % 1_000_003).to_string()).collect::<String>();
     for n in 1..40 {
         member.write(&format!("m text=\"{}\" {n}", noise(n))).await;
     }
+
     let view = member.recorded("r").await;
     assert!(view.recording.status == JobStatus::Failed && view.error.contains("size-max"), "{view:?}");
+
     // Clients do not notice.
     member.write("m v=1 100").await;
 }
@@ -299,12 +305,14 @@ async fn a_replayed_batch_task_may_name_databases_that_it_cannot_read() {
     };
     writer.queries()[0].write(&recording::BatchHead::default(), [point]).expect("written");
     writer.finish().expect("written");
+
     let member = Member::open(dir.path()).await;
     let script = "dbrp \"db\".\"rp\"\nbatch|query('SELECT v FROM prod.rp.m').period(1m).every(1m)|alert().crit(lambda: TRUE)";
     let new = NewTask { id: "b".into(), script: script.into(), ..Default::default() };
     member.engine.create_task(new).await.expect("it is disabled");
     member.recorded("r").await;
     member.jobs.replay(NewReplay { task: "b".into(), ..replay("p", "r") }).await.expect("it begins");
+
     let view = member.replayed("p").await;
     assert_eq!(view.outcome().map(|outcome| outcome.report.effects.len()), Some(1), "{view:?}");
     member.stop().await;

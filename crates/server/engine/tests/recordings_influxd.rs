@@ -34,6 +34,7 @@ async fn fill(url: &str, begin: i64) {
         writeln!(lines, "cpu,host=a idle={} {time}", if minute % 2 == 1 { 10 } else { 90 }).expect("written");
         writeln!(lines, "cpu,host=b idle=99 {time}").expect("written");
     }
+
     let to = Write { database: "d", retention_policy: "", consistency: "", precision: "n" };
     cluster.write(to, lines.finish().expect("written").into()).await.expect("InfluxDB takes it");
 }
@@ -174,10 +175,12 @@ async fn a_stream_recording_of_a_query_keeps_the_types_of_the_fields() {
     let Some(influxd) = Influxd::start() else { return };
     let cluster = cluster(&influxd.url);
     cluster.create_database("d", "").await.expect("a database");
+
     let mut lines = GzEncoder::new(Vec::new(), Compression::fast());
     writeln!(lines, "m,host=a n=5i,big=9007199254740993i,f=2 1").expect("written");
     let to = Write { database: "d", retention_policy: "", consistency: "", precision: "n" };
     cluster.write(to, lines.finish().expect("written").into()).await.expect("InfluxDB accepts it");
+
     let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), &influxd.url).await;
     for (id, fields, expected) in [

@@ -115,13 +115,16 @@ async fn large_writes_come_in_pieces() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open(dir.path()).await;
     member.define("t", BY_HOST).await;
+
     let text = "x".repeat(10_000);
     for write in 0..3 {
         let line = |at| format!("cpu,host=a text=\"{text}\" {}\n", write * 250 + at);
         member.write(&(1..=250).map(line).collect::<String>()).await;
     }
+
     member.jobs.record_past("r".into(), "t", HOUR).await.expect("it begins");
     assert_eq!(member.recorded("r").await.recording.status, JobStatus::Finished);
+
     let expected: Vec<String> =
         (1..=750).map(|at| format!("cpu,host=a text=\"{text}\" {at}000000000")).collect();
     assert!(recorded_lines(dir.path(), "r") == expected);
@@ -134,9 +137,11 @@ async fn the_past_of_all_shards_begins_when_one_has_freed_its_series() {
     member.define("t", BY_HOST).await;
     member.write(&(0..40).map(|host| format!("cpu,host=old{host} v=1 1\n")).collect::<String>()).await;
     member.engine.host.free_series(0).await;
+
     let (lines, expected) = write(2);
     member.write(&lines).await;
     member.jobs.record_past("r".into(), "t", HOUR).await.expect("it begins");
+
     let view = member.recorded("r").await;
     assert!(view.error.starts_with("it goes back "), "{view:?}");
     assert_eq!(recorded_lines(dir.path(), "r"), expected);
@@ -164,6 +169,7 @@ async fn new_leaders_have_the_past_of_a_cluster() {
     let mut members = support::three(&dirs, |_| {}).await;
     members[0].define("hosts", BY_HOST).await;
     members[0].define("all", ALL).await;
+
     let mut expected = Vec::new();
     for at in 1..=30 {
         let (lines, recorded) = write(at);
@@ -173,10 +179,12 @@ async fn new_leaders_have_the_past_of_a_cluster() {
             futures::future::join_all(members.iter().map(Member::checkpoint)).await;
         }
     }
+
     // Others lead its shards from now on.
     members.remove(0).stop().await;
     let jobs = &members[0].jobs;
     until_async("the recording to start", async || jobs.record_past("r".into(), "hosts", HOUR).await).await;
+
     let view = members[0].recorded("r").await;
     assert_eq!(view.recording.status, JobStatus::Finished, "{view:?}");
     assert_eq!(recorded_lines(dirs[1].path(), "r"), expected);

@@ -33,6 +33,7 @@ async fn open(dir: &Path, points: i64) -> Member {
     for time in 1..=points {
         writer.write("db", "rp", format!("m v={time} {time}000000000").as_bytes()).expect("a point");
     }
+
     writer.finish().expect("it is written");
     // Whoever only asks for the options sends three bytes.
     let silent = format!("[ $(head -c 4 | wc -c) = 4 ] && echo $$ >> {}/pids; {SILENCE}", dir.display());
@@ -130,12 +131,14 @@ async fn a_replay_connects_to_a_socket() {
     if !has_python() {
         return;
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let socket = dir.path().join("agent.sock");
     let command = function("number", Duration::ZERO);
     let mut agent = std::process::Command::new(&command.prog);
     let mut agent = agent.args(&command.args).arg(&socket).spawn().expect("python3 runs");
     until("the agent to listen", || socket.exists()).await;
+
     let member = open(dir.path(), 10).await;
     define(&member, "t", &SCRIPT.replace("number()", "behind()")).await;
     for _ in 0..2 {
@@ -144,6 +147,7 @@ async fn a_replay_connects_to_a_socket() {
         assert_eq!((numbers, pid), ((1..=10).collect(), i64::from(agent.id())));
         member.jobs.delete_replay("t").await.expect("it has ended");
     }
+
     member.stop().await;
     agent.kill().expect("it runs");
     agent.wait().expect("it ends");
@@ -170,6 +174,7 @@ async fn no_agent_outlives_its_replay() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = open(dir.path(), 10).await;
     define(&member, "silent", "stream|from()@silent()|log()").await;
+
     let log = dir.path().join("pids");
     let pid = || lines(&log).last().and_then(|pid| pid.parse().ok()).unwrap_or_default();
     let mut last = 0;
@@ -183,6 +188,7 @@ async fn no_agent_outlives_its_replay() {
             until("the agent to end", || !runs(last)).await;
         }
     }
+
     tokio::time::timeout(LIMIT, member.stop()).await.expect("it stops");
     until("the agent to end", || !runs(last)).await;
 }

@@ -100,6 +100,7 @@ fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec
     for op in definitions(log) {
         member.apply(&op);
     }
+
     for (at, op) in ops.iter().enumerate() {
         if cuts.contains(&at) {
             member.kill();
@@ -110,6 +111,7 @@ fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec
         }
         member.apply(op);
     }
+
     member.kill();
     let mut member = start();
     let seen = member.seen();
@@ -190,9 +192,11 @@ fn dying_after_each_operation() {
     ops.insert(4, Op::Checkpoint);
     ops.insert(6, Op::Enable("track".into(), false));
     ops.insert(10, Op::Enable("track".into(), true));
+
     let logs = tempfile::tempdir().expect("a folder");
     let expected = uninterrupted(&ops, &logs.path().join("whole"));
     assert!(expected.0.rows["slide/mean"].len() == 3 && !expected.1.is_empty(), "{expected:?}");
+
     let everywhere: Vec<usize> = (0..ops.len()).collect();
     assert_eq!(killed(&ops, &everywhere, &logs.path().join("killed")), expected);
 }
@@ -202,11 +206,13 @@ fn dying_after_each_operation() {
 #[test]
 fn dying_in_the_middle_of_operations() {
     const OPS: usize = 60;
+
     let dir = tempfile::tempdir().expect("a folder");
     let start = || Killable::start("restart::member_process", dir.path());
     let mut member = start();
     let script = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
     member.apply(&Op::Define("t".into(), script.into()));
+
     let mut at_least = 0;
     let mut sent = 0;
     for acknowledged in [1, 5, 12, 20, 33, 47] {
@@ -218,13 +224,16 @@ fn dying_in_the_middle_of_operations() {
             .collect();
         member.flood(&ops, acknowledged);
         member.kill();
+
         let writes = |ops: &[Op]| ops.iter().filter(|op| **op != Op::Checkpoint).count() as u64;
         (at_least, sent) = (at_least + writes(&ops[..acknowledged]), sent + writes(&ops));
         member = start();
+
         let rows = member.seen().rows.remove("t/n").expect("the endpoint");
         let counts: Vec<u64> = rows.iter().map(|row| count(row)).collect();
         assert_eq!(counts, [counts[0]; 8], "a write is whole");
         assert!((at_least..=sent).contains(&counts[0]), "{} of {at_least} to {sent}", counts[0]);
+
         // What was on its way when the member died may have been taken or not.
         (at_least, sent) = (counts[0], counts[0]);
     }

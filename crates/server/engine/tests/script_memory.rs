@@ -40,6 +40,7 @@ fn large_scripts() -> Vec<(&'static str, String)> {
         let row = |row| format!("\nvar b{row} = {start}{}", ["1"; 250].join("+"));
         format!("stream|from()|log(){}", (0..390).map(row).collect::<String>())
     };
+
     vec![
         ("a text that doubles", doubling(17)),
         ("a text that doubles too often", doubling(40)),
@@ -72,6 +73,7 @@ async fn many_scripts_take_the_memory_of_one() {
     let dir = tempfile::tempdir().expect("a folder");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
+
     for (name, script) in large_scripts() {
         let tasks: Vec<NewTask> = (0..CLIENTS).map(|_| task(&script)).collect();
         let before = allocator::reset_peak();
@@ -81,13 +83,16 @@ async fn many_scripts_take_the_memory_of_one() {
             let templates = templates.clone();
             tokio::spawn(async move { engine.check_task(task, &templates).await })
         });
+
         for checked in join_all(checks).await {
             let checked = checked.expect("no panic");
             assert!(!matches!(checked, Err(TaskError::Unavailable(_))), "{name}: {checked:?}");
         }
+
         let taken = allocator::peak() - before;
         assert!(taken < SCRIPT_BYTES_MAX as isize, "{name}: {taken} bytes");
     }
+
     let nodes = task(&format!("var a = stream|from()\n{}", "a|log()\n".repeat(5_000)));
     let refused = member.engine.check_task(nodes, &BTreeMap::new()).await.expect_err("too many nodes");
     assert!(refused.to_string().contains("5000 nodes at most"), "{refused}");
@@ -97,11 +102,13 @@ async fn many_scripts_take_the_memory_of_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn many_checks_do_not_hold_up_a_definition() {
     const CHECKS: usize = 60;
+
     let _exclusive = allocator::exclusive().await;
     let dir = tempfile::tempdir().expect("a folder");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
     let done = Arc::new(AtomicUsize::new(0));
+
     let checks: Vec<_> = (0..CHECKS)
         .map(|_| {
             let engine = member.engine.clone();
@@ -113,10 +120,12 @@ async fn many_checks_do_not_hold_up_a_definition() {
             })
         })
         .collect();
+
     support::until("the first check to end", || done.load(Relaxed) > 0).await;
     member.define("t", "stream|from()|log()").await;
     let done = done.load(Relaxed);
     assert!(done < CHECKS / 2, "the definition waited for {done} checks");
+
     for check in checks {
         check.await.expect("no panic").expect("the script is good");
     }

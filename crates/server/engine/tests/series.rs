@@ -76,9 +76,11 @@ async fn a_poll_between_parsing_and_logging_does_not_raise_the_limit() {
         let dir = tempfile::tempdir().expect("a directory");
         let member = Member::open_with(dir.path(), little_memory).await;
         member.define("t", COUNT).await;
+
         let mut write = member.engine.write("db", "rp", line::Precision::Second);
         write.feed(lines("host", 0..parsed).as_bytes());
         assert_eq!(series(&member), (parsed.min(8), 0));
+
         Collector::default().poll(&member.engine.host).await;
         write.feed(lines("host", parsed..100).as_bytes());
         assert_eq!(write.finish().await.expect("written").refused, 92, "a poll after {parsed} lines");
@@ -92,12 +94,15 @@ async fn the_series_of_an_abandoned_write_are_freed_while_another_is_in_progress
     let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), little_memory).await;
     member.define("t", COUNT).await;
+
     let begin = || member.engine.write("db", "rp", line::Precision::Second);
     let mut slow = begin();
     slow.feed(lines("host", 0..1).as_bytes());
+
     let mut abandoned = begin();
     abandoned.feed(lines("host", 1..100).as_bytes());
     assert_eq!(series(&member).0, 8);
+
     drop(abandoned);
     Collector::default().poll(&member.engine.host).await;
     assert_eq!(series(&member).0, 0);
@@ -111,16 +116,19 @@ async fn series_that_no_task_groups_by_never_reach_the_limit() {
     let member =
         Member::open_with(dir.path(), |options| options.memory.set(limits::Share::Series, 100_000)).await;
     member.define("t", COUNT).await;
+
     let memory = &member.engine.host.router.memory;
     for round in 0..20 {
         assert_eq!(refused(&member, &lines("pod", round * 200..(round + 1) * 200)).await, 0);
         until("room for another round", || memory.series.is_reclaimable() || series(&member).0 == 0).await;
         until("the series to be freed", || !memory.series.is_at_limit()).await;
     }
+
     member.crash().await;
     let member = Member::open(dir.path()).await;
     member.engine.settle().await;
     assert!(series(&member).1 < 1000, "{:?}", series(&member));
+
     let rows = member.rows("t", "n").await;
     assert!(rows[0].contains(",4000,"), "every point has counted once: {rows:?}");
     member.stop().await;
@@ -134,10 +142,12 @@ async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged
         .define("pods", "stream|from().measurement('m').groupBy('pod').groupTTL(1s)|httpOut('n')")
         .await;
     members[0].define("t", &COUNT.replace("'m'", "'hosts'")).await;
+
     for (round, member) in (0..).zip(&members) {
         member.write("hosts,host=a v=1 1\nhosts,host=b v=1 1\n").await;
         member.write(&lines("pod", round * 6000..(round + 1) * 6000)).await;
     }
+
     for member in &members {
         member.engine.settle().await;
     }
@@ -147,9 +157,11 @@ async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged
     for member in &members {
         member.write("hosts,host=c v=1 2\nhosts,host=b v=1 2\n").await;
     }
+
     futures::future::join_all(members.iter().map(|member| member.engine.settle())).await;
     let mut rows = members[1].rows("t", "n").await;
     rows.sort();
+
     let counts: Vec<bool> =
         rows.iter().zip([",3,", ",6,", ",3,"]).map(|(row, count)| row.contains(count)).collect();
     assert_eq!(counts, [true; 3], "{rows:?}");
@@ -161,6 +173,7 @@ async fn a_write_in_progress_keeps_its_series_when_they_are_freed() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| options.shards = 1).await;
     member.define("t", COUNT).await;
+
     let mut write = member.engine.write("db", "rp", line::Precision::Second);
     write.feed(b"m,host=first v=1 1\n");
     member.engine.host.router.free_series();
@@ -169,6 +182,7 @@ async fn a_write_in_progress_keeps_its_series_when_they_are_freed() {
     write.feed(b"m,host=last v=1 1\n");
     write.finish().await.expect("written");
     member.engine.settle().await;
+
     let rows = member.rows("t", "n").await.join(" ");
     assert!(["first", "other", "last"].iter().all(|host| rows.contains(host)), "{rows}");
     assert_eq!(member.engine.host.ingress()[0].points, 3);

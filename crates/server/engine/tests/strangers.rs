@@ -42,6 +42,7 @@ async fn member(dir: &std::path::Path) -> (Member, String) {
     })
     .await;
     member.engine.ready().await.expect("it founds its cluster");
+
     let led =
         || member.engine.local_status().shards.iter().filter(|shard| shard.group.leader.is_some()).count();
     until("the shards to have leaders", || led() == 4).await;
@@ -56,23 +57,28 @@ async fn who_is_no_member_may_only_ask_to_join() {
     let security = Security::new(Some(SECRET), None).expect("a secret");
     let stranger = Link::new(Identity::new(77, "stranger", CLUSTER), security, LinkOptions::default());
     stranger.set_addresses(BTreeMap::from([(me, Address { name: "127.88.0.1".into(), rpc })]));
+
     let refused = |what: &str, result: Result<(), CarryError>| match result {
         Err(CarryError::Refused(why)) if why == "you are not a member of this cluster" => {}
         other => panic!("{what}: {other:?}"),
     };
+
     for group in [0, 1] {
         for kind in [kind::VOTE, kind::PRE_VOTE, kind::TRANSFER, kind::PROPOSE, kind::GATHER, kind::ORDER] {
             let answer = stranger.call(me, Topic { kind, group }, Bytes::new(), LIMIT).await;
             refused(&format!("call {kind}"), answer.map(drop));
         }
+
         for kind in [kind::APPEND, kind::INGEST] {
             let opened = stranger.stream(me, Topic { kind, group }, stream::pending().boxed()).await;
             refused(&format!("stream {kind}"), opened.map(drop));
         }
+
         let topic = Topic { kind: kind::SNAPSHOT, group };
         let frames = stream::iter([Bytes::from_static(b"x")]).boxed();
         refused("upload", stranger.upload(me, topic, frames).await.map(drop));
     }
+
     // This one gets as far as being read.
     let asked = stranger.call(me, Topic { kind: kind::JOIN, group: 0 }, Bytes::new(), LIMIT).await;
     assert!(matches!(&asked, Err(CarryError::Refused(why)) if why.contains("is empty")), "{asked:?}");

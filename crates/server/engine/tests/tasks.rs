@@ -45,6 +45,7 @@ async fn a_written_point_reaches_the_endpoint() {
     let member = Member::open(dir.path()).await;
     member.define("t", COUNT).await;
     member.write("m,host=a v=1 1\nm,host=b v=5i 2\nother v=1 3\n").await;
+
     assert_eq!(
         member.rows("t", "n").await,
         [
@@ -52,12 +53,14 @@ async fn a_written_point_reaches_the_endpoint() {
             r#"{"name":"m","tags":{"host":"b"},"columns":["time","state_count","v"],"values":[["1970-01-01T00:00:02Z",1,5]]}"#,
         ]
     );
+
     assert!(member.engine.endpoint("t", "other").await.is_none());
     assert!(member.engine.endpoint("other", "n").await.is_none());
     assert_eq!(
         member.engine.local_ingress().iter().map(|i| (i.measurement.as_str(), i.points)).collect::<Vec<_>>(),
         [("m", 2), ("other", 1)]
     );
+
     let refused = member.try_write("m,host=a v=1 4\nm,host=a v= 5\n").await.expect_err("a bad line");
     assert!(refused.to_string().contains("unable to parse"), "{refused}");
     assert_eq!(column(&member, "t").await, ["1", "5"], "all of a write or nothing");
@@ -73,14 +76,18 @@ async fn a_new_script_takes_over_when_the_task_is_enabled_anew() {
     member.apply(&Op::Redefine("t".into(), MAX.into())).await;
     write_all(&member, 2).await;
     assert!(member.rows("t", "n").await[0].contains("state_count"), "the old script goes on");
+
     member.crash().await;
     let member = Member::open(dir.path()).await;
     assert!(member.rows("t", "n").await[0].contains("state_count"), "a crash changes nothing");
+
     member.apply(&Op::Enable("t".into(), false)).await;
     assert!(member.engine.endpoint("t", "n").await.is_none());
+
     write_all(&member, 3).await;
     member.apply(&Op::Enable("t".into(), true)).await;
     assert_eq!(member.rows("t", "n").await, [""; 0], "it starts with nothing");
+
     write_all(&member, 4).await;
     assert_eq!(column(&member, "t").await, eight("2"));
     member.stop().await;
@@ -100,18 +107,21 @@ async fn every_change_survives_a_crash_with_and_without_a_checkpoint() {
             Op::Delete("a".into()),
             Op::Define("a".into(), MAX.into()),
         ];
+
         for (at, change) in changes.iter().enumerate() {
             write_all(&member, at as i64).await;
             member.apply(change).await;
             if checkpoint {
                 member.checkpoint().await;
             }
+
             write_all(&member, at as i64).await;
             let before = member.seen().await;
             member.crash().await;
             member = Member::open(dir.path()).await;
             assert_eq!(member.seen().await, before, "{change:?}, checkpoint {checkpoint}");
         }
+
         // Written to twice a round: since it was defined, enabled, renamed.
         assert_eq!(column(&member, "c").await, eight("5").iter().map(|_| "1").collect::<Vec<_>>());
         assert_eq!(column(&member, "a").await, eight("2"));
@@ -126,6 +136,7 @@ async fn a_task_keeps_the_memory_limit_of_the_server_where_it_was_started() {
         static TAKEN: AtomicI64 = AtomicI64::new(0);
         TAKEN.fetch_add(1000, Relaxed)
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let mut tasks = BTreeMap::new();
     for (id, memory_max) in [("large", 1 << 40), ("small", 4)] {
@@ -139,6 +150,7 @@ async fn a_task_keeps_the_memory_limit_of_the_server_where_it_was_started() {
         tasks = member.seen().await.tasks;
         member.crash().await;
     }
+
     assert!(tasks["small"].contains("farad.task-memory-max"), "{tasks:?}");
     assert_eq!(tasks["large"], "Enabled \"\"");
 }
@@ -150,6 +162,7 @@ async fn tasks_for_which_there_is_no_memory_are_refused() {
         static TAKEN: AtomicI64 = AtomicI64::new(0);
         TAKEN.fetch_add(1 << 20, Relaxed)
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| {
         options.memory = limits::MemoryPlan::new(16 << 20);
@@ -158,10 +171,12 @@ async fn tasks_for_which_there_is_no_memory_are_refused() {
     });
     let member = member.await;
     member.define("t0", COUNT).await;
+
     let mut refused = None;
     for at in 1..5 {
         refused = refused.or(member.try_define(&format!("t{at}"), COUNT).await.err());
     }
+
     let refused = refused.expect("a quarter of the memory is full").to_string();
     assert!(refused.contains("the running tasks would take"), "{refused}");
     member.stop().await;
@@ -174,6 +189,7 @@ async fn the_largest_task_ends_when_all_together_take_too_much() {
         static TAKEN: AtomicI64 = AtomicI64::new(0);
         TAKEN.fetch_add(1 << 20, Relaxed)
     }
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| {
         (options.shards, options.workers) = (1, 1);
@@ -183,11 +199,13 @@ async fn the_largest_task_ends_when_all_together_take_too_much() {
     });
     let member = member.await;
     member.define("few", "stream|from().measurement('m')|stateCount(lambda: TRUE)|httpOut('n')").await;
+
     let many = "stream|from().measurement('m').groupBy('h')|stateCount(lambda: TRUE)|httpOut('n')";
     member.define("many", many).await;
     for at in 0..200 {
         member.write(&format!("m,h=h{} v=1 {at}\n", at % 40)).await;
     }
+
     let tasks = member.seen().await.tasks;
     assert!(tasks["many"].contains("the server was short of memory"), "{tasks:?}");
     assert_eq!(tasks["few"], "Enabled \"\"");
@@ -201,11 +219,13 @@ async fn answers_of_influxdb_count_among_what_all_tasks_take() {
         static TAKEN: AtomicI64 = AtomicI64::new(0);
         TAKEN.fetch_add(1 << 20, Relaxed)
     }
+
     let tables: String = (0..100).map(|at| format!(",,{at},1,h{at}\r\n")).collect();
     let head = "#datatype,string,long,double,string\r\n#group,false,false,false,true\r\n#default,_result,,,\r\n\
                 ,result,table,_value,h\r\n";
     let influxdb = FakeInfluxdb::start();
     influxdb.state().answers = vec![(200, format!("{head}{tables}"))];
+
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open_with(dir.path(), |options| {
         (options.shards, options.workers) = (1, 1);
@@ -270,6 +290,7 @@ async fn what_cannot_be_done_changes_nothing() {
     member.define("a", COUNT).await;
     member.define("b", COUNT).await;
     write_all(&member, 1).await;
+
     let before = member.seen().await;
     let change = |change: TaskChange| member.engine.update_task("a", change);
     let refusals = [
@@ -287,6 +308,7 @@ async fn what_cannot_be_done_changes_nothing() {
     assert!(texts[2].starts_with("invalid TICKscript: line"), "{}", texts[2]);
     assert_eq!(texts[3..5], ["no task exists", "task a already exists"]);
     assert_eq!(member.seen().await, before);
+
     member.engine.delete_task("never").await.expect("deleting what is not there is no error");
     member.stop().await;
 }
@@ -299,11 +321,14 @@ async fn a_task_that_does_not_start_is_kept_with_its_error() {
     let error = member.try_define("t", twice).await.expect_err("two endpoints of one name").to_string();
     let task = member.engine.task("t").await.expect("it is kept");
     assert_eq!((task.task.error.as_str(), task.running.is_none()), (error.as_str(), true));
+
     member.crash().await;
     let member = Member::open(dir.path()).await;
     assert_eq!(member.engine.task("t").await.expect("it is kept").task.error, error);
+
     member.apply(&Op::Redefine("t".into(), COUNT.into())).await;
     assert_eq!(member.engine.task("t").await.expect("it is kept").task.error, "", "it starts now");
+
     write_all(&member, 1).await;
     assert_eq!(member.rows("t", "n").await.len(), 8);
     member.stop().await;
@@ -322,6 +347,7 @@ async fn databases_with_other_shapes_share_nothing() {
         };
         member.engine.create_task(new).await.expect("defined");
     }
+
     for at in 0..4 {
         for (db, body) in
             [("a", format!("x,k=1 p=1,q=2 {at}\n")), ("b", format!("y,l=2 r=\"s\",p=true {at}\n"))]
@@ -331,12 +357,14 @@ async fn databases_with_other_shapes_share_nothing() {
             write.finish().await.expect("written");
         }
     }
+
     assert_eq!(
         member.rows("a", "n").await,
         [
             r#"{"name":"x","tags":{"k":"1"},"columns":["time","p","q"],"values":[["1970-01-01T00:00:03Z",1,2]]}"#
         ]
     );
+
     assert_eq!(
         member.rows("b", "n").await,
         [
@@ -356,18 +384,23 @@ async fn hours_are_those_of_the_zone_where_the_task_was_started() {
     let member = at("Asia/Kolkata").await;
     member.define("t", script).await;
     member.write("m v=1 0\nm v=2 18000\n").await;
+
     let rows = member.rows("t", "n").await;
     assert!(rows[0].contains(&shown(30, 1)), "{rows:?}");
+
     // A replay, or another member, must read the same.
     member.crash().await;
     let member = at("America/New_York").await;
     let rows = member.rows("t", "n").await;
     assert!(rows[0].contains(&shown(30, 1)), "{rows:?}");
+
     // Two tasks with one filter, in two zones: 5 o'clock in New York is 10 o'clock UTC.
     member.define("later", script).await;
     member.write("m v=1 0\nm v=2 36000\n").await;
+
     let later = member.rows("later", "n").await;
     assert!(later[0].contains(r#"["1970-01-01T10:00:00Z",0,1]"#), "{later:?}");
+
     let rows = member.rows("t", "n").await;
     assert!(rows[0].contains(&shown(30, 1)), "{rows:?}");
     member.stop().await;
@@ -379,18 +412,23 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
     let member = Member::open(dir.path()).await;
     let windows = "stream|from().measurement('m')|window().period(10s).every(10s)|count('v')|httpOut('n')";
     member.define("t", windows).await;
+
     let now = engine::clock::wall() / 1_000_000_000;
     let year = now + 365 * 24 * 3600;
     member.write(&format!("m v=1 {now}\nm v=2,w=3 {year}\nm v=4 {}\n", now + 1)).await;
     member.write(&format!("m v=5 {year}\n")).await;
     member.write(&format!("m v=6 {}\n", now + 11)).await;
+
     let rows = member.rows("t", "n").await;
     assert!(rows[0].ends_with(",2]]}"), "the window goes on: {rows:?}");
+
     let unread = || member.engine.stats().unread;
     assert_eq!(unread(), [("db".into(), engine::unread::Reason::FarAhead, 2)]);
+
     // Old points are welcome.
     member.write("m v=7 1\n").await;
     assert_eq!(unread()[0].2, 2);
+
     member.stop().await;
     let member = Member::open_with(dir.path(), |options| options.future_limit = Duration::ZERO).await;
     member.write(&format!("m v=8 {year}\n")).await;
@@ -422,11 +460,13 @@ async fn points_that_miss_their_tasks_for_want_of_a_policy_are_counted() {
         let set = |options: &mut engine::Options| options.default_retention_policy = default.to_owned();
         let member = Member::open_with(dir.path(), set).await;
         member.define("t", COUNT).await;
+
         for rp in ["", "other"] {
             let mut write = member.engine.write("db", rp, line::Precision::Second);
             write.feed(b"m v=1 1\nm v=2 2\n");
             write.finish().await.expect("it is taken");
         }
+
         let unread: u64 = member.engine.stats().unread.iter().map(|(.., points)| points).sum();
         assert_eq!(unread, expected, "{default}");
         member.stop().await;

@@ -58,6 +58,7 @@ fn defined(member: &Member) -> String {
     let templates = catalog.templates();
     let tasks = catalog.tasks();
     let runs = catalog.runs();
+
     format!(
         "{:?} {:?} {:?}",
         templates.collect::<Vec<_>>(),
@@ -114,6 +115,7 @@ async fn a_script_that_one_task_cannot_take_changes_nothing() {
     let dir = tempfile::tempdir().expect("a folder");
     let member = Member::open(dir.path()).await;
     three(&member).await;
+
     let without = || TaskChange { vars: Some(vars([("limit", int(5))])), ..TaskChange::default() };
     let needs_more = SCRIPT.replace("var limit int", "var limit int\nvar more int");
     let twice = SCRIPT.replace("'above'", "'all'");
@@ -179,9 +181,11 @@ stream|from().groupBy(x)|log()";
         let refused =
             instance(&member, "bad", Status::Disabled, missing).await.expect_err("a variable is missing");
         assert!(refused.to_string().contains(&format!("missing value for var \"{name}\".")), "{refused}");
+
         let mut wrong = all();
         let value = if name == "i" { var(VarKind::String, json!("2")) } else { int(2) };
         wrong.insert(name.clone(), value);
+
         let refused =
             instance(&member, "bad", Status::Disabled, wrong).await.expect_err("a variable has another type");
         assert!(refused.to_string().contains(&format!("invalid type supplied for {name}")), "{refused}");
@@ -196,18 +200,23 @@ async fn the_script_of_a_task_is_that_of_its_template() {
     let member = Member::open(dir.path()).await;
     three(&member).await;
     member.define("own", "stream|from()|log()").await;
+
     let change = |id: &'static str, change: TaskChange| member.engine.update_task(id, change);
     let script = |script: &str| TaskChange { script: Some(script.to_owned()), ..TaskChange::default() };
     let template = |id: &str| TaskChange { template_id: Some(id.to_owned()), ..TaskChange::default() };
     let formatted = tick::format(&tick::parse(SCRIPT).expect("it parses"));
     change("a", script(&formatted)).await.expect("clients send back what they were shown");
+
     let refused =
         change("a", script("stream|from()|log()")).await.expect_err("it has a template").to_string();
     assert!(refused.starts_with("the script of this task is that of template t"), "{refused}");
+
     let refused = change("a", template("x")).await.expect_err("there is none").to_string();
     assert_eq!(refused, "unknown template x: err: no template exists");
+
     let refused = change("own", template("t")).await.expect_err("it has no variable").to_string();
     assert!(refused.contains("missing value for var \"limit\"."), "{refused}");
+
     let vars = Some(vars([("limit", int(1))]));
     let joined = change("own", TaskChange { vars, ..template("t") }).await.expect("it has all variables");
     assert_eq!((joined.script.as_str(), joined.template_id.as_deref()), (SCRIPT, Some("t")));
@@ -231,6 +240,7 @@ async fn a_task_that_cannot_follow_does_not_keep_the_server_from_starting() {
             modified: task.modified,
             start: None,
         });
+
         let update = TemplateUpdate {
             id: "t".into(),
             modified: before.modified,

@@ -100,9 +100,11 @@ fn points(now: Time) -> String {
             ("silenced", 95),
             ("high", 95),
         ];
+
         for (host, usage) in hosts {
             lines += &format!("cpu,core=all,host={host},role=web usage={usage} {time}\n");
         }
+
         lines += &format!("cpu,core=0,host=one-core,role=web usage=95 {time}\n");
         lines += &format!("cpu,core=all,host=tester,role=test usage=95 {time}\n");
         lines += &format!("cpu,core=all,host=renamed,role=web load=95 {time}\n");

@@ -41,6 +41,7 @@ mod tests {
                 EventState { id: "e".into(), message, details, time: 0, duration: 0, level: Level::Critical };
             catalog::received::event(state, Level::Ok, TagSet::empty(), Vec::new())
         };
+
         let third = COMMAND_BYTES_MAX / 3 - 1000;
         for (sizes, expected) in [
             (vec![], vec![]),

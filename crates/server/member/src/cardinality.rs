@@ -128,6 +128,7 @@ mod tests {
             ];
             cardinality.sample(groups.into_iter().map(|(task, groups)| (task.into(), groups)));
         }
+
         let [problem] = &cardinality.problems("a")[..] else { panic!("one warning") };
         assert_eq!(problem.what, "the groups of these tasks only grow on a: churn (6500 groups)");
         assert!(problem.advice.contains("groupTTL"));

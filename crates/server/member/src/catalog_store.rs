@@ -64,6 +64,7 @@ pub fn load_catalog(state: &State) -> Result<Catalog, Error> {
         let _ = frozen::apply(&mut catalog, index, &Command::decode(&command)?);
         batch.delete(Family::Raft, key);
     }
+
     if !batch.is_empty() {
         batch.append(changes(&mut catalog));
         catalog.forget_changes();
@@ -152,11 +153,13 @@ impl CatalogStore {
         let Positions { applied, saved } = self.positions();
         let index = catalog.applied();
         let version = catalog.version();
+
         drop(catalog);
         let mut changes = batch_of(changes, encoding);
         for command in logged.extract_if(.., |command| *command <= index) {
             changes.delete(Family::Raft, command_key(command));
         }
+
         if let Some(position) = applied.as_ref().filter(|_| applied != saved) {
             changes.put(Family::Raft, POSITION, position.encode());
         }
@@ -170,6 +173,7 @@ impl CatalogStore {
             self.format.raise(checkpoint.version)?;
             writer.format = checkpoint.version;
         }
+
         self.state.write(&checkpoint.changes, true)?;
         self.positions.lock().saved = checkpoint.position.clone();
         writer.unwritten = None;
@@ -190,13 +194,16 @@ mod tests {
         let store = CatalogStore::open(state.clone(), data_dir.format()).unwrap();
         let catalog = RwLock::new(Catalog::new());
         state.simulated().is_full.store(true, Relaxed);
+
         for index in 1..=100 {
             frozen::apply(&mut catalog.write(), index, &Command::DeleteTask { id: "t".into() }).unwrap();
             store.save(&catalog).unwrap_err();
         }
+
         let first = store.writer.lock().unwritten.as_ref().unwrap().changes.bytes() as u64;
         state.simulated().is_full.store(false, Relaxed);
         store.save(&catalog).unwrap();
+
         let written = state.simulated().written_bytes.load(Relaxed);
         assert!((first + 1..=2 * first).contains(&written), "{written} bytes, of which {first} failed");
         assert_eq!(load_catalog(&state).unwrap().applied(), 100);

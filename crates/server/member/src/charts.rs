@@ -11,21 +11,25 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     if topic == catalog::received::RECEIVED {
         return None;
     }
+
     let call = GetTrace(topic.to_owned(), id.to_owned());
     let mut found = host.trace(&call).await;
     if found.is_none() {
         found = membership.call_any(&call).await;
     }
+
     let AlertTrace { title, trace } = found?;
     let catalog = host.catalog();
     let changes = catalog.history().of_alert(id).map(|(_, change)| change);
     let changes = changes.filter(|change| change.topics.iter().any(|one| **one == *topic));
     let mut changes: Vec<Change> =
         changes.map(|change| Change { time: change.time, level: change.level }).collect();
+
     if changes.is_empty() {
         let state = catalog.topic(topic).and_then(|topic| topic.event(id));
         changes.extend(state.map(|state| Change { time: state.begun(), level: state.level }));
     }
+
     changes.sort_by_key(|change| change.time);
     Some(Chart {
         lines: vec![Line { name: title.clone(), points: trace.points() }],

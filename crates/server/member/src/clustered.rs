@@ -163,6 +163,7 @@ impl Member {
             None => open_sockets(&options, &identity, &uuid, &cluster)?,
         };
         let carrier = Arc::new(Relay::new(me, network.carrier()));
+
         let group = raft::Options {
             me,
             group: 0,
@@ -171,6 +172,7 @@ impl Member {
             spool: spool(&host),
             joins: false,
         };
+
         let log = host.recovery.log.clone();
         let state = host.recovery.state.clone();
         let promise = Promise::open(state.clone())?;
@@ -179,6 +181,7 @@ impl Member {
             Group::start(group, log, state, carrier.clone(), machine).await.map_err(Error::cluster)?;
         let groups = Groups::new();
         groups.add(&control);
+
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
         let senders = || (0..host.options.shards).map(|shard| Arc::new(Sender::new(shard, sender))).collect();
         let member = Arc::new(Member {
@@ -219,6 +222,7 @@ impl Member {
         recovery::serve(self);
         deliveries::serve(self);
         self.host.calls.serve(self, |member, peers::GetReport| async move { member.report() });
+
         let names = Arc::downgrade(self);
         let names = Names::new(move |id| names.upgrade().and_then(|member| member.host_of(id)));
         let member = Arc::downgrade(self);
@@ -294,6 +298,7 @@ impl Member {
     pub async fn leave(&self, limit: Duration) {
         self.stopping.store(true, Relaxed);
         let begun = Instant::now();
+
         // The next owner of its topics must find the deliveries that this member has made in the notification log.
         self.replicated().finish_deliveries(limit).await;
         let deadline = Instant::now() + limit;
@@ -303,6 +308,7 @@ impl Member {
         {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
+
         if self.no_quorum().is_none() {
             // The other member of a pair continues in isolation from what it has applied.
             let applied = *self.replicated().applied.borrow();
@@ -311,6 +317,7 @@ impl Member {
             let replicas: Vec<_> = self.replicas.read().values().cloned().collect();
             futures::future::join_all(replicas.iter().map(|replica| self.checkpoint_posts(replica))).await;
         }
+
         let all = self.groups.all();
         let transfers = futures::future::join_all(all.iter().map(|group| self.transfer_leadership(group)));
         if tokio::time::timeout(limit, transfers).await.is_err() {
@@ -318,6 +325,7 @@ impl Member {
                 "leadership was not transferred in time; the other members will elect new leaders"
             );
         }
+
         let _ = tokio::time::timeout(Duration::from_secs(1), self.network.leave()).await;
         tracing::info!(took = ?begun.elapsed(), "transferred leadership");
     }
@@ -335,6 +343,7 @@ impl Member {
         if !status.leads() {
             return;
         }
+
         let behind = |id: &MemberId| std::cmp::Reverse(status.followers.get(id).copied().flatten());
         let can_lead = |id: &MemberId| {
             let is_witness = self.catalog().member(*id).is_some_and(catalog::Member::is_witness);
@@ -342,6 +351,7 @@ impl Member {
         };
         let mut others: Vec<MemberId> = status.voters.iter().copied().filter(can_lead).collect();
         others.sort_by_key(behind);
+
         for to in others {
             match group.hand_over(to, Duration::from_secs(2)).await {
                 Ok(()) => return,
@@ -383,6 +393,7 @@ fn start_gossip(options: &ClusterOptions, me: MemberId, uuid: &str, cluster: &st
         version: catalog::version::advertise(&options.version),
         started: shard::clock::wall() / 1_000_000,
     };
+
     let gossip_options = gossip::Options {
         bind: options.gossip_bind.clone(),
         advertise: options.gossip_advertise.clone(),

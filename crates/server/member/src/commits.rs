@@ -54,9 +54,11 @@ impl ChangedHandlers {
         for (topic, id) in &self.removed {
             deliverer.retire_handler(topic, id);
         }
+
         if self.topics.is_empty() {
             return;
         }
+
         let catalog = catalog.read_recursive();
         for name in &self.topics {
             let handlers = catalog.topic(name).map(alerting::Topic::handlers).unwrap_or_default();

@@ -53,6 +53,7 @@ impl Configuration {
             unusable: Mutex::default(),
             base,
         };
+
         if let Some((config, configured)) = configuration.follow(overrides) {
             options.set(configured);
             configuration.server.store(Arc::new(options.server.clone()));
@@ -80,16 +81,19 @@ impl Configuration {
         if !is_new && (refused.sections.is_empty() || !is_due) {
             return None;
         }
+
         let sections = RefCell::new(BTreeMap::new());
         let accepted = self.accepted(&overrides, |section, why| {
             tracing::error!(section, why, "this member ignores the configuration overrides");
             sections.borrow_mut().insert(section.to_owned(), why.to_owned());
         });
         let before = std::mem::replace(&mut refused.sections, sections.into_inner());
+
         refused.tried = Some(Instant::now());
         if !is_new && refused.sections.keys().eq(before.keys()) {
             return None;
         }
+
         drop(refused);
         self.try_out(&accepted, "")
             .inspect_err(|why| tracing::error!(%why, "the configuration is unchanged"))
@@ -111,6 +115,7 @@ impl Configuration {
         if self.try_out(overrides, "").is_ok() {
             return overrides.clone();
         }
+
         overrides.sections().fold(Overrides::default(), |accepted, section| {
             let more = accepted.clone().and(overrides.only(|other| other == section));
             match self.try_out(&more, section) {

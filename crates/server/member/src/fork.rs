@@ -68,8 +68,10 @@ pub fn make(host: &Host, dir: &Path, lost: Duration) -> Result<(), Failure> {
     {
         return Err(transient!("cannot remove {}: {error}", dir.display()));
     }
+
     fill(host, dir, lost).map_err(|error| transient!("cannot copy the committed state: {error}"))?;
     let now = (wall() / 1_000_000_000).to_string();
+
     // The marker must survive a power failure, or the next start would discard accepted points.
     let begun = DataDir::open(dir).and_then(|data_dir| data_dir.read_or_create(BEGUN, &now));
     begun.map(drop).map_err(Failure::transient)
@@ -79,6 +81,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let data_dir = DataDir::open(dir)?;
     host.replicated.save()?;
     host.recovery.state.copy_to(&data_dir.state_dir())?;
+
     let state = State::open(data_dir.state_dir())?;
     let options = store::Options { segment_bytes: host.options.log_segment_bytes, ..Default::default() };
     let (log, _) = Log::open(data_dir.log_dir(), options)?;
@@ -91,6 +94,7 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
             None => begin_log(host, &state, &log, shard, catalog.alerting().marks.last_taken_index(shard))?,
         });
     }
+
     for shard in 0..host.options.shards {
         // The local log may lack the last entries whose alerts are in the catalog. New entries reuse their indexes.
         catalog
@@ -98,10 +102,12 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
             .marks
             .forget_taken_behind(shard, log.last_index(group(shard)).unwrap_or_default());
     }
+
     let member = host.replicated.me;
     let now = wall();
     frozen::upgrade_copy(&mut catalog, now);
     data_dir.format().raise(catalog.version())?;
+
     let name = catalog
         .member(member)
         .map_or_else(|| host.options.server.hostname.as_str().into(), |me| me.name.clone());
@@ -112,25 +118,30 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let mut commands = vec![Command::Isolate { member: name, now, limits }];
     commands.extend((!results.is_empty()).then_some(Command::RecordPlans { member, results, now, limits }));
     commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
+
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);
     commands.extend(others.map(|id| Command::RemoveMember { id, now }));
     for (index, command) in (catalog.applied() + 1..).zip(commands) {
         // These cannot be rejected: the others are members, and this one remains.
         let _ = catalog.apply(index, &command);
     }
+
     let mut batch = Batch::new();
     // Raft's keys would identify the copy as a cluster member's data.
     batch.delete_prefix(Family::Raft, b"");
     batch.append(changes(&mut catalog));
     state.write(&batch, false)?;
+
     let mut batch = Batch::new();
     batch.put(
         Family::Raft,
         BEGIN,
         crate::wire::encode(&Begin { first, levels: Levels::new(), last_delivery: 0 }),
     );
+
     batch.put(Family::Raft, SERIES, crate::wire::encode(&recent_series(host, lost)));
     state.write(&batch, true)?;
+
     // The merge reports them, in order with later deliveries.
     host.replicated.forget_reported(delivered);
     Ok(())
@@ -143,6 +154,7 @@ fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
     let deadmen = tasks.iter().filter(|task| task.graph.deadmen().next().is_some());
     let watched: BTreeSet<_> =
         deadmen.flat_map(|task| task.selections()).map(|(.., measurement)| measurement).collect();
+
     let mut ages = BTreeMap::new();
     for directory in &*host.router.directories() {
         for (series, written) in directory.lock().written() {
@@ -152,6 +164,7 @@ fn recent_series(host: &Host, lost: Duration) -> RecentSeries {
             }
         }
     }
+
     ages.into_iter().collect()
 }
 
@@ -168,15 +181,18 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
     let shard = replica.shard;
     let number = group(shard);
     let saved = SavedShard::new(state, shard).position().map_err(Error::cluster)?;
+
     let mut next = 0;
     if let Some(position) = saved {
         next = position.id.index + 1;
         log.purge(number, position.id.index)?;
     }
+
     for record in host.recovery.log.read(number, next..u64::MAX) {
         let record = record?;
         let index = record.index;
         let content = read_committed(record).map(|entry| entry.content);
+
         // Entries that only matter for replication become no-ops.
         let (kind, bytes) = match &content {
             Ok(Content::Proposal(proposal)) if !kind::is_checkpoint(proposal.kind) => {
@@ -187,6 +203,7 @@ fn copy_log(host: &Host, replica: &Replica, state: &State, log: &Log) -> Result<
         append_local(log, &[LocalEntry { group: number, index, kind, bytes }])?;
         next = index + 1;
     }
+
     append_voter(log, number, next, me)?;
     Ok(next)
 }
@@ -197,11 +214,13 @@ fn begin_log(host: &Host, state: &State, log: &Log, shard: u32, last: u64) -> Re
     let membership = Membership::default().encode();
     let mut batch = Batch::new();
     batch.delete_prefix(Family::Checkpoints, prefix(shard));
+
     batch.put(
         Family::Checkpoints,
         [&*prefix(shard), POSITION].concat(),
         Position { id, membership }.encode(),
     );
+
     state.write(&batch, false)?;
     log.purge(group(shard), last)?;
     append_voter(log, group(shard), last + 1, host.replicated.me)?;

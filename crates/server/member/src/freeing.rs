@@ -120,9 +120,11 @@ impl Collector {
             memory.series.set_reclaimable(false);
             return;
         }
+
         let led = host.led();
         periods.retain(|shard, _| led.contains(shard));
         let is_at_limit = memory.series.is_at_limit() || memory.logged.is_at_limit();
+
         let mut due = BTreeMap::new();
         for &shard in &led {
             let Some(directory) = host.directory(shard) else { continue };
@@ -133,15 +135,18 @@ impl Collector {
                 due.insert(shard, Period::after_freeing(&directory));
             }
         }
+
         let can_free = |shard| due.contains_key(&shard) || is_reclaimable(host.statuses.series_use(shard));
         memory.series.set_reclaimable(is_router_unused(host, &led, can_free));
         let is_unused = is_router_unused(host, &led, |shard| due.contains_key(&shard));
+
         // Refusals depend on the router, so at its limit it makes whatever room it can.
         let frees_router =
             if due.is_empty() { is_at_limit && is_unused } else { is_unused || memory.series.is_at_limit() };
         if frees_router {
             host.router.free_series();
         }
+
         let free = |(shard, next): (u32, Period)| {
             let freeing = tokio::time::timeout(COMMIT_TIMEOUT, host.free_series(shard));
             freeing.map(move |is_freed| (is_freed != Ok(false)).then_some((shard, next)))
@@ -181,6 +186,7 @@ impl Host {
         if pending.await.is_err() {
             return false;
         }
+
         let (done, passed) = tokio::sync::oneshot::channel();
         self.worker(shard).push(Job::Passed { done });
         let _ = passed.await;
@@ -226,9 +232,11 @@ mod tests {
             }
             directory
         };
+
         let figures = SeriesUse { series: 2000, groups: 0, orphaned: 2000 };
         let mut period = Period::after_freeing(&directory(0..2000));
         assert!(period.evidence(&directory(1000..3000), figures, false).is_due());
+
         let returned = period.evidence(&directory(0..2000), figures, false);
         let at_limit = |age| Evidence { is_at_limit: true, futile_for: Some(age), ..returned };
         assert!(!returned.is_due() && !at_limit(Duration::ZERO).is_due() && at_limit(FUTILE_PAUSE).is_due());

@@ -46,9 +46,11 @@ impl<T> HeldReports<T> {
             }
             (is_report && state.streak >= STREAK_MIN && now < state.until).then_some(state.until)
         };
+
         if let Some(until) = hold_until {
             let _ = timeout_at(until, released).await;
         }
+
         let batch = std::mem::take(&mut self.state.lock().held);
         self.released.notify_waiters();
         batch

@@ -165,6 +165,7 @@ impl Host {
                 self.replicated.wait_applied(index).await;
                 return self.replicated.released().await;
             }
+
             let index = self.wait_routed(index).await;
             for replica in self.replicas() {
                 let mut reconciled = replica.reconciled.subscribe();
@@ -172,6 +173,7 @@ impl Host {
                     let _ = tokio::time::timeout(Duration::from_millis(20), reconciled.changed()).await;
                 }
             }
+
             if wanted == Settled::Published {
                 self.published().await;
             }
@@ -201,6 +203,7 @@ impl Host {
             wait
         };
         let passed: Vec<_> = self.workers.iter().map(request).collect();
+
         async move {
             for wait in passed {
                 // A stopped worker has nothing left to wait for.
@@ -228,6 +231,7 @@ impl Host {
             self.worker(shard).push(Job::Show { shard, task: task.to_owned(), node, reply });
             waits.push(wait);
         }
+
         let mut shown: Vec<Shown> = Vec::new();
         for wait in waits {
             shown.extend(wait.await.ok().flatten().unwrap_or_default());
@@ -271,6 +275,7 @@ impl Host {
         if tasks.iter().any(|id| self.router.task(id).is_some()) {
             let _ = tokio::time::timeout(STATS_TIMEOUT, self.passed()).await;
         }
+
         let wanted = match tasks {
             [] => self.router.tasks(),
             named => named.iter().filter_map(|id| self.router.task(id)).collect(),

@@ -237,6 +237,7 @@ impl Intake {
             }
             self.define_unlogged(open)?;
         }
+
         swap_series(&mut entry.runs, &mut columns);
         let clock = entry.clock;
         let first_series = entry.first_series;
@@ -286,9 +287,11 @@ impl Intake {
             Some(logged) => ready(logged).boxed(),
             None => proposed,
         };
+
         if !open.sequencer.has_taken(identity) {
             open.sequencer.accept(&sequenced);
         }
+
         let pending = self.pending(open.epoch, proposed);
         open.in_flight.retain(|_, pending| pending.peek().is_none());
         open.in_flight.insert(identity, pending.clone());
@@ -390,13 +393,16 @@ mod tests {
         let mut entry = Entry::default();
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         let series = [Series { origin, tags: TagSet::empty() }];
+
         log.is_full.store(true, Relaxed);
         assert!(intake.offer(&mut session, (7, 1), &series, &mut entry).is_err());
+
         log.is_full.store(false, Relaxed);
         for number in 1..=2 {
             let taken = intake.offer(&mut session, (7, number), &[], &mut entry).unwrap();
             assert!(matches!(taken.now_or_never(), Some(Ok(()))));
         }
+
         let (entries, mut chain, mut known) = (log.entries.lock(), Chain::default(), 0);
         for proposal in &*entries {
             assert!(chain.take(Header::read(&proposal.bytes).unwrap().chain));
@@ -414,10 +420,12 @@ mod tests {
                 Answer { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
             let mut logging = std::pin::pin!(intake.log_response(&answer));
             assert!(futures::poll!(&mut logging).is_pending());
+
             log.is_full.store(false, Relaxed);
             if !stays_leader {
                 intake.close();
             }
+
             assert_eq!(logging.await.is_ok(), stays_leader);
             assert_eq!(log.entries.lock().len(), usize::from(stays_leader));
         }
@@ -460,6 +468,7 @@ mod tests {
         let mut entry = Entry { runs: vec![run], ..Entry::default() };
         let mut offer = || intake.offer(&mut intake.session().unwrap(), (7, 1), &series, &mut entry).is_ok();
         assert!(offer() && intake.free_series().is_ok() && offer());
+
         let entries = log.entries.lock();
         let [.., definition, duplicate] = &entries[..] else { panic!("too few entries") };
         assert_eq!(model::codec::decode(&definition.bytes[HEADER..], 0).unwrap().new_series.len(), 1);

@@ -21,6 +21,7 @@ pub(crate) async fn fetch(host: &Host, membership: &dyn Membership, alerts: Vec<
     for alert in &alerts {
         ids.entry(alert.source.task.clone()).or_default().insert(alert.state.id.clone());
     }
+
     let call = GetLatest(Arc::new(ids));
     let peers = membership.peers();
     let calls = join_all(peers.iter().map(|(id, _)| membership.call(*id, &call, PEER_TIMEOUT)));
@@ -35,11 +36,13 @@ fn select(alerts: &[Alert], events: Vec<Event>) -> Latest {
     for event in events {
         found.entry((event.task.clone(), event.state.id.as_str().into())).or_default().push(event);
     }
+
     for alert in alerts {
         if let Some(events) = found.get_mut(&(alert.source.task.clone(), alert.state.id.as_str().into())) {
             events.retain(|event| may_describe(event, alert));
         }
     }
+
     found.retain(|_, events| events.len() == 1);
     found.into_iter().filter_map(|(key, mut events)| Some((key, events.pop()?))).collect()
 }
@@ -51,6 +54,7 @@ fn may_describe(event: &Event, alert: &Alert) -> bool {
         *topic == source.topic || task_of_topic(topic).and(task_of_topic(&source.topic)).is_some()
     };
     let is_its_node = event.node == source.node || event.topics.iter().any(is_its_topic);
+
     // A converted record may lack its node and group.
     event.state.level == alert.level()
         && (source.node.is_empty() || is_its_node)

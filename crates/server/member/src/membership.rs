@@ -209,6 +209,7 @@ impl dyn Membership {
             // The response does not say whether a retry can succeed.
             return Err(Failure::Transient(error));
         }
+
         if !missing.is_empty() {
             let missing = missing.join(", ");
             return Err(transient!("these members are not responding, and may not have done it: {missing}"));

@@ -224,6 +224,7 @@ fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
         let watched = host.clone();
         host.spawn_on(&runtime, async move { watched.cardinality.watch(&watched.router).await });
     }
+
     // An isolated member cannot tell which builds the others have.
     if host.options.provisional.is_none() {
         host.spawn_on(&runtime, version::raise(host.clone(), membership.clone()));
@@ -242,6 +243,7 @@ fn open_log(data_dir: &DataDir, options: &Options) -> Result<Arc<Log>, Error> {
     let log_options = store::log::Options { sync, segment_bytes, purged_bytes_max };
     let (log, found) = Log::open(data_dir.log_dir(), log_options)?;
     tracing::info!(entries = found.entries, segments = found.segments, took = ?found.took, "opened the log");
+
     if let Some(torn) = found.torn {
         tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a record that was being written when the process died; it was never acknowledged");
     }
@@ -275,6 +277,7 @@ fn tasks(
         }
         server
     });
+
     match options.memory_meter {
         Some(meter) => tasks.with_meter(meter),
         None => tasks,

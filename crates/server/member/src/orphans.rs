@@ -29,6 +29,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
     if host.options.orphan_grace.is_zero() || host.options.provisional.is_some() {
         return;
     }
+
     let mut defined = host.replicated.defined.subscribe();
     let mut timers = Timers::default();
     loop {
@@ -44,6 +45,7 @@ pub(crate) async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
             // An owner catches up without any change of the catalog.
             timers = Timers { next: is_responsible(&host).then(Instant::now), ..Timers::default() };
         }
+
         sleep(PAUSE).await;
         // The sender lives as long as `host`.
         match timers.next {
@@ -73,6 +75,7 @@ async fn propose(host: &Host, membership: &dyn Membership, judged: &Definitions,
         if Definitions::of(&host.catalog()) != *judged {
             return;
         }
+
         let now = host.options.clock.wall();
         let limits = host.replicated.outbox_limits();
         if let Err(why) =
@@ -130,16 +133,19 @@ impl Timers {
         let catalog = host.catalog();
         self.periods.retain(|id, _| catalog.alerting().scripts.tasks.contains_key(id));
         self.periods.extend(tasks.iter().map(|(id, (_, task))| (id.clone(), task.time_to_fire())));
+
         let definitions = Definitions::of(&catalog);
         if definitions != self.definitions {
             (self.definitions, self.follow_up) = (definitions, now.checked_add(grace));
         } else if self.next.is_none_or(|next| next > now) {
             return None;
         }
+
         self.next = self.follow_up.filter(|at| *at > now);
         let ttls = host.expiry_ttls(&tasks);
         let Found { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
+
         if has_detached_copies || !ttls.is_empty() {
             self.next = self.next.or(now.checked_add(grace));
         }
@@ -157,8 +163,10 @@ impl Timers {
                 self.since.extend(before.get(&key).map(|since| (key, *since)));
                 return false;
             }
+
             let since = before.get(&key).copied().unwrap_or(now);
             self.since.insert(key, since);
+
             // A series that reports has a group from its first point, so an expiry need not wait for the rule to fire again.
             let wait = match expiry {
                 Some(expiry) => expiry.ttl,

@@ -38,11 +38,13 @@ pub async fn publish(
         if queue.is_empty() && refreshes.receive(&host, &mut messages, &mut queue).await.is_none() {
             return;
         }
+
         std::iter::from_fn(|| messages.try_recv().ok())
             .take(MESSAGES_MAX)
             .for_each(|message| queue.push(message));
         publish_events(&host, &*membership, Order::Task, queue.take_ahead(turn)).await;
         publish_events(&host, &*membership, Order::Shard, queue.take_oldest(turn)).await;
+
         while let Some(follower) = queue.take_follower() {
             match follower {
                 Follower::Reservation(reservation) => drop(reservation),
@@ -55,6 +57,7 @@ pub async fn publish(
                 Follower::Flush(done) => done.send(()).unwrap_or_default(),
             }
         }
+
         // A replay may skip many turns without waiting for anything.
         tokio::task::consume_budget().await;
     }
@@ -66,10 +69,12 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
         let catalog = host.catalog();
         events.retain(|one| !catalog.alerting().marks.is_taken(&one.event));
     }
+
     let alerts = events.iter().filter(|one| one.event.purpose == Purpose::Alert);
     for one in alerts {
         log_triggered(&one.event);
     }
+
     for events in command_parts(events, |one| &one.event) {
         let applied = retry_until_applied(membership, command(host, order, &events), "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
@@ -88,10 +93,12 @@ fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
     let now = host.recovery.clock.wall();
     let limits = host.replicated.outbox_limits();
     let superseded: Vec<u32> = events.iter().map(|one| one.superseded).collect();
+
     let events = events.iter().map(|one| (one.event.clone(), one.revision)).collect();
     if superseded.iter().any(|count| *count > 0) {
         return Command::PublishCountedEvents { order, events, superseded, now, limits };
     }
+
     match order {
         Order::Task => Command::PublishEventsAhead { events, now, limits },
         Order::Shard => Command::PublishEventsOfRuns { events, now, limits },
@@ -142,6 +149,7 @@ pub async fn run_planner(host: Arc<Host>, membership: Arc<dyn Membership>) {
             crate::latest::fetch(&host, &*membership, reminded).await
         };
         let next = notifier.run(&host.catalog(), now, &latest);
+
         match next.map(|due| crate::timers::sleep_before(due, notifier.clock.wall())) {
             Some(sleep) => drop(tokio::time::timeout(sleep, notifier.due.notified()).await),
             None => notifier.due.notified().await,

@@ -46,11 +46,13 @@ impl Replica {
         if !self.intake.is_open() || checkpoint.generation != self.feed.generation() {
             return;
         }
+
         let why = match self.journal.save(&mut checkpoint).await {
             Ok(true) => return,
             Ok(false) => permanent!("it does not follow the last one"),
             Err(why) => why,
         };
+
         tracing::info!(
             shard = self.shard,
             index = checkpoint.index,

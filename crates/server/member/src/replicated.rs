@@ -126,17 +126,20 @@ impl ReplicatedState {
         let is_merge = |command: &Command| matches!(command, Command::MergeReports { .. });
         let has_merge = commands.iter().any(|(_, command)| is_merge(command));
         let unrecorded = if has_merge { self.deliverer.in_flight_or_unreported() } else { Vec::new() };
+
         // Raft's threads call this, and must not wait for a long read.
         let mut catalog =
             self.catalog.try_write().unwrap_or_else(|| tokio::task::block_in_place(|| self.catalog.write()));
         let resets = catalog.resets().clone();
         let version = catalog.version();
+
         // Nothing is delivered while the catalog is outdated, so these need no follow-ups.
         for (result, (index, _)) in frozen::apply_outdated(&mut catalog, commands).into_iter().zip(commands) {
             responses.push(
                 result.map(|()| Applied { index: *index, ..Applied::default() }).map_err(Failure::permanent),
             );
         }
+
         for (index, command) in &commands[responses.len()..] {
             responses.push(follow_ups.apply(&mut catalog, self.me, *index, command));
             self.leases.follow(&catalog, command);
@@ -144,26 +147,32 @@ impl ReplicatedState {
                 self.notifier.doubt_unrecorded(&catalog, &unrecorded);
             }
         }
+
         let is_traffic = is_alert_traffic(commands);
         let defines = !is_traffic || !Arc::ptr_eq(&resets, catalog.resets());
         follow_ups.withdrawn = std::mem::take(&mut catalog.alerting_mut().outbox.withdrawn);
         follow_ups.owners |= catalog.version() != version;
+
         // Under the lock: a notification that is planned after the trial's end must not be withheld.
         self.deliverer.gate().set_closed(catalog.trial().is_running());
         self.notifier.collect(&mut catalog);
         locked(&mut catalog);
         self.note_runs(&catalog);
+
         if catalog.alerting().topics.changed_alerts.len() >= UNSAVED_ALERTS_MAX {
             self.save_due.notify_waiters();
         }
+
         drop(catalog);
         if !saves_later {
             self.retry(|| self.store.save(&self.catalog));
         }
+
         self.execute(follow_ups);
         if defines {
             self.defined.send_replace(upto);
         }
+
         self.applied.send_replace(upto);
         responses
     }
@@ -179,6 +188,7 @@ impl ReplicatedState {
         let before: Vec<Delivery> = catalog.deliveries().collect();
         catalog.replace(frozen::load(entries)?);
         self.deliverer.gate().set_closed(catalog.trial().is_running());
+
         let pending: BTreeSet<(Name, DeliveryId)> =
             catalog.deliveries().map(|one| (one.topic, one.id)).collect();
         let gone: Vec<&Delivery> =
@@ -247,15 +257,18 @@ impl ReplicatedState {
         let _guard = self.owning.lock();
         let catalog = self.catalog.read_recursive();
         self.notifier.reassign(&catalog, self.is_delivering());
+
         let since = self.expires_since.lock().unwrap_or_else(Instant::now);
         *self.expires_since.lock() = self.owns(&catalog, Duty::Topic(RECEIVED)).then_some(since);
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
         self.deliverer.cancel(others.iter().map(|d| (&d.topic, &d.handler.id, d.id)));
+
         for delivery in mine {
             self.deliverer.submit(frozen::with_group(delivery));
         }
+
         self.timers_changed.notify_one();
         self.flux_changed.notify_one();
         self.members_changed.send_replace(());
@@ -271,6 +284,7 @@ impl ReplicatedState {
         let mut due = timers::check(timers::pending(&catalog, now), now, |command| {
             self.owns(&catalog, timers::duty(command)) && (may_expire || !is_expiry(command))
         });
+
         if due.commands.iter().any(is_expiry) {
             due.commands.splice(..0, self.leases.commands(&catalog, now));
         }
@@ -322,10 +336,12 @@ impl ReplicatedState {
         if follow_ups.owners || !follow_ups.withdrawn.is_empty() {
             tokio::task::block_in_place(|| self.sync_ownership());
         }
+
         self.notifier.follow(&self.catalog.read_recursive());
         if follow_ups.flux {
             self.flux_changed.notify_one();
         }
+
         follow_ups.changed_handlers.execute(&self.catalog, &self.deliverer);
         for outcome in follow_ups.outcomes {
             let dropped = match outcome {
@@ -341,9 +357,11 @@ impl ReplicatedState {
             };
             self.deliverer.cancel(dropped.iter().map(|d| (&d.topic, &d.handler, d.id)));
         }
+
         for topic in follow_ups.retired {
             self.deliverer.retire(&topic);
         }
+
         let catalog = self.catalog.read_recursive();
         if !timers::pending(&catalog, self.notifier.clock.wall()).is_empty() {
             self.timers_changed.notify_one();
@@ -360,6 +378,7 @@ impl ReplicatedState {
                 self.deliverer.give_up(topic, handler, *id, *reason);
             }
         }
+
         for ((topic, handler, reason), count) in waited {
             if self.owns(&self.catalog.read_recursive(), Duty::Topic(topic)) {
                 tracing::error!(%topic, %handler, %reason, count, "queued notifications were dropped: the queue is full, or receivers are not responding");
@@ -371,6 +390,7 @@ impl ReplicatedState {
         if deliveries.is_empty() {
             return;
         }
+
         let catalog = self.catalog.read_recursive();
         // A later command of the same batch may have withdrawn it.
         deliveries.retain(|delivery| {
@@ -378,6 +398,7 @@ impl ReplicatedState {
                 && catalog.pending_in(delivery.id) == Some(&delivery.topic)
         });
         drop(catalog);
+
         for delivery in deliveries {
             self.deliverer.submit(frozen::with_group(delivery));
         }
@@ -400,10 +421,12 @@ impl FollowUps {
                 | Command::SetStalled { .. }
                 | Command::RemoveMember { .. }
         );
+
         self.flux |= matches!(
             command,
             Command::PutFluxTask { .. } | Command::DeleteFluxTask { .. } | Command::PutFluxRun { .. }
         );
+
         match command {
             Command::CloseTopic { topic } | Command::MoveTopic { topic, .. } => {
                 self.retired.push(topic.clone())
@@ -414,6 +437,7 @@ impl FollowUps {
             }
             _ => {}
         }
+
         self.changed_handlers.note(command);
         let outcome = catalog.apply(index, command).map_err(Failure::permanent)?;
         let mut applied = Applied { index, ..Applied::default() };
@@ -433,6 +457,7 @@ impl FollowUps {
             Outcome::Task(task) => applied.task = Some(catalog::Task::clone(task)),
             _ => {}
         }
+
         self.outcomes.push(outcome);
         Ok(applied)
     }

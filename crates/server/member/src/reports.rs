@@ -106,9 +106,11 @@ pub async fn report(
             () = replicated.notifier.has_results.notified(), if !is_proposing => {}
             Some(done) = flush_requests.recv(), if !is_proposing => done.send(()).unwrap_or_default(),
         }
+
         if !is_proposing {
             results.planned = replicated.notifier.results();
         }
+
         if !is_proposing && !results.is_empty() {
             let pause = if results.delivered.len() + results.planned.len() > 1 {
                 BUSY_INTERVAL
@@ -137,6 +139,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
         }
         replicated.notifier.committed(count);
     }
+
     // A refusal that followed the alert's next delivery would undo it in the log.
     let is_refusal = |_: &DeliveryId, command: &mut Command| {
         matches!(command, Command::GiveUp { reason: DropReason::Refused, .. })
@@ -145,6 +148,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
         results.others.extract_if(.., is_refusal).map(|(_, command)| command).collect();
     let mut applied: Vec<_> =
         stream::iter(refusals).map(commit).buffered(CONCURRENT_COMMANDS_MAX).collect().await;
+
     let mut made = results.delivered.clone();
     let commands = results.commands(replicated.me, now);
     applied.extend(
@@ -154,9 +158,11 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
             .collect::<Vec<_>>()
             .await,
     );
+
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
     replicated.wait_applied(last).await;
     made.sort_unstable();
+
     let late = replicated.deliverer.unreported_of(&made).into_iter();
     let late = late.map(|one| (one.topic, one.handler, alert_types::proposable(&one.event))).collect();
     for deliveries in command_parts(late, |(.., event)| event) {
@@ -178,13 +184,16 @@ mod tests {
             next_at: 0,
             error: String::new(),
         };
+
         let [one, two, three] = [1, 2, 3].map(DeliveryId);
         let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
         let reports = vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped];
+
         let mut results = Results::default();
         for report in reports {
             results.add(report);
         }
+
         results.add(Report::Delivered { id: two });
         let commands = results.commands(1, 0);
         let [Command::DeliveredAt { ids, .. }, failed, dropped] = &commands[..] else {

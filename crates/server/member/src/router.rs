@@ -60,6 +60,7 @@ impl Running {
                 self.by_database.remove(db);
             }
         }
+
         self.bytes -= before.as_ref().map_or(0, |before| before.bytes);
         if let Some(task) = task {
             for (db, rp) in task.dbrps.iter().cloned() {
@@ -109,11 +110,13 @@ impl Router {
         let mut databases = self.databases.write();
         let directories = empty_directories(self.directories().len(), &self.memory);
         let previous = std::mem::replace(&mut *self.directories.write(), directories.clone());
+
         // A slow write must not keep later ones from adding series.
         let room = Room::new(self.memory.series.bytes_max().saturating_mul(2));
         for directory in previous.iter() {
             directory.lock().charge_to(&room);
         }
+
         for database in databases.values_mut() {
             let successor = database.lock().successor(directories.clone(), &self.memory);
             *database = Arc::new(Mutex::new(successor));
@@ -177,6 +180,7 @@ impl Router {
         if let Some(database) = self.databases.read().get(&key) {
             return database.clone();
         }
+
         let mut databases = self.databases.write();
         // Created under the lock, so that it misses no update of tasks or recordings.
         let fresh = || {
@@ -187,6 +191,7 @@ impl Router {
             database.set_taps(self.taps());
             Arc::new(Mutex::new(database))
         };
+
         if databases.len() >= DATABASES_MAX {
             // Not cached: a client that invents names gets slower writes, but cannot exhaust memory.
             return fresh();
@@ -250,6 +255,7 @@ impl Database {
             numbers: HashMap::new(),
             more: Vec::new(),
         };
+
         let keys = Kept::new(&memory.keys);
         Database { index: SeriesIndex::default(), routes, keys, sampling: Sampling::default() }
     }
@@ -335,10 +341,12 @@ impl Routes {
         if let Some(&number) = self.numbers.get(measurement) {
             return number;
         }
+
         if self.names.is_full() && !measurement.is_empty() {
             // Further measurements share the empty name, which no real one has.
             return self.number("");
         }
+
         self.names.add(measurement.as_bytes());
         let name = Name::from(measurement);
         let origin = Arc::new(Origin { db: self.db.clone(), rp: self.rp.clone(), name: name.clone() });
@@ -365,6 +373,7 @@ impl line::Router for Routes {
         let origin = self.origins[number as usize].origin.clone();
         let shards = self.directories.len() as u32;
         let lanes = self.destinations.shards(measurement, tags);
+
         // There was no memory for the measurement's name.
         let unknown = *origin.name != *measurement;
         let places = lanes.iter().filter(|_| !unknown);
@@ -373,6 +382,7 @@ impl line::Router for Routes {
         let plan = 2 * number + u32::from(places.len() < lanes.len());
         let taps = self.taps.iter().filter(|tap| !unknown && tap.selects(&origin));
         places.extend(taps.filter_map(|tap| tap.place(&origin, tags, shards)));
+
         let mut slot = Slot { origin: number, plan, lane: LANE_NONE, series: 0, more: MORE_NONE };
         if let Some((&first, others)) = places.split_first() {
             (slot.lane, slot.series) = first;

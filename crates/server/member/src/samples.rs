@@ -95,9 +95,11 @@ impl Arrivals {
         let mut parser = Parser::new(Precision::parse("n"), 0, Limits::default());
         let mut builder = Builder::new();
         parser.feed(lines, &mut index, &mut router, &mut builder);
+
         if parser.finish(&mut index, &mut router, &mut builder).is_err() {
             return;
         }
+
         let mut known = self.0.lock();
         for run in builder.take().flat_map(|(_, runs)| runs) {
             let place = (db.clone(), rp.clone(), run.origin.name.clone());
@@ -179,6 +181,7 @@ mod tests {
         let known = learned("cpu,host=a idle=1,user=2i\ncpu,host=b idle=3\nm s=\"x\",b=true 5\nhalf,a=b f");
         let names: Vec<&str> = known.iter().map(|((_, _, name), _)| &**name).collect();
         assert_eq!(names, ["cpu", "m"]);
+
         let cpu = &known[0].1;
         let m = &known[1].1;
         assert_eq!(cpu.tags, BTreeMap::from([("host".into(), "b".into())]));

@@ -27,6 +27,7 @@ pub(crate) fn open(
         let is_valid = found > 0 && (wanted == 0 || found == wanted);
         return if is_valid { Ok(found) } else { Err(Error::Shards { found, wanted }) };
     }
+
     let shards = match (wanted, cluster) {
         (0, Some(cluster)) => of_new_cluster(cluster.bootstrap_expect),
         (0, None) => (2 * options::cores()).clamp(4, 16) as u32,

@@ -96,6 +96,7 @@ impl Standalone {
                 "the data directory belongs to a member of a cluster: set [cluster] enabled = true, or use another data directory".to_owned(),
             ));
         }
+
         let mut shards = Vec::new();
         for shard in 0..host.options.shards {
             let next = begin_local(&recovery.log, group(shard), me)?;
@@ -106,6 +107,7 @@ impl Standalone {
             let state = recovery.state.clone();
             let keep_bytes = host.options.provisional.map_or(0, |provisional| provisional.log_bytes_max);
             let next_index = AtomicU64::new(next);
+
             let is_sync = host.options.sync == store::Sync::Always;
             let journal = LocalJournal { log, state, feed: feed.clone(), next_index, keep_bytes, is_sync };
             let journal = Arc::new(journal);
@@ -113,15 +115,18 @@ impl Standalone {
             host.replicas.write().insert(shard, replica.clone());
             shards.push(Shard { replica, journal });
         }
+
         let (changes, waiting) = mpsc::channel(CHANGES_MAX);
         let replicated = host.replicated.clone();
         let log = recovery.log.clone();
         let thread = std::thread::Builder::new().name("catalog".into());
+
         threads.push(thread.spawn(move || {
             apply_changes(&replicated, &log, waiting);
             // The directory stays locked until the last write to it.
             drop(data_dir);
         })?);
+
         let sender = uuid::Uuid::new_v4().as_u64_pair().0;
         let number = AtomicU64::new(0);
         let changes = Mutex::new(Some(changes));
@@ -146,6 +151,7 @@ impl Standalone {
         let mut opened: Vec<_> = shards.iter().map(|shard| shard.replica.intake.lock()).collect();
         let clock = self.host.recovery.clock.now();
         let identity = identity.unwrap_or_else(|| (self.sender, self.number.fetch_add(1, Relaxed) + 1));
+
         let mut entries: Vec<(usize, Sequenced, Entry)> = Vec::with_capacity(lanes.len());
         for (at, (shard, mut runs)) in lanes.into_iter().enumerate() {
             let open = opened[at].as_mut().filter(|open| open.accepts_points);
@@ -153,6 +159,7 @@ impl Standalone {
             if open.sequencer.has_taken(identity) {
                 continue;
             }
+
             open.translate(&directories[shard as usize], &mut runs);
             let mut entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
@@ -160,12 +167,14 @@ impl Standalone {
             check_size(&sequenced, &entry)?;
             entries.push((at, sequenced, entry));
         }
+
         // A duplicate has no records, but must wait for the flush of its original, too.
         let records: Vec<LocalEntry<'_>> = entries
             .iter()
             .map(|(at, sequenced, _)| shards[*at].journal.next(kind::POINTS, &sequenced.bytes))
             .collect();
         let position = append_local(&self.host.recovery.log, &records)?;
+
         let mut written = Vec::with_capacity(entries.len());
         for (at, sequenced, entry) in entries {
             if let Some(open) = opened[at].as_mut() {
@@ -211,19 +220,23 @@ fn apply_changes(replicated: &ReplicatedState, log: &Log, mut waiting: mpsc::Rec
         {
             batch.extend(more);
         }
+
         if batch.iter().any(|change| change.command.publishes_events()) {
             sync_log(replicated, log);
         }
+
         let next = replicated.catalog.read_recursive().applied() + 1;
         let (commands, replies): (Vec<_>, Vec<_>) =
             (next..).zip(batch).map(|(index, change)| ((index, change.command), change.reply)).unzip();
         let last = next + commands.len() as u64 - 1;
+
         // The planner acts on a change as soon as it is applied, so it must be durable before. Nothing is planned while
         // the catalog is outdated, and the build that wrote it would overlook logged commands.
         let is_logged = !replicated.catalog.read_recursive().is_outdated();
         if is_logged {
             replicated.retry(|| replicated.store.log(&commands));
         }
+
         let responses = replicated.apply(last, &commands, is_logged && is_alert_traffic(&commands), |_| ());
         for (reply, response) in replies.into_iter().zip(responses) {
             let _ = reply.send(response);
@@ -261,6 +274,7 @@ impl LocalJournal {
             tracing::error!(shard, %error, "cannot write a checkpoint; retrying");
             std::thread::sleep(RETRY_DELAY);
         }
+
         if let Err(error) = self.compact_log(index) {
             tracing::warn!(shard, %error, "cannot purge the log; retrying with the next checkpoint");
         }
@@ -301,6 +315,7 @@ impl Journal for LocalJournal {
             self.feed.pass(committed);
             (id, waits.then(|| self.log.durable(position)))
         });
+
         async {
             let retry = |error: store::Error| ProposeError::Retry(error.to_string());
             let (id, durable) = proposed.map_err(retry)?;
@@ -331,12 +346,14 @@ impl Membership for Standalone {
             let raised = self.propose_until_applied(Command::RaiseVersion { version: SUPPORTED });
             futures::executor::block_on(raised).map_err(Error::cluster)?;
         }
+
         host.replicated.set_delivering(!host.options.is_quiet());
         host.update_runs();
         let led = self.shards.iter().map(|shard| supervisor::lead(host, &shard.replica, true));
         for led in futures::executor::block_on(join_all(led)) {
             led.map_err(|why| Error::Shard(why.into()))?;
         }
+
         for (Shard { replica, .. }, directory) in self.shards.iter().zip(&*host.router.directories()) {
             // At the memory limit, the router accepts only the series that it knows.
             let known = replica.intake.with(|open| Directory::of(open.sequencer.directory.lock().table()));
@@ -418,6 +435,7 @@ impl Membership for Standalone {
             this: true,
             ..MemberView::default()
         };
+
         ClusterStatus {
             cluster_id: server.cluster_id.clone(),
             member_id: server.server_id.clone(),

@@ -138,6 +138,7 @@ impl GetSummary {
             let excess = lowest(readings.latest.map(|value| excess(readings, value, readings.threshold())));
             return Rank { is_reporting: true, state, reset: 0, excess };
         }
+
         let hours = || hours_around(readings, self.at);
         let peaks = hours().filter_map(|hour| hour.peak);
         let is_reporting = state != State::NoData;
@@ -146,6 +147,7 @@ impl GetSummary {
             Level::Ok => State::Ok,
             level => State::Firing(level),
         };
+
         Rank {
             is_reporting,
             state,
@@ -176,9 +178,11 @@ impl TaskSummary {
                 own.entry(*node).or_default().merge(activity);
             }
         }
+
         for (state, count) in other.counts {
             *self.counts.entry(state).or_default() += count;
         }
+
         self.groups.extend(other.groups);
         let rank = |one: &GroupSummary| request.rank(&one.readings, one.state);
         self.groups
@@ -225,6 +229,7 @@ impl Selection {
                 }
             }
         }
+
         if self.request.purpose == Purpose::Explain {
             self.read_arrivals(shard, task, &mut found);
         }
@@ -263,12 +268,14 @@ impl Selection {
             *found.counts.entry(state).or_default() += 1;
             ranked.push((self.request.rank(readings, state), group, state, readings));
         }
+
         if ranked.len() > self.request.limit {
             ranked.select_nth_unstable_by(self.request.limit, |a, b| {
                 worst_first(&a.0, &b.0).then(a.1.cmp(&b.1))
             });
             ranked.truncate(self.request.limit);
         }
+
         for (_, group, state, readings) in ranked {
             found.groups.push(GroupSummary {
                 node,

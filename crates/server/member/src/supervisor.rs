@@ -36,6 +36,7 @@ pub async fn lead(host: &Host, replica: &Replica, was_down: bool) -> Result<u64,
     if was_down {
         *replica.interrupted.lock() = Some(led.clock);
     }
+
     replica.intake.open(replica.journal.clone(), term, led, host.router.memory.logged.clone());
     // Replays the log after the checkpoint even if no new entry arrives.
     host.worker(replica.shard).push(Job::CarryOut);
@@ -55,6 +56,7 @@ pub async fn supervise(host: Arc<Host>, replica: Arc<Replica>) {
                 tracing::error!(shard = replica.shard, %why, "cannot restore the shard; retrying");
             }
         }
+
         let wait = if replica.intake.is_open() && reconcile(&host, &replica, &mut runs).await {
             POLL_INTERVAL
         } else {
@@ -70,11 +72,13 @@ pub async fn reconcile(host: &Host, replica: &Replica, runs: &mut Option<u64>) -
     if runs.is_none() && !pad_log(host, replica).await {
         return false;
     }
+
     let changes = host.runs.known.lock().changes_since(*runs);
     let Changes { index, version, .. } = changes;
     if *runs != Some(version) {
         *runs = run_tasks(host, replica, &changes).await.then_some(version);
     }
+
     let is_logged =
         runs.is_some() && log_resets(host, replica, &changes).await && log_tables(host, replica).await;
     crate::interruption::log(host, replica).await;
@@ -113,18 +117,22 @@ async fn log_resets(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let Some(logged) = replica.intake.with(|open| open.resets.clone()) else { return false };
     let has_new_task =
         || changes.tasks.values().flatten().any(|(_, task)| resets_of(host, task, &resets).is_some());
+
     if resets.is_empty() && logged.is_empty() || Arc::ptr_eq(&resets, &logged) && !has_new_task() {
         return true;
     }
+
     let tasks = host.router.tasks();
     let by_task = tasks
         .iter()
         .filter_map(|task| Some((task.id.to_string(), resets_of(host, task, &resets)?)))
         .collect();
     let logged = replica.log_task(&TaskEntry::Resets(by_task)).await;
+
     if let Err(error) = &logged {
         tracing::warn!(shard = replica.shard, %error, "cannot log the resets of alerts; retrying");
     }
+
     // After a failure the pointer differs from the catalog's, so that the next call tries again.
     replica
         .intake
@@ -139,6 +147,7 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
     if logged.as_ref().is_some_and(|logged| Arc::ptr_eq(logged, &tables)) {
         return true;
     }
+
     let pointer = |tables: &Tables, name: &str| tables.get(name).map(Arc::as_ptr);
     let has_changed =
         |name: &str| logged.as_ref().is_none_or(|logged| pointer(logged, name) != pointer(&tables, name));
@@ -153,6 +162,7 @@ async fn log_tables(host: &Host, replica: &Replica) -> bool {
             }
         }
     }
+
     replica.intake.with(|open| open.tables = Some(tables)).is_some()
 }
 
@@ -181,6 +191,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
         if changes.is_complete {
             gone.extend(open.runs.keys().filter(|id| !changes.tasks.contains_key(id.as_str())).cloned());
         }
+
         for (id, wanted) in &changes.tasks {
             match (open.runs.get(&**id), wanted) {
                 (Some(_), None) => gone.push(id.to_string()),
@@ -195,15 +206,18 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
     let Some((gone, missing)) = differences else { return false };
     let mut entries: Vec<(String, Option<u64>, TaskEntry)> =
         gone.into_iter().map(|id| (id.clone(), None, TaskEntry::Stop { task: id })).collect();
+
     let starts =
         join_all(missing.into_iter().map(|(id, run, task)| start(host, replica, id, run, task))).await;
     let mut all = starts.iter().all(Option::is_some);
     entries.extend(starts.into_iter().flatten());
+
     let logged = join_all(entries.iter().map(|(_, _, entry)| replica.log_task(entry))).await;
     // A task that cannot start in this shard does not hold up the others.
     if logged.iter().all(|logged| matches!(logged, Ok(()) | Err(ProposeError::TooLarge { .. }))) {
         replica.intake.admit_points();
     }
+
     for ((id, revision, _), logged) in entries.into_iter().zip(logged) {
         if let Err(error) = logged {
             let shard = replica.shard;
@@ -216,6 +230,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
             all = false;
             continue;
         }
+
         replica.intake.with(|open| match revision {
             Some(revision) => open.runs.insert(id, revision),
             None => open.runs.remove(&id),
@@ -248,6 +263,7 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
     let is_own = |(_, alert): &(_, &alerting::Alert)| {
         alert.source.task == task.id || catalog.run(&alert.source.task).is_none()
     };
+
     for alert in &task.alerts {
         let topics = [alert.named.as_deref(), alert.anonymous.as_deref()];
         let topics = topics.into_iter().flatten().filter_map(|name| catalog.topic(name));
@@ -256,6 +272,7 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
             .filter(is_own)
             .map(|(_, alert)| (&alert.state.id, alert))
             .collect();
+
         for (id, record @ alerting::Alert { state, source, .. }) in firing {
             if is_imported(record) {
                 restored.set_imported(&alert.node, id);
@@ -263,6 +280,7 @@ fn restored(catalog: &Catalog, task: &Task) -> Restored {
             if source.task != task.id && !source.task.is_empty() {
                 restored.set_inherited(&alert.node, id);
             }
+
             restored.0.entry(alert.node.clone()).or_default().insert(id.clone(), (state.level, state.time));
             // An alert that began while flapping has no known start.
             if (1..i64::MAX).contains(&state.duration) {

@@ -61,6 +61,7 @@ impl Tap {
             let sent = tokio::time::timeout(SEND_TIMEOUT, self.writes.send(Item::Write(runs))).await;
             sent.is_ok_and(|sent| sent.is_ok())
         };
+
         if !taken {
             self.missed.fetch_add(points, Relaxed);
         }

@@ -101,6 +101,7 @@ impl NodeCounters {
         stats.exec_count.store(self.exec_count, Relaxed);
         stats.groups[0].store(self.cardinality, Relaxed);
         *stats.reasons() = self.reasons;
+
         for (counter, number) in stats.counters.iter().zip(self.counters) {
             counter.store(number, Relaxed);
         }
@@ -116,6 +117,7 @@ impl NodeCounters {
         self.cardinality += other.cardinality;
         self.reasons.merge(&other.reasons);
         self.counters.resize(self.counters.len().max(other.counters.len()), 0);
+
         for (mine, others) in self.counters.iter_mut().zip(&other.counters) {
             *mine += others;
         }
@@ -177,11 +179,13 @@ mod tests {
             exec_count: 1,
             ..NodeCounters::default()
         };
+
         let mut all = TaskStats::default();
         let failed = |shard, since| Some((shard, Failure { why: "a bug".into(), since }));
         all.add(&TaskStats { throughput: 1.5, nodes: vec![one.clone()], failed: failed(1, 20) });
         all.add(&TaskStats { throughput: 0.5, nodes: vec![one.clone(), one], failed: failed(2, 10) });
         assert_eq!(all.failed, failed(2, 10));
+
         let stats = all.clone().into_stats(3);
         assert_eq!(all.throughput, 2.0);
         assert_eq!(NodeCounters::of(&stats[0]), all.nodes[0]);

@@ -35,10 +35,12 @@ pub async fn tick(host: Arc<Host>) {
             let _ =
                 tokio::time::timeout(sleep - TICK_DELAY_MAX / 2, host.statuses.due_earlier.notified()).await;
         }
+
         limits::pulse(TICK_DELAY_MAX).await;
         if host.is_stopping() {
             return;
         }
+
         let mut horizon = host.recovery.clock.wall();
         if ticked_at.elapsed() >= DEADMAN_TICK_INTERVAL {
             ticked_at = Instant::now();
@@ -47,6 +49,7 @@ pub async fn tick(host: Arc<Host>) {
                 horizon = model::Time::MAX - 1;
             }
         }
+
         for shard in host.statuses.due(horizon) {
             let host = host.clone();
             // Spawned separately: a shard without quorum must not stop the others' clocks.
@@ -55,6 +58,7 @@ pub async fn tick(host: Arc<Host>) {
                 host.statuses.tick_done(shard);
             });
         }
+
         if host.options.group_memory_max > 0
             && checked_at.elapsed() >= MEMORY_POLL_INTERVAL
             && Instant::now() >= cooldown_until
@@ -92,6 +96,7 @@ async fn evict_idle_groups(host: &Host) -> bool {
     if used <= max {
         return false;
     }
+
     let part = EVICTION_FRACTION_MIN + (used - max) as f64 / used as f64;
     for shard in 0..host.options.shards {
         let (reply, oldest) = tokio::sync::oneshot::channel();

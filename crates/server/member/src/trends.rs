@@ -45,11 +45,13 @@ impl Trend {
             self.samples.reserve_exact(SAMPLES_MAX);
             self.last = interval - 1;
         }
+
         // A timer that fires early samples the same interval twice. An empty sample would look like an outage.
         if let Some(last) = self.samples.back_mut().filter(|_| interval == self.last) {
             *last = Sample { points: last.points + sample.points, errors: last.errors + sample.errors };
             return;
         }
+
         // The machine may have slept.
         let missed = (interval - self.last - 1).clamp(0, SAMPLES_MAX as i64 - 1);
         for sample in (0..missed).map(|_| Sample::default()).chain([sample]) {
@@ -69,6 +71,7 @@ impl Trend {
             usize::try_from(index).ok().and_then(|index| trend.samples.get(index)).copied()
         };
         let first = last - SAMPLES_MAX as i64 + 1;
+
         let sum = |interval| match (at(self, interval), at(other, interval)) {
             (None, None) => None,
             (one, two) => {

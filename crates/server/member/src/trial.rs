@@ -33,6 +33,7 @@ pub async fn withheld(host: &Host, membership: &dyn Membership) -> (BTreeMap<Kin
     if host.catalog().trial() == Trial::None {
         return (all, Vec::new());
     }
+
     let responses = membership.call_all(&GetWithheld).await;
     for (kind, withheld) in responses.received.into_iter().flat_map(|(_, (of_member, _))| of_member) {
         let sum = all.entry(kind).or_default();

@@ -24,6 +24,7 @@ pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
         let seen = current(&host, &*membership);
         (seen.attainable() > seen.current && membership.no_quorum().is_none()).then(|| seen.attainable())
     };
+
     while host.catalog().version() < SUPPORTED {
         // The second look is at a catalog that has all members.
         if next().is_some()
@@ -35,6 +36,7 @@ pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
                 Err(error) => tracing::debug!(version, %error, "cannot raise the cluster version; retrying"),
             }
         }
+
         limits::pulse(POLL_INTERVAL).await;
     }
 }

@@ -50,6 +50,7 @@ impl Known {
         if self.recent.len() == RECENT_MAX {
             self.recent.pop_front();
         }
+
         self.recent.push_back(id.clone());
         self.version += 1;
         let before = match task {
@@ -83,6 +84,7 @@ mod tests {
         for number in 1..=last {
             known.set(format!("t{number}").into(), None);
         }
+
         let since = |version| {
             let changes = known.changes_since(version);
             (changes.is_complete, changes.tasks.len())

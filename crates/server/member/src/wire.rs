@@ -133,6 +133,7 @@ pub(crate) fn decode_after<T: DeserializeOwned>(bytes: &[u8], skipped: usize) ->
         }
         None => return Err(permanent!("a message of another member is empty")),
     };
+
     postcard::from_bytes(plain)
         .map_err(|error| permanent!("cannot read a message of another member: {error}"))
 }

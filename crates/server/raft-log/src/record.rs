@@ -76,11 +76,13 @@ fn open(record: store::Entry) -> Result<(EntryId, u8, u8, Bytes), Torn> {
     if record.kind & RECORD_KIND == 0 {
         return Err(Torn::Wrong("the record was not written by Raft"));
     }
+
     let mut reader = Reader::new(record.bytes);
     reader.version(FORMAT)?;
     let content = u8::decode_from(&mut reader)?;
     let kind = u8::decode_from(&mut reader)?;
     u8::decode_from(&mut reader)?;
+
     let term = u64::decode_from(&mut reader)?;
     Ok((EntryId { term, index: record.index }, content, kind, reader.rest()))
 }

@@ -12,17 +12,21 @@ pub fn gathered(
     let mut shards: BTreeMap<u32, ShardView> =
         std::mem::take(&mut merged.shards).into_iter().map(|shard| (shard.shard, shard)).collect();
     prefix_fatal(&mut merged.control, &merged.member_name);
+
     for shard in shards.values_mut() {
         prefix_fatal(&mut shard.group, &merged.member_name);
     }
+
     for (id, response) in responses {
         record_response(&mut merged, &id, response.as_ref());
         let Some(mut response) = response else { continue };
         prefix_fatal(&mut response.control, &response.member_name);
         merged.control = better(std::mem::take(&mut merged.control), response.control);
+
         if response.epoch > merged.epoch {
             merged.epoch = response.epoch;
         }
+
         for mut shard in response.shards {
             prefix_fatal(&mut shard.group, &response.member_name);
             let known = shards.remove(&shard.shard);
@@ -30,6 +34,7 @@ pub fn gathered(
             shards.insert(shard.shard, best);
         }
     }
+
     merged.shards = shards.into_values().collect();
     merged.concluded()
 }
@@ -113,12 +118,14 @@ mod tests {
             this: id == by,
             ..MemberView::default()
         };
+
         let shards = shards.into_iter().map(|(shard, group)| ShardView {
             shard,
             group,
             queue_bytes: by.len() as u64,
             ..ShardView::default()
         });
+
         ClusterStatus {
             state: State::Initialized,
             member_id: by.to_owned(),
@@ -136,17 +143,21 @@ mod tests {
             report("a", group(3, Role::Follower, Some("b")), vec![(0, group(1, Role::Leader, Some("a")))]);
         let mut leading = group(3, Role::Leader, Some("b"));
         leading.lag.insert("a".to_owned(), 7);
+
         let mut b = report(
             "b",
             leading,
             vec![(0, group(2, Role::Leader, Some("b"))), (1, group(9, Role::Follower, None))],
         );
         b.time_ms = 5_000;
+
         let merged = gathered(own, [("b".to_owned(), Some(b)), ("c".to_owned(), None)]);
         assert_eq!(merged.control.lag["a"], 7);
+
         // The leader with the higher term wins: the other one was partitioned.
         assert_eq!(merged.shards[0].group.leader.as_deref(), Some("b"));
         assert_eq!(merged.shards.iter().map(|shard| shard.shard).collect::<Vec<_>>(), [0, 1]);
+
         let seen = |id: &str| merged.member(id).expect("a member").clone();
         assert_eq!((seen("b").clock_ahead_ms, seen("b").version.as_str()), (Some(5_000), "of b"));
         assert!(seen("c").silent && !seen("a").silent);
@@ -159,6 +170,7 @@ mod tests {
         let own = report("a", group(1, Role::Leader, Some("a")), vec![(0, outside)]);
         let mut broken = group(2, Role::Follower, None);
         broken.fatal = Some("the disk is full".to_owned());
+
         let b = report("b", group(1, Role::Follower, Some("a")), vec![(0, broken)]);
         let c =
             report("c", group(1, Role::Follower, Some("a")), vec![(0, group(2, Role::Leader, Some("c")))]);

@@ -60,6 +60,7 @@ impl ClusterStatus {
             member.leads = self.shards.iter().filter(leads).count() as u32;
             member.voter = self.control.voters.contains(&member.id);
         }
+
         self.problems = problems(&self);
         self.healthy = self.problems.iter().all(|problem| problem.severity != Severity::Critical);
         self
@@ -75,9 +76,11 @@ pub fn problems(status: &ClusterStatus) -> Vec<Problem> {
         access::open(status, &mut found);
         return found;
     }
+
     for rule in RULES {
         rule(status, &mut found);
     }
+
     found.sort_by_key(|problem| problem.severity);
     found
 }

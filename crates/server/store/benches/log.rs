@@ -21,6 +21,7 @@ fn append(criterion: &mut Criterion) {
             let payload = vec![7u8; size];
             let mut index = 0;
             group.throughput(Throughput::Bytes(size as u64));
+
             group.bench_function(BenchmarkId::from_parameter(size), |bencher| {
                 bencher.iter(|| {
                     index += 1;
@@ -46,11 +47,13 @@ fn read(criterion: &mut Criterion) {
         let dir = tempfile::tempdir().expect("a folder");
         let (log, _) = Log::open(dir.path(), Options::default()).expect("an open log");
         let payload = vec![7u8; size];
+
         let count = (8 << 20) / size as u64;
         for index in 1..=count {
             let parts = [payload.as_slice()];
             log.append(&[Record { group: 1, index, kind: 0, parts: &parts }]).expect("an append");
         }
+
         group.throughput(Throughput::Bytes(count * size as u64));
         group.bench_function(BenchmarkId::from_parameter(size), |bencher| {
             bencher.iter(|| {

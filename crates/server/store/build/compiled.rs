@@ -21,10 +21,12 @@ pub fn library() -> Result<PathBuf> {
     let compiler = compiler()?;
     let folder = cache()?.join(key(&crate_folder, &compiler)?);
     let library = folder.join("librocksdb.a");
+
     // A cache that can only be read is good enough once it has the library.
     if library.exists() {
         return Ok(library);
     }
+
     let lock = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join("lock")));
     let lock = lock.map_err(|error| {
         format!(
@@ -32,6 +34,7 @@ pub fn library() -> Result<PathBuf> {
             folder.display()
         )
     })?;
+
     // Other builds wait for the first one.
     lock.lock()?;
     if !library.exists() {
@@ -40,6 +43,7 @@ pub fn library() -> Result<PathBuf> {
         let objects = Units { crate_folder, compiler, folder: units.clone() }.compile()?;
         let archive =
             cc::Build::new().cargo_metadata(false).out_dir(&units).try_create_archive("rocksdb", objects)?;
+
         // Cargo takes a file that is newer than the start of this program for a change: the next build would
         // compile all that depends on this crate again.
         File::open(&archive)?.set_modified(SystemTime::UNIX_EPOCH)?;
@@ -69,10 +73,12 @@ fn compiler() -> Result<cc::Tool> {
             "only for Linux is it known how. Set ROCKSDB_COMPILE=1 to leave it to its own crate".into()
         );
     }
+
     let mut build = cc::Build::new();
     // The same for all profiles.
     build.cpp(true).std("c++20").opt_level(2).debug(false).force_frame_pointer(false).warnings(false);
     build.extra_warnings(false).flag("-w").flag("-include").flag("cstdint");
+
     for name in [
         "HAVE_ALIGNED_NEW",
         "HAVE_UINT128_EXTENSION",
@@ -86,6 +92,7 @@ fn compiler() -> Result<cc::Tool> {
     ] {
         build.define(name, None);
     }
+
     build.define("NDEBUG", "1").define("LZ4", "1");
     let features = env::var("CARGO_CFG_TARGET_FEATURE").unwrap_or_default();
     let has = |feature| features.split(',').any(|present| present == feature);
@@ -109,6 +116,7 @@ fn compiler() -> Result<cc::Tool> {
         }
         _ => {}
     }
+
     Ok(build.try_get_compiler()?)
 }
 
@@ -177,9 +185,11 @@ impl Units {
         if object.exists() {
             return Ok(vec![object]);
         }
+
         let unit = self.folder.join(format!("{name}.cc"));
         let text: String = sources.iter().map(|source| format!("#include \"{source}\"\n")).collect();
         fs::write(&unit, text)?;
+
         // Renamed when it is whole. A compiler may be interrupted, or outlive an interrupted build.
         let partial = self.folder.join(format!("{name}.{}", std::process::id()));
         let output = self.command()?.arg("-c").arg(&unit).arg("-o").arg(&partial).output()?;
@@ -187,10 +197,12 @@ impl Units {
             fs::rename(partial, &object)?;
             return Ok(vec![object]);
         }
+
         if sources.len() > 1 {
             let (first, second) = sources.split_at(sources.len() / 2);
             return Ok([self.compile_unit(first)?, self.compile_unit(second)?].concat());
         }
+
         let errors = String::from_utf8_lossy(&output.stderr);
         Err(format!("the compiler ended with {} at {}\n{errors}", output.status, sources[0]).into())
     }
@@ -202,6 +214,7 @@ impl Units {
             self.crate_folder.join("rocksdb"),
             self.crate_folder.clone(),
         ];
+
         let lz4 = PathBuf::from(variable("DEP_LZ4_INCLUDE")?);
         for folder in headers.iter().chain([&lz4]) {
             command.arg("-I").arg(folder);

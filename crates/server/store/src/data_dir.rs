@@ -66,10 +66,12 @@ impl DataDir {
         let path = path.as_ref();
         files::create_dir(path)?;
         let format = Format::of(path);
+
         // Checked before LOCK is written, so that a refused directory is left exactly as it was.
         if format.read()?.is_none() {
             refuse_taken_names(path)?;
         }
+
         let lock = take_lock(path)?;
         match format.read()? {
             None => format.raise(format::INITIAL)?,
@@ -77,6 +79,7 @@ impl DataDir {
             Some(..format::INITIAL) => {}
             Some(_) => replace(path)?,
         }
+
         Ok(DataDir { path: path.to_owned(), lock })
     }
 
@@ -182,6 +185,7 @@ impl DataDir {
             let source = std::io::Error::new(ErrorKind::InvalidInput, "not a file name");
             return Err(Error::io("open", &path, 0, source));
         }
+
         match files::read_text(&path)? {
             Some(text) if !text.trim().is_empty() => Ok(text.trim().to_owned()),
             _ => {
@@ -207,22 +211,26 @@ fn replace(path: &Path) -> Result<()> {
     if !alone.join(REPLACES).exists() {
         return Ok(());
     }
+
     files::create_dir(&replaced)?;
     let rename = |from: PathBuf, to: PathBuf| match fs::rename(&from, to) {
         Err(source) if source.kind() != ErrorKind::NotFound => Err(Error::io("move", &from, 0, source)),
         _ => Ok(()),
     };
+
     if let (true, Ok(entries)) = (alone.join("log").exists(), fs::read_dir(path.join("log"))) {
         for text_log in entries.flatten().filter(is_text_log) {
             rename(text_log.path(), alone.join("log").join(text_log.file_name()))?;
         }
     }
+
     for name in ["log", "state"] {
         if alone.join(name).exists() {
             rename(path.join(name), replaced.join(name))?;
             rename(alone.join(name), path.join(name))?;
         }
     }
+
     files::sync_dir(&replaced)?;
     files::sync_dir(path)?;
     fs::remove_dir_all(&alone).map_err(|source| Error::io("remove", &alone, 0, source))
@@ -241,6 +249,7 @@ fn refuse_taken_names(path: &Path) -> Result<()> {
             Err(error) if error.kind() == ErrorKind::NotADirectory => false,
             Err(source) => return Err(Error::io("list", &folder, 0, source)),
         };
+
         if !is_free {
             return Err(Error::NotOurs { path: path.to_owned(), entry: (*name).to_owned() });
         }
@@ -263,6 +272,7 @@ fn take_lock(dir: &Path) -> Result<File> {
         .mode(files::FILE_MODE)
         .open(&path)
         .map_err(|source| Error::io("open", &path, 0, source))?;
+
     match file.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
@@ -273,6 +283,7 @@ fn take_lock(dir: &Path) -> Result<File> {
         }
         Err(TryLockError::Error(source)) => return Err(Error::io("lock", &path, 0, source)),
     }
+
     let written =
         file.set_len(0).and_then(|()| file.rewind()).and_then(|()| writeln!(file, "{}", std::process::id()));
     written.map_err(|source| Error::io("write", &path, 16, source))?;

@@ -26,15 +26,18 @@ pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<()> {
     let temporary = path.with_extension("tmp");
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(FILE_MODE);
+
     let written = options.open(&temporary).and_then(|mut file| {
         file.write_all(content)?;
         file.sync_all()
     });
+
     if let Err(source) = written {
         // The leftover is harmless, and the write's own error is the one worth reporting.
         let _ = fs::remove_file(&temporary);
         return Err(Error::io("write", path, content.len() as u64, source));
     }
+
     fs::rename(&temporary, path).map_err(|source| Error::io("rename", path, 0, source))?;
     match path.parent() {
         Some(dir) => sync_dir(dir),
@@ -81,11 +84,13 @@ pub fn free_bytes(path: &Path) -> Result<u64> {
     let failed = |source| Error::io("measure the free space of", path, 0, source);
     let name =
         CString::new(path.as_os_str().as_bytes()).map_err(|error| failed(std::io::Error::other(error)))?;
+
     let mut answer = std::mem::MaybeUninit::<libc::statvfs>::uninit();
     // SAFETY: `name` ends in a zero byte and `answer` has room for what the call writes.
     if unsafe { libc::statvfs(name.as_ptr(), answer.as_mut_ptr()) } != 0 {
         return Err(failed(std::io::Error::last_os_error()));
     }
+
     // SAFETY: the call succeeded, so all of `answer` is written.
     let answer = unsafe { answer.assume_init() };
     Ok(u64::from(answer.f_bavail).saturating_mul(u64::from(answer.f_frsize)))

@@ -137,6 +137,7 @@ impl Log {
         if let Some(torn) = &found.recovery.torn {
             tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a torn tail");
         }
+
         let position = Position::new(found.active.number, found.offset);
         let around = Arc::new(Surroundings {
             dir: dir.to_owned(),
@@ -169,6 +170,7 @@ impl Log {
             let flushed = || around.supply.look();
             around.syncer.run(&around.disk, &around.counters, flushed, note);
         };
+
         let around = Arc::clone(&self.around);
         let supply = move || {
             let Surroundings { dir, disk, segment_bytes, syncer, counters, .. } = &*around;
@@ -207,6 +209,7 @@ impl Log {
         if records.is_empty() {
             return Ok(self.around.syncer.written());
         }
+
         let call = Call::new(records)?;
         if let Some(mut writer) = self.writer.try_lock() {
             return self.write_with(&mut writer, call);
@@ -214,11 +217,13 @@ impl Log {
         if call.size > STAGE_MAX {
             return self.write_with(&mut self.writer.lock(), call);
         }
+
         let answer = self.queue.stage(&call);
         let mut writer = self.writer.lock();
         if answer.lock().is_none() {
             self.write_queued(&mut writer);
         }
+
         let result = answer.lock().take();
         result.unwrap_or(Err(Error::Closed))
     }
@@ -365,6 +370,7 @@ impl Log {
         } else {
             u64::from(written.offset())
         };
+
         let index = self.around.index.lock();
         LogStats {
             segments: index.segments.len() as u64,
@@ -414,6 +420,7 @@ impl Drop for Log {
         self.join(Thread::Supply);
         self.around.syncer.stop();
         self.join(Thread::Sync);
+
         if let Some(left) = self.around.syncer.left()
             && let Err(error) = segment::cut_behind(&self.around.dir, left.segment(), left.offset().into())
         {

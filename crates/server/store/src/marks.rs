@@ -67,6 +67,7 @@ impl Marks {
         let failed = |source| Error::io("map", &path, length as u64, source);
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
+
         let file = options.open(&path).map_err(failed)?;
         fill(&file, length).map_err(failed)?;
         let marks = Marks(Arc::new(Mapping::new(Some(&file), length).map_err(failed)?));
@@ -87,6 +88,7 @@ impl Marks {
         if header[0].load(Ordering::Relaxed) != MAGIC || header[1].load(Ordering::Relaxed) == PURPOSE {
             return Vec::new();
         }
+
         let marks = marks.chunks_exact(WORDS).zip(0..).filter_map(|(words, shard)| {
             let index = words[0].load(Ordering::Relaxed).checked_sub(1)?;
             let [task, clock] = [1, 2].map(|word: usize| words[word].load(Ordering::Relaxed));
@@ -212,11 +214,13 @@ impl Mapping {
             None => (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS, -1),
         };
         let access = libc::PROT_READ | libc::PROT_WRITE;
+
         // SAFETY: the kernel chooses the address, so nothing that is mapped is replaced.
         let address = unsafe { libc::mmap(std::ptr::null_mut(), length, access, flags, fd, 0) };
         if address == libc::MAP_FAILED {
             return Err(io::Error::last_os_error());
         }
+
         let address = NonNull::new(address.cast()).expect("nothing is mapped at zero");
         Ok(Mapping { address, length })
     }
@@ -253,6 +257,7 @@ mod tests {
         let path = dir.path();
         let (marks, found) = Marks::open(path, 3).unwrap();
         assert_eq!(found, []);
+
         marks.clear();
         marks.begin(0, 7, 70);
         marks.task(0, 99);
@@ -260,6 +265,7 @@ mod tests {
         marks.begin(1, 0, 0);
         marks.begin(2, 5, -50);
         marks.task(2, 42);
+
         // It is not dropped, as when the process is killed.
         let (next, found) = Marks::open(path, 4).unwrap();
         let expected = [
@@ -267,6 +273,7 @@ mod tests {
             Mark { shard: 2, index: 5, task: 42, clock: -50 },
         ];
         assert_eq!(found, expected);
+
         next.clear();
         assert_eq!(Marks::open(path, 3).unwrap().1, []);
     }
@@ -279,8 +286,10 @@ mod tests {
         marks.clear();
         marks.begin(0, 7, 70);
         Marks::end(path).unwrap();
+
         let (marks, found) = Marks::open(path, 1).unwrap();
         assert_eq!(found, []);
+
         marks.clear();
         marks.begin(0, 8, 80);
         assert_eq!(Marks::open(path, 1).unwrap().1, [Mark { shard: 0, index: 8, task: 0, clock: 80 }]);

@@ -72,10 +72,12 @@ impl State {
         if free < FREE_MIN.max(needed.saturating_mul(2)) {
             return Err(full());
         }
+
         let mut db = self.db.lock();
         if !self.full.load(Ordering::SeqCst) {
             return Ok(());
         }
+
         if let Some(open) = db.take() {
             // Another thread still reads from it. The next write tries again.
             if let Err(used) = Arc::try_unwrap(open).map(drop) {
@@ -83,6 +85,7 @@ impl State {
                 return Err(full());
             }
         }
+
         *db = Some(Arc::new(open_db(&self.path, self.damage().is_some())?));
         self.full.store(false, Ordering::SeqCst);
         tracing::info!(path = %self.path.display(), "disk space is available again; the state accepts writes");
@@ -107,8 +110,10 @@ impl State {
         if self.full.load(Ordering::SeqCst) {
             self.recover(bytes)?;
         }
+
         let skips_log = durable && self.may_skip_log(bytes);
         let db = self.db()?;
+
         // Growing would take up to three times as much, and a checkpoint is large. Keys and lengths need some room.
         let mut writes = WriteBatch::with_capacity_bytes((bytes + bytes / 8 + 256) as usize);
         for (family, change) in batch.changes() {
@@ -121,9 +126,11 @@ impl State {
                 }
             }
         }
+
         if durable {
             self.simulated.flushing();
         }
+
         let written = if skips_log { write_tables(&db, writes) } else { write_logged(&db, writes, durable) };
         let written = written.map_err(|error| self.failed("write to", bytes, error));
         drop(db);
@@ -136,6 +143,7 @@ impl State {
             }
             _ => {}
         }
+
         written?;
         self.simulated.written_bytes.fetch_add(bytes, Ordering::Relaxed);
         if durable {
@@ -194,6 +202,7 @@ impl State {
         if let Some(end) = batch::end_of(prefix) {
             options.set_iterate_upper_bound(end);
         }
+
         let db = self.db()?;
         let mut cursor: DBRawIterator<'_> = db.raw_iterator_cf_opt(self.handle(&db, family)?, options);
         cursor.seek(from.max(prefix));
@@ -203,6 +212,7 @@ impl State {
             }
             cursor.next();
         }
+
         cursor.status().map_err(|error| self.failed("read", 0, error))
     }
 
@@ -327,6 +337,7 @@ fn translate(operation: &'static str, path: &Path, needed: u64, error: rocksdb::
     let kind = error.kind();
     let message = error.into_string();
     let path = path.to_owned();
+
     let lower = message.to_lowercase();
     if lower.contains("no space") || lower.contains("quota exceeded") {
         return Error::DiskFull { path, needed };
@@ -337,6 +348,7 @@ fn translate(operation: &'static str, path: &Path, needed: u64, error: rocksdb::
     if kind == ErrorKind::Corruption {
         return Error::Corrupt { path, offset: 0, reason: message };
     }
+
     Error::State { operation, path, message }
 }
 
@@ -356,13 +368,17 @@ mod tests {
         let state = State::open(dir.path()).unwrap();
         put(&state, "before").unwrap();
         state.full.store(true, Ordering::SeqCst);
+
         let mut refused = None;
         let during = |_: &[u8], _: &[u8]| refused = Some(put(&state, "during"));
         state.scan(Family::Control, b"", during).unwrap();
+
         // A reader holds the old database open; the write is refused and not deadlocked.
         assert!(matches!(refused, Some(Err(Error::DiskFull { .. }))));
+
         put(&state, "after").unwrap();
         assert!(!state.full.load(Ordering::SeqCst));
+
         let mut keys = Vec::new();
         state.scan(Family::Control, b"", |key, _| keys.push(key.to_vec())).unwrap();
         assert_eq!(keys, [b"after".to_vec(), b"before".to_vec()]);
@@ -412,17 +428,20 @@ mod tests {
         let state = State::open(&running).unwrap();
         put(&state, "replaced").unwrap();
         put(&state, "earlier").unwrap();
+
         let mut batch = Batch::new();
         batch.put(Family::Checkpoints, "large", vec![7; options::UNLOGGED_BYTES_MIN as usize]);
         batch.put(Family::Control, "replaced", "new");
         batch.put(Family::Raft, "position", "new");
         state.write(&batch, true).unwrap();
         put(&state, "later").unwrap();
+
         // Closing the state would flush it.
         std::fs::create_dir(&crashed).unwrap();
         let copy = |file: std::fs::DirEntry| std::fs::copy(file.path(), crashed.join(file.file_name())).ok();
         let bytes: u64 = std::fs::read_dir(&running).unwrap().flatten().filter_map(copy).sum();
         assert!(bytes < batch.bytes() as u64 / 4, "{bytes}");
+
         let state = State::open(&crashed).unwrap();
         let get = |family, key: &str| state.get(family, key.as_bytes()).unwrap().unwrap();
         assert_eq!(get(Family::Checkpoints, "large").len() as u64, options::UNLOGGED_BYTES_MIN);

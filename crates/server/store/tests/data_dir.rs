@@ -128,6 +128,7 @@ fn a_text_log_stays_in_place_when_the_data_is_replaced() {
     for name in ["kapacitor.log", "0000000001.seg"] {
         fs::write(data.log_dir().join(name), "").unwrap();
     }
+
     data.replace_at_next_open().unwrap();
     drop(data);
     let log = DataDir::open(dir.path()).unwrap().log_dir();
@@ -141,6 +142,7 @@ fn a_folder_in_which_a_needed_name_is_taken_is_refused_and_left_alone() {
         fs::create_dir(path).unwrap();
         fs::write(path.join("notes.txt"), "").unwrap();
     };
+
     for (name, make) in
         [("log", folder as fn(&Path)), ("state", folder), ("set-aside", folder), ("snapshots", file)]
     {
@@ -169,6 +171,7 @@ fn kapacitors_folder_is_taken_over_with_its_identity() {
     fs::create_dir(dir.path().join("replay")).unwrap();
     fs::create_dir(dir.path().join("tasks")).unwrap();
     fs::create_dir(dir.path().join("lost+found")).unwrap();
+
     let data = DataDir::open(dir.path()).unwrap();
     assert_eq!(data.read_or_create("cluster.id", "new").unwrap(), id);
     assert_eq!(data.read_or_create("server.id", "new").unwrap(), "new");

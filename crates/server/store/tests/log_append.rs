@@ -13,6 +13,7 @@ fn entries_read_back_before_and_after_reopening() {
     fill(&log, 1, 1..=50, 100);
     fill(&log, 2, 7..=9, 0);
     fill(&log, u64::MAX, 0..=3, 30_000);
+
     for reopened in [false, true] {
         let log = if reopened { &open(dir.path(), 1 << 20) } else { &log };
         check(log, 1, 1..=50, 100);
@@ -22,6 +23,7 @@ fn entries_read_back_before_and_after_reopening() {
         assert_eq!((log.first_index(2), log.last_index(2)), (Some(7), Some(9)));
         assert_eq!((log.first_index(3), log.last_index(3)), (None, None));
         assert_eq!(log.read(1, 10..12).map(|e| e.unwrap().index).collect::<Vec<_>>(), [10, 11]);
+
         // A group that starts late was not purged.
         assert_eq!(log.read(2, 0..9).map(|e| e.unwrap().index).collect::<Vec<_>>(), [7, 8]);
         assert_eq!(log.read(2, 0..7).count(), 0);
@@ -41,6 +43,7 @@ fn kind_and_parts_are_kept() {
         Record { group: 1, index: 2, kind: 0, parts: &[] },
     ];
     log.append(&records).unwrap();
+
     let entries: Vec<_> = log.read(1, 1..3).map(Result::unwrap).collect();
     assert_eq!((entries[0].kind, entries[1].kind), (255, 0));
     assert_eq!(entries[0].bytes, parts.concat());
@@ -52,6 +55,7 @@ fn an_index_must_follow_the_last_one() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 1 << 20);
     fill(&log, 1, 5..=7, 10);
+
     let expected = |result: Result<_, Error>| match result {
         Err(Error::OutOfOrder { expected, .. }) => Some(expected),
         _ => None,
@@ -59,10 +63,12 @@ fn an_index_must_follow_the_last_one() {
     assert_eq!(expected(append(&log, 1, 7, b"")), Some(8));
     assert_eq!(expected(append(&log, 1, 9, b"")), Some(8));
     assert_eq!(expected(append(&log, 2, u64::MAX, b"")), Some(0));
+
     let record = |index| Record { group: 3, index, kind: 0, parts: &[] };
     // A call with one wrong record leaves nothing behind.
     assert_eq!(expected(log.append(&[record(1), record(2), record(4)])), Some(3));
     assert_eq!(log.last_index(3), None);
+
     log.append(&[record(1), record(2), record(3)]).unwrap();
     log.purge(4, 10).unwrap();
     assert_eq!(expected(append(&log, 4, 10, b"")), Some(11));
@@ -89,6 +95,7 @@ fn segments_follow_each_other_and_a_large_call_gets_the_room_it_needs() {
     append(&log, 1, 101, &payload(1, 101, 50_000)).unwrap();
     fill(&log, 1, 102..=110, 200);
     assert!(segments(dir.path()).len() > 5);
+
     drop(log);
     let log = open(dir.path(), 4096);
     let read = entries(&log, 1);
@@ -102,19 +109,25 @@ fn a_purge_frees_segments_and_is_remembered() {
     let log = open(dir.path(), 4096);
     fill(&log, 1, 1..=200, 200);
     fill(&log, 2, 1..=1, 10);
+
     let before = log.stats().segments;
     log.purge(1, 195).unwrap();
     assert!(log.stats().segments < before, "{:?}", log.stats());
+
     log.purge(1, 3).unwrap();
     assert!(matches!(log.read(1, 195..200).next(), Some(Err(Error::Purged { first: 196, .. }))));
+
     check(&log, 1, 196..=200, 200);
     log.purge(1, 300).unwrap();
     drop(log);
+
     // The background work is done when the log is closed.
     assert!(segments(dir.path()).len() < 4);
+
     let log = open(dir.path(), 4096);
     assert_eq!(log.bounds(1).purged, Some(300));
     assert_eq!(log.last_index(1), None);
+
     check(&log, 2, 1..=1, 10);
     assert!(matches!(log.read(1, 300..301).next(), Some(Err(Error::Purged { first: 301, .. }))));
     append(&log, 1, 301, b"next").unwrap();
@@ -132,23 +145,30 @@ fn purged_entries_can_be_read_while_their_segments_stay() {
     let expected = |indexes: std::ops::RangeInclusive<u64>| -> Vec<_> {
         indexes.map(|index| (index, payload(1, index, 200))).collect()
     };
+
     fill(&log, 1, 1..=500, 200);
     assert_eq!(read(&log, 0), expected(1..=500));
+
     log.purge(1, 495).unwrap();
     let oldest = read(&log, 0)[0].0;
+
     // Eight segments of some 16 entries, of which the last is in use.
     assert!((370..400).contains(&oldest), "{oldest}");
     assert_eq!(read(&log, 0), expected(oldest..=500));
     assert_eq!(read(&log, 450), expected(450..=500));
+
     check(&log, 1, 496..=500, 200);
     assert!(matches!(log.read(1, 495..500).next(), Some(Err(Error::Purged { first: 496, .. }))));
+
     drop(log);
     // The next one may have been made already.
     assert!((8..=9).contains(&segments(dir.path()).len()));
+
     let log = Log::open(dir.path(), options).unwrap().0;
     let reopened = read(&log, 0)[0].0;
     assert!((oldest..420).contains(&reopened), "{reopened}");
     assert_eq!(read(&log, 0), expected(reopened..=500));
+
     // What comes after a gap does not continue what was before.
     log.purge(1, 600).unwrap();
     append(&log, 1, 601, &payload(1, 601, 200)).unwrap();
@@ -168,6 +188,7 @@ fn freed_segments_are_used_again() {
             recycled = log.stats().recycled;
         }
     }
+
     assert!(recycled > 0, "{:?}", log.stats());
     let first = log.first_index(1).unwrap();
     check(&log, 1, first..=2000, 200);
@@ -200,11 +221,13 @@ fn truncation_and_removal_survive_reopening() {
     fill(&log, 3, 1..=60, 200);
     log.truncate_after(3, 0).unwrap();
     drop(log);
+
     let log = open(dir.path(), 4096);
     assert_eq!(log.last_index(1), Some(31));
     assert_eq!(entries(&log, 1)[30], (31, b"other".to_vec()));
     assert_eq!(log.bounds(2), Default::default());
     assert_eq!(log.last_index(3), None);
+
     fill(&log, 2, 1..=3, 5);
     check(&log, 2, 1..=3, 5);
 }
@@ -225,9 +248,11 @@ fn callers_are_combined_and_each_group_keeps_its_order() {
             })
         })
         .collect();
+
     for thread in threads {
         thread.join().unwrap();
     }
+
     let verify = |log: &Log| {
         for group in 0..8 {
             let read = entries(log, group);
@@ -240,6 +265,7 @@ fn callers_are_combined_and_each_group_keeps_its_order() {
     verify(&log);
     assert_eq!(log.stats().records, 8 * 400);
     assert!(log.stats().writes <= log.stats().appends);
+
     drop(log);
     verify(&open(dir.path(), 256 << 10));
 }
@@ -249,6 +275,7 @@ fn a_reader_and_a_purge_do_not_disturb_each_other() {
     let dir = tempfile::tempdir().unwrap();
     let log = Arc::new(open(dir.path(), 4096));
     fill(&log, 1, 1..=100, 100);
+
     let writer = Arc::clone(&log);
     let thread = std::thread::spawn(move || {
         for index in 101..=3000u64 {
@@ -259,6 +286,7 @@ fn a_reader_and_a_purge_do_not_disturb_each_other() {
             }
         }
     });
+
     while !thread.is_finished() {
         let Some(first) = log.first_index(1) else {
             continue;
@@ -280,14 +308,17 @@ async fn durable_completes_in_either_policy() {
         let dir = tempfile::tempdir().unwrap();
         let (log, _) =
             Log::open(dir.path(), Options { segment_bytes: 4096, sync, ..Options::default() }).unwrap();
+
         let mut positions = Vec::new();
         for index in 1..=50 {
             positions.push(append(&log, 1, index, &payload(1, index, 200)).unwrap());
         }
+
         assert!(positions.is_sorted());
         let last = *positions.last().unwrap();
         log.durable(last).await.unwrap();
         assert!(log.durable_position() >= last);
+
         log.wait_durable(positions[3]).unwrap();
         let stats = log.stats();
         assert!(stats.syncs > 0 && stats.sync_time_max <= stats.sync_time, "{stats:?}");

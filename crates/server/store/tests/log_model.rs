@@ -77,6 +77,7 @@ fn append(log: &Log, model: &mut BTreeMap<u64, Group>, wanted: &[(u64, usize)]) 
         known.all.insert(index, *len);
         placed.push((*group, index, payload(*group, index, *len)));
     }
+
     let parts: Vec<[&[u8]; 1]> = placed.iter().map(|(_, _, bytes)| [bytes.as_slice()]).collect();
     let records: Vec<_> = placed
         .iter()
@@ -92,14 +93,17 @@ fn compare(log: &Log, model: &BTreeMap<u64, Group>) {
         assert_eq!(bounds.purged, group.purged, "purge mark of {id}");
         assert_eq!(bounds.first, group.entries.first_key_value().map(|(index, _)| *index));
         assert_eq!(bounds.last, group.entries.last_key_value().map(|(index, _)| *index));
+
         let read = log.read(*id, bounds.first.unwrap_or(u64::MAX)..u64::MAX);
         let read: Vec<_> = read.map(Result::unwrap).map(|e| (e.index, e.bytes.to_vec())).collect();
         let expected = group.entries.iter();
         let expected: Vec<_> = expected.map(|(index, len)| (*index, payload(*id, *index, *len))).collect();
         assert_eq!(read, expected, "group {id}");
+
         let read = log.read_purged(*id, 0..u64::MAX).map(Result::unwrap);
         let read: Vec<_> = read.map(|e| (e.index, e.bytes.to_vec())).collect();
         assert!(read.len() >= expected.len(), "group {id}");
+
         let all = group.all.iter().skip(group.all.len().saturating_sub(read.len()));
         let all: Vec<_> = all.map(|(index, len)| (*index, payload(*id, *index, *len))).collect();
         assert_eq!(read, all, "group {id} with purged entries");
@@ -168,15 +172,18 @@ fn run(steps: &[Step]) {
                 let copied = tempfile::tempdir().unwrap();
                 copy(dir.path(), copied.path());
                 drop(log);
+
                 if matches!(step, Step::PowerCut) {
                     pretend_restart(copied.path());
                 }
+
                 dir = copied;
                 log = open(dir.path());
             }
         }
         compare(&log, &model);
     }
+
     drop(log);
     compare(&open(dir.path()), &model);
 }

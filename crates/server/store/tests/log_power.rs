@@ -20,6 +20,7 @@ fn cut_power(before: &Path, after: &Path, mut kept: impl FnMut() -> bool) {
             if (number == 0 && old.is_empty()) || kept() {
                 continue;
             }
+
             let start = number * SECTOR;
             let old = old.get(start..start + sector.len());
             match old {
@@ -27,6 +28,7 @@ fn cut_power(before: &Path, after: &Path, mut kept: impl FnMut() -> bool) {
                 None => sector.fill(0),
             }
         }
+
         fs::write(&path, bytes).unwrap();
     }
     pretend_restart(after);

@@ -17,22 +17,26 @@ fn batches_apply_in_order_and_survive_reopening() {
     let state = State::open(dir.path()).unwrap();
     let mut batch = Batch::new();
     assert!(batch.is_empty());
+
     batch.put(Family::Control, "a", "old");
     batch.put(Family::Control, "b", "gone");
     batch.delete(Family::Control, "b");
     batch.put(Family::Control, "a", "1");
     batch.put(Family::Checkpoints, "a", vec![0u8; 100_000]);
     assert_eq!((batch.len(), batch.bytes()), (5, 1 + 3 + 1 + 4 + 1 + 1 + 1 + 1 + 100_000));
+
     state.write(&batch, true).unwrap();
     let mut unsynced = Batch::new();
     unsynced.put(Family::Control, "c", "2");
     state.write(&unsynced, false).unwrap();
     state.flush().unwrap();
     drop(state);
+
     let state = State::open(dir.path()).unwrap();
     assert_eq!(state.get(Family::Control, b"a").unwrap().as_deref(), Some(b"1".as_slice()));
     assert_eq!(state.get(Family::Control, b"b").unwrap(), None);
     assert_eq!(state.get(Family::Control, b"c").unwrap().as_deref(), Some(b"2".as_slice()));
+
     let large = state.get(Family::Checkpoints, b"a").unwrap().unwrap();
     assert_eq!(large.len(), 100_000);
 }
@@ -45,6 +49,7 @@ fn a_scan_can_start_in_the_middle_and_end_early() {
     for key in ["p1", "p2", "p3", "q1", "o9"] {
         batch.put(Family::Control, key, key);
     }
+
     state.write(&batch, false).unwrap();
     let mut seen = Vec::new();
     let each = |key: &[u8], _: &[u8]| {
@@ -66,6 +71,7 @@ fn a_simulated_power_failure_takes_what_was_not_flushed() {
         batch.put(Family::Control, key, "");
         state.write(&batch, durable).unwrap();
     };
+
     let state = State::open(dir.path()).unwrap();
     state.simulated().expect_power_failure();
     put(&state, "1", false);
@@ -74,6 +80,7 @@ fn a_simulated_power_failure_takes_what_was_not_flushed() {
     state.simulated().power_off();
     put(&state, "4", true);
     drop(state);
+
     let left = keys(&State::open(dir.path()).unwrap(), Family::Control, b"");
     assert_eq!(left, [(b"1".to_vec(), Vec::new()), (b"2".to_vec(), Vec::new())]);
 }

@@ -38,10 +38,12 @@ impl Cache {
         {
             return Ok(keys.clone());
         }
+
         let of_role = renewal.await?;
         let access_key = of_role.access_key_id;
         let secret_key = of_role.secret_access_key;
         let keys = Keys { access_key, secret_key, session_token: of_role.token };
+
         // Without an end that can be read they are used once.
         *known = of_role.expiration.parse().ok().map(|end| (keys.clone(), end));
         Ok(keys)
@@ -66,6 +68,7 @@ impl OfRole {
             let value = element(&xml, name).ok_or_else(|| format!("the response from STS has no {name}"));
             value.map(|value| value.trim().to_owned())
         };
+
         Ok(OfRole {
             access_key_id: get("AccessKeyId")?,
             secret_access_key: get("SecretAccessKey")?,
@@ -99,21 +102,25 @@ impl Credentials {
             let secret_key = secret_key.clone();
             return Ok(Keys { access_key, secret_key, ..Keys::default() });
         }
+
         if !profile.is_empty() {
             return self
                 .of_profile(profile)?
                 .ok_or_else(|| format!("there are no keys of profile {profile:?}"));
         }
+
         let variables = (self.variable("AWS_ACCESS_KEY_ID"), self.variable("AWS_SECRET_ACCESS_KEY"));
         if let (Some(access_key), Some(secret_key)) = variables {
             let session_token = self.variable("AWS_SESSION_TOKEN").unwrap_or_default();
             return Ok(Keys { access_key, secret_key, session_token });
         }
+
         let of_profile = match self.variable("AWS_PROFILE").filter(|name| name != "default") {
             Some(name) => self.of_profile(&name).map_err(|why| format!("AWS_PROFILE: {why}"))?,
             // Nobody asked for it, so it need not exist.
             None => self.of_profile("default").ok().flatten(),
         };
+
         if let Some(keys) = of_profile {
             return Ok(keys);
         }
@@ -146,6 +153,7 @@ impl Credentials {
             let cause = credentials.err().map(|why| format!(": {why}")).unwrap_or_default();
             return Err(format!("there is no profile {name:?}{cause}"));
         };
+
         match (profile.keys(), profile.unsupported()) {
             (None, Some(setting)) => Err(format!(
                 "the profile {name:?} uses {setting}, which is not supported: use access keys, a web identity, or the role of a container or instance"
@@ -179,18 +187,22 @@ impl Credentials {
                 token.or_else(|| self.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN")).unwrap_or_default();
             return parse(&ask(client.get(url).header("Authorization", token.trim())).await?);
         }
+
         if self.is_true("AWS_EC2_METADATA_DISABLED") {
             return Err("AWS_EC2_METADATA_DISABLED is set".to_owned());
         }
+
         let server =
             self.variable("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or_else(|| METADATA.to_owned());
         let server = server.trim_end_matches('/');
         let token = client.put(format!("{server}/latest/api/token"));
+
         let token = match ask(token.header("X-aws-ec2-metadata-token-ttl-seconds", "60")).await {
             Err(why) if self.is_true("AWS_EC2_METADATA_V1_DISABLED") => return Err(why),
             // Version 1 needs no token. In a container, the hop limit may drop the response that has one.
             token => token.ok(),
         };
+
         let roles = format!("{server}/latest/meta-data/iam/security-credentials/");
         let get = |url: &str| match &token {
             Some(token) => ask(client.get(url).header("X-aws-ec2-metadata-token", token)),

@@ -33,12 +33,14 @@ pub fn headers(
     let date = &time[..8];
     let host = url.host_str().unwrap_or_default();
     let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+
     // Sorted by name, as the signature needs them.
     let mut headers =
         vec![("content-type", CONTENT_TYPE.to_owned()), ("host", host), ("x-amz-date", time.clone())];
     if !keys.session_token.is_empty() {
         headers.push(("x-amz-security-token", keys.session_token.clone()));
     }
+
     let names: Vec<&str> = headers.iter().map(|(name, _)| *name).collect();
     let names = names.join(";");
     let lines: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
@@ -49,6 +51,7 @@ pub fn headers(
     let key =
         [date, scope.region, scope.service, "aws4_request"].iter().fold(secret, |key, part| sign(&key, part));
     let signature = hex(&sign(&key, &to_sign));
+
     let access_key = &keys.access_key;
     headers.push((
         "authorization",
@@ -109,6 +112,7 @@ mod tests {
                 secret_key: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY".to_owned(),
                 session_token: token.to_owned(),
             };
+
             let url = Url::parse(url).expect("a URL");
             let headers =
                 headers(&url, "Action=DescribeAutoScalingGroups&Version=2011-01-01", &keys, scope, now);

@@ -105,9 +105,11 @@ impl Agents {
             let note = || self.asked.lock().insert(name.clone(), Instant::now());
             // Keeps concurrent task definitions from sending the same request.
             note();
+
             let info = udf::info(function).await.map_err(|error| error.to_string());
             note();
             let mut known = self.known.lock();
+
             // Keep the last known info while an agent is unavailable.
             if info.is_ok() || known.get(name).is_none_or(Result::is_err) {
                 known.insert(name.clone(), info);
@@ -144,6 +146,7 @@ mod tests {
         let starts = dir.path().join("starts");
         let text = format!(r"printf '\2\12\0'; echo >> {}; exec cat > /dev/null", starts.display());
         std::fs::write(&program, text).expect("written");
+
         let prog = "sh".to_owned();
         let args = vec![program.display().to_string()];
         let function = Function { prog, args, timeout: Duration::from_secs(20), ..Function::default() };
@@ -151,8 +154,10 @@ mod tests {
         for _ in 0..50 {
             assert!(agents.known_for("stream|from()@f()").await["f"].is_ok());
         }
+
         let starts = || std::fs::read(&starts).expect("it was started").len();
         assert!((1..10).contains(&starts()), "{}", starts());
+
         agents.ask_all().await;
         // The last known info is kept while the agent cannot be started.
         std::fs::remove_file(&program).expect("it is there");

@@ -61,18 +61,22 @@ impl Effects {
         let mut waiting = self.calls.waiting.lock();
         let key = (call.task.clone(), call.node.clone());
         let size = bytes(&call);
+
         let length = waiting.lanes.get(&key).map_or(0, |lane| lane.calls.len());
         if size > 0 && (length >= CALLS_MAX || waiting.bytes + size > self.calls.bytes_max) {
             return Some(call);
         }
+
         waiting.bytes += size;
         if is_post(&call) {
             waiting.positions.entry(call.identity.shard).or_default().last_post = call.identity.index;
         }
+
         let lane = waiting.lanes.entry(key.clone()).or_default();
         lane.calls.push_back(call);
         let begin = !std::mem::replace(&mut lane.running, true);
         drop(waiting);
+
         if begin {
             self.spawn(|effects| drain_queue(effects, key));
         }
@@ -88,6 +92,7 @@ impl Effects {
             waiting.lanes.remove(key);
             return None;
         }
+
         lane.in_flight = Some((calls.clone(), Instant::now()));
         waiting.bytes -= calls.iter().map(|call| bytes(call)).sum::<usize>();
         Some(calls)
@@ -117,12 +122,14 @@ impl Effects {
         if !call.answered {
             return true;
         }
+
         let Some(home) = self.home() else { return false };
         let identity = call.identity;
         let task = call.task.clone();
         let node = call.node.clone();
         let call = (identity.index, identity.sequence);
         let logged = home.answer(identity.shard, Answer { task, node, call, last, bytes }).await;
+
         if let Err(why) = &logged {
             tracing::debug!(shard = identity.shard, %why, "the response to a call could not be logged");
         }
@@ -140,6 +147,7 @@ async fn drain_queue(effects: Arc<Effects>, key: (Name, Name)) {
         if runs {
             ended = None;
         }
+
         let is_expired = !runs && ended.get_or_insert_with(Instant::now).elapsed() > STOPPED_TASK_GRACE;
         match &call.request {
             Request::Influx { cluster, what } => effects.call_influx(&calls, cluster, what).await,

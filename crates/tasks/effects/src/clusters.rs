@@ -134,11 +134,13 @@ impl Clusters {
                 subscriptions: named.subscribed.load(Relaxed) as u64,
                 ..InfluxView::default()
             };
+
             if let Some(Reachable { answers, since }) = named.cluster.reachable() {
                 view.answers = Some(answers);
                 let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
                 view.since = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
             }
+
             let is_own = |script: &str| script == name || (script.is_empty() && *name == self.default);
             for (_, waiting) in unwritten.iter().filter(|(script, _)| is_own(script)) {
                 view.points_waiting += waiting.points;

@@ -75,6 +75,7 @@ impl Effects {
         if self.withholds(call) {
             return self.pretend_influx(calls, what).await;
         }
+
         match what {
             Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
                 Ok(named) => self.query(call, named, what).await,
@@ -103,12 +104,14 @@ impl Effects {
         if named.queries.available_permits() < QUERIES_MAX {
             tokio::time::sleep(JITTER.mul_f64(rand::random())).await;
         }
+
         // The semaphore is never closed.
         let Ok(_permit) = named.queries.acquire().await else { return };
         let read = match named.ask(what).await {
             Ok(answer) => self.log_response(call, answer).await,
             Err(error) => Err(error),
         };
+
         if let Err(error) = read {
             named.queries_failed.fetch_add(1, Relaxed);
             self.answer(call, true, failed(error)).await;
@@ -127,6 +130,7 @@ impl Effects {
             let partial = series.partial;
             part.series.push(of_series(series, continues));
             continues = partial;
+
             if rows >= PART_ROWS || bytes >= PART_BYTES {
                 // Backpressure: the shard may be slower than InfluxDB.
                 self.outlet.wait_for_room().await;
@@ -138,6 +142,7 @@ impl Effects {
                 answer.release();
             }
         }
+
         part.end = End::Done;
         self.answer(call, true, encode(&part)?).await;
         Ok(())
@@ -154,6 +159,7 @@ impl Effects {
                 Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
                 Err(why) => Written::Done(Err(Refused::all(why.into()))),
             };
+
             match written {
                 Written::Done(outcome) => {
                     let outcomes = calls.iter().zip(merge::outcomes(&calls, outcome));
@@ -196,6 +202,7 @@ impl Effects {
                 }
                 Err(why) => return Written::Done(Err(Refused::all(why.into()))),
             };
+
             match named.write(part).await {
                 Err(error) if is_retryable(what, &error) => {
                     tracing::warn!(
@@ -204,10 +211,12 @@ impl Effects {
                         %error,
                         "InfluxDB does not accept the task's writes; retrying"
                     );
+
                     tokio::time::sleep(
                         backoff.fail().max(error.retry_after().unwrap_or_default().min(RETRY_AFTER_MAX)),
                     )
                     .await;
+
                     if self.home().is_none_or(|home| home.is_stopping()) {
                         return Written::Postponed;
                     }
@@ -218,6 +227,7 @@ impl Effects {
                 outcome => parts.settle(named, &outcome),
             }
         }
+
         Written::Done(parts.outcome())
     }
 }

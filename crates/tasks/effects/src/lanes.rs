@@ -85,6 +85,7 @@ impl Lanes {
         let mut waiting = self.waiting.lock();
         let saved = waiting.positions.get(&shard).map_or(0, |positions| positions.checkpoint);
         let is_repeated = |call: &Call| call.answered || call.identity.index > saved;
+
         let mut freed = 0;
         for lane in waiting.lanes.values_mut() {
             lane.calls.retain(|call| {
@@ -107,6 +108,7 @@ impl Lanes {
                 unwritten.tried_for = unwritten.tried_for.max(tried_for);
             }
         };
+
         for lane in self.waiting.lock().lanes.values() {
             if let Some((calls, since)) = &lane.in_flight {
                 for call in calls.iter() {

@@ -138,15 +138,18 @@ impl Effects {
                 tracing::warn!(lines, "log lines about errors of tasks suppressed: too many per second");
             }
         }
+
         let task = &*line.task;
         let node = &*line.node;
         let (message, pairs) = line.parts();
+
         // The order of Kapacitor's lines, which people filter and parse.
         macro_rules! line {
             ($level:ident) => {
                 tracing::$level!(service = "kapacitor", task_master, task, node, pairs, "{message}")
             };
         }
+
         match line.level {
             LogLevel::Debug => line!(debug),
             LogLevel::Info => line!(info),
@@ -165,6 +168,7 @@ impl Effects {
         {
             running.stats(at).error(1, &message, shard::clock::wall());
         }
+
         if !call.quiet {
             self.log(&Log { level: LogLevel::Error, task, node, message, pairs, points: 1 });
         }
@@ -202,6 +206,7 @@ impl World for Effects {
         for write in writes.iter() {
             self.add_write(shard, write.clone());
         }
+
         let is_agent = |call: &Arc<Call>| matches!(call.request, Request::Agent { .. });
         let (agents, calls) = calls.into_iter().partition(is_agent);
         self.make_calls(calls);

@@ -82,6 +82,7 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
         // The remaining writes are in the checkpoint that the server takes at shutdown.
         let Some(home) = effects.home().filter(|home| !home.is_stopping()) else { return };
         let task = &*write.task;
+
         let node = &*write.node;
         match home.write_back(&write, (loopback_sender(shard), loopback_number(write.identity))).await {
             Ok(()) => {
@@ -109,6 +110,7 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
                         "loopback points were not accepted yet; retrying"
                     );
                 }
+
                 tokio::time::sleep(backoff.fail()).await;
             }
         }

@@ -73,6 +73,7 @@ impl Outlet {
             let reservation = Reservation { backlog: self.backlog.clone(), bytes, _permit: None };
             pieces.push(Events { events, reservation });
         }
+
         for mut piece in pieces {
             let permits = u32::try_from(piece.reservation.bytes).unwrap_or(u32::MAX).min(self.permits_max);
             // The semaphore is never closed.

@@ -28,11 +28,13 @@ impl Effects {
         if self.withholds(call) {
             return (200, None);
         }
+
         let limit = u64::try_from(if *timeout > 0 { *timeout } else { TIMEOUT }).unwrap_or_default();
         let mut headers = headers.clone();
         let identity = call.identity;
         let key = format!("{}-{}-{}", identity.shard, identity.index, identity.sequence);
         headers.push(("Idempotency-Key".into(), key));
+
         let request = Post {
             url,
             headers: &headers,
@@ -41,6 +43,7 @@ impl Effects {
             timeout: Duration::from_nanos(limit),
             capture: *capture,
         };
+
         match post(&self.clients, request).await {
             Ok(Posted { status, .. }) if (200..300).contains(&status) => (status, None),
             Ok(Posted { status, body }) => {

@@ -37,6 +37,7 @@ impl Scalers {
         if let Some(why) = self.refusal {
             return Err(Failure::permanent(why));
         }
+
         let table = platform.table();
         let all: Vec<_> = self.sections.iter().filter(|((of, _), _)| *of == platform).collect();
         let named = all.iter().find(|((_, known), _)| known == id);
@@ -56,12 +57,14 @@ impl Effects {
         let Resource { platform, cluster, namespace, kind, name } = resource;
         let scaled = scaler::Resource { namespace, kind, name };
         let scalers = self.scalers.load_full();
+
         // The node gets the true number, as if somebody else had undone its change.
         let change = change.filter(|_| !self.withholds(call));
         let outcome = match scalers.find(*platform, cluster) {
             Ok(scaler) => scaler.scale(scaled, change).await,
             Err(why) => Err(why.into()),
         };
+
         if let (Ok(now), Some((old, new))) = (&outcome, change)
             && *now == new
         {
@@ -69,6 +72,7 @@ impl Effects {
             let node = &*call.node;
             tracing::info!(task, node, %resource, old, new, "set the number of replicas");
         }
+
         self.answer(call, true, answer_bytes(&outcome)).await;
     }
 }

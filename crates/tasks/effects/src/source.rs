@@ -27,6 +27,7 @@ impl Effects {
         if task.sideloads.is_empty() || task.sideloads.iter().any(|node| node.table().is_some()) {
             return self.read_all(task).await;
         }
+
         let sources = {
             let mut known = self.sources.lock();
             known.retain(|(of, _)| of.strong_count() > 0);
@@ -57,6 +58,7 @@ impl Effects {
         if !self.reads_sources {
             return Err(permanent!("'sideload' is disabled: this server was started with -disable-handlers"));
         }
+
         let content = match &sideload.source {
             Source::Table(name) => {
                 sideload::table(&(self.home.find_table)(name).unwrap_or_default(), sideload)
@@ -80,6 +82,7 @@ impl Effects {
             }
         };
         let bytes = content.encode().len();
+
         if bytes > CONTENT_MAX {
             return Err(permanent!(
                 "the values that sideload node {} wants of its source take {bytes} bytes, at most {CONTENT_MAX} are possible: ask for fewer fields and tags, or make the source smaller",

@@ -11,6 +11,7 @@ impl Effects {
         if !self.home.gate.is_closed() {
             return false;
         }
+
         let effect = match &call.request {
             Request::Post { body, .. } => Some((Kind::Post, format!("{} bytes", body.len()))),
             Request::Scale { resource, change } => {
@@ -19,6 +20,7 @@ impl Effects {
             Request::Influx { what, .. } => influx_effect(what),
             Request::Agent { .. } => None,
         };
+
         effect.is_some_and(|(kind, what)| {
             self.home.gate.withholds(kind, || (format!("{}/{}", call.task, call.node), what))
         })

@@ -23,6 +23,7 @@ fn answer() -> String {
         let partial = if part + 1 < ROWS / PART_ROWS { r#","partial":true"# } else { "" };
         let _ = writeln!(body, "]{partial}}}]{partial}}}]}}");
     }
+
     format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 

@@ -78,6 +78,7 @@ impl Cluster {
                 "InfluxDB needs at least one URL, such as http://localhost:8086".into(),
             ));
         }
+
         settings.credentials.header()?;
         let silence_max = settings.timeout.is_zero().then_some(SILENCE_MAX);
         Ok(Cluster {
@@ -142,6 +143,7 @@ impl Cluster {
                 }
             }
         }
+
         let failure = failure.expect("there is at least one URL");
         self.note(!failure.is_temporary());
         Err(failure)
@@ -162,20 +164,24 @@ impl Cluster {
         url.set_path(&format!("{}{}", server.path().trim_end_matches('/'), request.path));
         let given = request.parameters.iter().filter(|(_, value)| !value.is_empty());
         url.query_pairs_mut().extend_pairs(given);
+
         let mut headers: HeaderMap = request
             .headers
             .iter()
             .map(|(name, value)| (name.clone(), HeaderValue::from_static(value)))
             .collect();
+
         if let Some(value) = self.credentials.header()? {
             headers.insert(AUTHORIZATION, value);
         }
+
         let mut built = self.client.request(request.method.clone(), url).headers(headers);
         if !self.timeout.is_zero() {
             built = built.timeout(self.timeout);
         } else if !request.streamed {
             built = built.timeout(REQUEST_TIME_MAX);
         }
+
         let url = server.origin().ascii_serialization();
         match http_client::send(built.body(request.body.clone())).await {
             Ok(answer) if answer.status().is_success() => Ok(answer),
@@ -196,6 +202,7 @@ impl Server {
             ))
         };
         let url = Url::parse(text).map_err(|error| wrong(&error.to_string()))?;
+
         match url.scheme() {
             "http" | "https" => Ok(Server { url, avoided_until: Mutex::default() }),
             _ => Err(wrong("it must begin with http:// or https://")),

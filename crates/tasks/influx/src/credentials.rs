@@ -41,6 +41,7 @@ impl Credentials {
                 format!("Bearer {}", signed(username, secret, (now + VALID).as_secs()))
             }
         };
+
         let mut value = HeaderValue::try_from(value).map_err(|_| {
             Error::Settings(
                 "the token of InfluxDB holds characters that no token has, such as a line break".into(),

@@ -45,6 +45,7 @@ impl Cluster {
             Err(error) => return Responder::Unknown(error.to_string()),
         };
         let Some(host) = self.remote_host_of_loopback(&url).await else { return identify(&url).await };
+
         // Cannot fail: the host comes from another URL.
         let _ = url.set_host(Some(host));
         match identify(&url).await {
@@ -90,6 +91,7 @@ async fn identify(destination: &Url) -> Responder {
         Ok(response) => response,
         Err(why) => return Responder::Unknown(why),
     };
+
     // Both programs also send these headers with status 401.
     let headers = response.headers();
     if let Some(cluster) = headers.get("x-farad-cluster-id").and_then(|value| value.to_str().ok()) {
@@ -137,6 +139,7 @@ mod tests {
             ("X-Farad-Cluster-State", "any"),
             ("X-Farad-Cluster-Id", "c"),
         ];
+
         for (count, expected) in [
             (0, Responder::Unknown("an unknown server responds with 401 Unauthorized".into())),
             (1, Responder::Kapacitor { ids: Vec::new() }),

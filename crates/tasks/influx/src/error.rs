@@ -98,14 +98,17 @@ fn refusal(status: StatusCode, body: &[u8]) -> (String, Option<u64>) {
         None => String::from_utf8_lossy(body).trim().to_owned(),
     };
     let lines = parsed["data"].as_array().map_or(&[][..], Vec::as_slice);
+
     // On `/write`, 3.x rejects the whole request and describes only the first bad line, as an object.
     if let Some(first) = lines.first().or(parsed.get("data").filter(|data| data.is_object())) {
         let text = first["error_message"].as_str().unwrap_or_default();
         reason = format!("{reason}: line {}: {text}", first["line_number"]);
     }
+
     if reason.is_empty() {
         reason = status.canonical_reason().unwrap_or("no reason given").to_owned();
     }
+
     // From 1.12 and 2.7.12 on, the database follows the number.
     let counted = reason
         .rsplit_once("dropped=")
@@ -175,6 +178,7 @@ mod tests {
                 "{body}"
             );
         }
+
         let (long, _) = refusal(StatusCode::BAD_REQUEST, "ü".repeat(10_000).as_bytes());
         assert_eq!(long.chars().count(), REASON_CHARS_MAX + 1);
     }

@@ -19,6 +19,7 @@ impl Cluster {
             self.execute(&format!("SHOW FIELD KEYS ON {database} FROM {policy}.{measurement}")).await?;
         let mut integers = BTreeSet::new();
         let mut others = BTreeSet::new();
+
         for [key, kind] in listings.iter().flat_map(|listing| listing.rows(["fieldKey", "fieldType"])) {
             let fields = if kind == "integer" || kind == "unsigned" { &mut integers } else { &mut others };
             fields.extend(key.as_str().map(str::to_owned));

@@ -29,6 +29,7 @@ impl Cluster {
             "now": now.to_string(),
             "dialect": { "header": true, "delimiter": ",", "annotations": ["datatype", "group", "default"] },
         });
+
         let parameters = [("org", flux.org), ("orgID", flux.org_id)];
         let request = Request {
             headers: &[(CONTENT_TYPE, "application/json"), (ACCEPT, "application/csv")],

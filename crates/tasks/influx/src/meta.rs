@@ -85,6 +85,7 @@ impl MetaNode {
             if let Some(value) = self.credentials.header().map_err(|error| error.to_string())? {
                 request = request.header(AUTHORIZATION, value);
             }
+
             let answer = http_client::send(request).await;
             // The URL may hold a password.
             let answer = answer.map_err(|error| self.failed(&root_cause(&error.without_url())))?;
@@ -94,6 +95,7 @@ impl MetaNode {
                 _ => return Ok(answer),
             }
         }
+
         Err(self.failed("too many redirects"))
     }
 

@@ -71,6 +71,7 @@ impl Chunks {
         if self.text.is_empty() {
             return Ok(());
         }
+
         let results = Results::read(&self.text)?;
         self.partial = results.is_partial();
         for table in results.into_tables() {
@@ -81,6 +82,7 @@ impl Chunks {
             }
             self.last = Some(next);
         }
+
         self.text.clear();
         Ok(())
     }
@@ -94,17 +96,20 @@ impl Decode for Chunks {
         if self.text.is_empty() {
             *bytes = bytes.trim_ascii_start();
         }
+
         let end = match self.text.first().or(bytes.first()) {
             Some(b'{') => self.scanner.end(bytes),
             // Not from InfluxDB. Its first line is enough for the error.
             _ => memchr(b'\n', bytes),
         };
         let (text, rest) = bytes.split_at(end.unwrap_or(bytes.len()));
+
         if self.text.len() + text.len() > CHUNK_BYTES_MAX {
             let limit = CHUNK_BYTES_MAX >> 20;
             let advice = "query fewer fields or a shorter time";
             return Err(Error::Answer(format!("one part has more than {limit} MB; {advice}")));
         }
+
         self.text.extend_from_slice(text);
         self.expected_bytes += bytes_to_read(text);
         self.complete = end.is_some();
@@ -144,17 +149,20 @@ impl ObjectScanner {
                 at += 1;
                 continue;
             }
+
             at += if self.in_string {
                 memchr2(b'"', b'\\', &bytes[at..])?
             } else {
                 memchr3(b'"', b'{', b'}', &bytes[at..])?
             };
+
             match bytes[at] {
                 b'"' => self.in_string = !self.in_string,
                 b'\\' => self.escaped = true,
                 b'{' => self.depth += 1,
                 _ => self.depth -= 1,
             }
+
             at += 1;
             if self.depth == 0 {
                 return Some(at);
@@ -271,9 +279,11 @@ cpu {"host": "b"}
         );
         let mut lines = Chunks::default();
         let mut left = text.as_bytes();
+
         let mut series = VecDeque::new();
         lines.feed(&mut left, &mut series).expect("it has an end");
         assert!(left.is_empty() && lines.last.is_none(), "it waits for room");
+
         let expected = lines.bytes();
         lines.feed(&mut left, &mut series).expect("valid");
         let read = lines.last.as_ref().map_or(0, Series::bytes);

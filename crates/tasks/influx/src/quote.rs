@@ -19,6 +19,7 @@ fn quoted(text: &str, quote: char) -> String {
             _ => out.push(c),
         }
     }
+
     out.push(quote);
     out
 }

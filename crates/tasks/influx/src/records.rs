@@ -42,6 +42,7 @@ impl Records {
             *bytes = &bytes[read..];
             self.text_len += written;
             self.ends_len += ended;
+
             match result {
                 ReadRecordResult::Record => break,
                 ReadRecordResult::InputEmpty | ReadRecordResult::End => return Ok(None),
@@ -55,6 +56,7 @@ impl Records {
                 }
             }
         }
+
         self.text_len = 0;
         let ends = &self.ends[..std::mem::take(&mut self.ends_len)];
         let starts = std::iter::once(&0).chain(ends);

@@ -20,6 +20,7 @@ pub(crate) fn read(text: &str, names: Vec<String>, integers: bool) -> Result<Row
     let mut times = Vec::new();
     let mut text = Text { text, at: 0 };
     text.expect(b'[')?;
+
     while text.begins_row()? {
         for (at, (name, column)) in columns.iter_mut().enumerate() {
             match text.next() {
@@ -56,6 +57,7 @@ pub(crate) fn read(text: &str, names: Vec<String>, integers: bool) -> Result<Row
         }
         text.expect(b']')?;
     }
+
     columns.remove(time);
     Ok((times, columns))
 }
@@ -125,9 +127,11 @@ impl<'a> Text<'a> {
                     Ok(Cow::Borrowed(&self.text[start..self.at - 1]))
                 };
             }
+
             escaped = true;
             self.at += 1;
         }
+
         Err("unterminated string".to_owned())
     }
 }

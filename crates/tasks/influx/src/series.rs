@@ -44,6 +44,7 @@ impl Series {
             column.truncate(middle);
             (name.clone(), rest)
         });
+
         Series {
             name: self.name.clone(),
             tags: self.tags.clone(),
@@ -141,9 +142,11 @@ impl Answer {
                 }
                 return Ok(Some(series));
             }
+
             if self.ended {
                 return Ok(None);
             }
+
             if !self.arrived.is_empty() {
                 let mut left = &self.arrived[..];
                 self.decoder.feed(&mut left, &mut self.ready)?;
@@ -159,6 +162,7 @@ impl Answer {
                     }
                 }
             }
+
             self.series_bytes += self.ready.iter().map(Series::bytes).sum::<usize>();
             (self.room)(self.decoder.bytes() + self.series_bytes).map_err(Error::NoRoom)?;
         }
@@ -183,12 +187,14 @@ pub(crate) mod tests {
         let mut cuts: Vec<usize> = cuts.iter().map(|cut| cut % (text.len() + 1)).collect();
         cuts.extend([0, text.len()]);
         cuts.sort_unstable();
+
         for piece in cuts.windows(2) {
             let mut left = &text[piece[0]..piece[1]];
             while !left.is_empty() {
                 decoder.feed(&mut left, &mut series)?;
             }
         }
+
         decoder.finish(&mut series)?;
         Ok(series.iter().map(show).collect::<Vec<_>>().join("\n"))
     }

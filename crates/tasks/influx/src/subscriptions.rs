@@ -113,12 +113,14 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         .map(|(database, policy)| ((database, policy), sorted((wanted.destinations)(database, policy))))
         .collect();
     missing.retain(|_, destinations| !destinations.is_empty());
+
     let mut kept = BTreeSet::new();
     for found in &existing.subscriptions {
         let place = (&found.database, &found.retention_policy);
         let Some(urls) = missing.get_mut(&place).filter(|urls| wanted.yields_to(found, urls)) else {
             continue;
         };
+
         kept.insert(found.name.clone());
         if urls.iter().any(|url| (wanted.is_own)(url)) {
             // One member's doubtful address must not cut off the others.
@@ -127,14 +129,17 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
             missing.remove(&place);
         }
     }
+
     let total = missing.len();
     let wanted_urls = missing.clone();
+
     // It would send points a second time. A Kapacitor that ran here has left it, or this cluster under an earlier ID.
     let is_double = |found: &Subscription| {
         let urls = wanted_urls.get(&(&found.database, &found.retention_policy));
         let sends_here = urls.is_some_and(|urls| found.destinations.iter().any(|url| urls.contains(url)));
         found.name.starts_with(PREFIX) && sends_here
     };
+
     let mut drops = Vec::new();
     for found in &existing.subscriptions {
         let place = (&found.database, &found.retention_policy);
@@ -146,6 +151,7 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
             drops.push(found.clone());
         }
     }
+
     let creations = missing.into_iter().map(|((database, policy), destinations)| Subscription {
         database: database.clone(),
         retention_policy: policy.clone(),
@@ -179,10 +185,12 @@ impl Cluster {
         for key in &dropped {
             unless_changed(self.execute(&format!("DROP SUBSCRIPTION {key}")).await)?;
         }
+
         if changes.creations.iter().any(|created| dropped.contains(&created.key())) {
             // Without statistics the subscriptions are still created, because no points arrive until then.
             let _ = tokio::time::timeout(DROP_TIMEOUT, self.wait_until_stopped(&dropped)).await;
         }
+
         for created in &changes.creations {
             let urls: Vec<String> = created.destinations.iter().map(|url| text(url)).collect();
             let key = created.key();
@@ -234,6 +242,7 @@ impl Cluster {
         if !self.has_subscriptions().await? {
             return Ok(None);
         }
+
         let mut existing = Existing::default();
         for databases in self.execute("SHOW DATABASES").await? {
             for [database] in databases.rows(["name"]) {
@@ -245,6 +254,7 @@ impl Cluster {
                 }
             }
         }
+
         for listing in self.execute("SHOW SUBSCRIPTIONS").await? {
             let rows = listing.rows(["retention_policy", "name", "mode", "destinations"]);
             existing.subscriptions.extend(rows.map(|[policy, name, mode, destinations]| Subscription {
@@ -306,6 +316,7 @@ mod tests {
                 .map(subscription)
                 .to_vec(),
         };
+
         let wanted = Wanted {
             name: "k-1",
             obsolete: &[],
@@ -314,6 +325,7 @@ mod tests {
             destinations: &|_, _| vec!["http://a".to_owned(), "http://b".to_owned()],
             is_own: &|url| url == "http://a",
         };
+
         let kept = BTreeSet::from(["kapacitor-2".to_owned()]);
         assert_eq!(changes(&existing, &wanted), Changes { total: 1, kept, ..Changes::default() });
     }
@@ -329,6 +341,7 @@ mod tests {
             let drops = changes.drops.iter().map(|it| format!("-{}", named(it)));
             drops.chain(changes.creations.iter().map(created)).collect()
         };
+
         for (existing, included, excluded, expected, total) in [
             (&[][..], "", "", vec![create("t.auto"), create("t.year"), create("u.auto")], 3),
             (&[], "t.auto x.auto", "", vec![create("t.auto")], 1),
@@ -372,6 +385,7 @@ mod tests {
                     .to_vec(),
                 subscriptions: existing.iter().map(|text| subscription(text)).collect(),
             };
+
             let wanted = Wanted {
                 name: "k-1",
                 obsolete: &["left".to_owned()],
@@ -381,11 +395,13 @@ mod tests {
                 is_own: &|_| true,
             };
             let found = changes(&existing, &wanted);
+
             assert_eq!(
                 (steps(&found), found.total, found.kept),
                 (expected, total, BTreeSet::new()),
                 "{existing:?}"
             );
+
             let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
             let gone = |found: &&Subscription| ["k-1", "left"].contains(&found.name.as_str());
             let dropped = existing.subscriptions.iter().filter(gone).count();

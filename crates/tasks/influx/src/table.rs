@@ -109,21 +109,25 @@ impl Tables {
             }
             return Ok(());
         }
+
         if self.headers.is_empty() {
             self.headers = self.read_headers(cells).map_err(Error::Answer)?;
             return Ok(());
         }
+
         if cells.len() != self.headers.len() {
             let cells = cells.len();
             let headers = self.headers.len();
             return Err(Error::Answer(format!("a row has {cells} cells below {headers} headers")));
         }
+
         if self.headers[1].role == Role::Error {
             return Err(Error::Query(cells[1].to_owned()));
         }
         if self.drops_rows {
             return Ok(());
         }
+
         self.read_row(cells, series).map_err(Error::Answer)
     }
 
@@ -137,6 +141,7 @@ impl Tables {
         {
             return Err(format!("there are no annotations for the header {:?}", names.join(",")));
         }
+
         let has_time = names.contains(&"_time");
         let header = |(at, &name): (usize, &&str)| {
             let role = match name {
@@ -164,6 +169,7 @@ impl Tables {
             self.complete(same, series);
             self.table = table;
         }
+
         let part = self.part.get_or_insert_with(|| empty_part(&self.headers, cells));
         let mut time = self.now;
         let mut fields = part.fields.iter_mut();
@@ -180,6 +186,7 @@ impl Tables {
                 _ => {}
             }
         }
+
         part.times.push(time);
         Ok(())
     }
@@ -192,6 +199,7 @@ fn empty_part(headers: &[Header], cells: &[&str]) -> Series {
         cells.map(|(header, cell)| (&*header.name, header.text(cell)))
     };
     let fields = headers.iter().filter(|header| matches!(header.role, Role::Field(_)));
+
     Series {
         name: with(Role::Measurement).next().map_or("", |(_, name)| name).to_owned(),
         tags: TagSet::new(with(Role::Tag)),
@@ -221,6 +229,7 @@ fn push(column: &mut Column, kind: Type, text: &str) -> Result<(), String> {
         column.push_missing();
         return Ok(());
     }
+
     match kind {
         Type::Text => column.push_str(text),
         Type::Float => column.push_float(number(text)?),

@@ -34,6 +34,7 @@ impl Cluster {
         if let Some(version) = answer.headers().get("x-influxdb-version") {
             return Ok(Version(String::from_utf8_lossy(version.as_bytes()).into_owned()));
         }
+
         // InfluxDB's cloud answers without a header.
         let answer = self.send(&Request { path: "/health", ..ping }).await?;
         let health = http_client::beginning(answer, ANSWER_BYTES_MAX).await;

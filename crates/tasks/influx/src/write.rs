@@ -47,11 +47,13 @@ impl Cluster {
         let request = Request { headers, body, ..Request::post(path, parameters) };
         let answer = self.send(&request).await?;
         let text = http_client::beginning(answer, REASON_BYTES_MAX).await;
+
         if text.trim_ascii().is_empty()
             || serde_json::from_slice::<Value>(&text).is_ok_and(|answer| answer["error"].is_null())
         {
             return Ok(());
         }
+
         // A proxy's page, for example. InfluxDB answers without a text.
         let text = shorten(&String::from_utf8_lossy(&text));
         Err(Error::Answer(format!("an unexpected response instead of a confirmation: {text}")))

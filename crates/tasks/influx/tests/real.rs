@@ -48,10 +48,12 @@ async fn refusals_are_understood() {
     let cluster = cluster(&[&influxd.url]);
     let name = "a \"b\" 'c'";
     cluster.create_database(name, "r p").await.expect("a database");
+
     let to = Write { database: name, retention_policy: "r p", ..Write::default() };
     cluster.write(to, gzip("m v=1 1")).await.expect("written");
     let conflict = cluster.write(to, gzip("m v=\"x\" 1\nn v=1 1\nm v=2 2")).await;
     assert!(matches!(conflict, Err(Error::Refused { status: 400, dropped: Some(1), .. })), "{conflict:?}");
+
     for (to, expected) in [
         (Write { database: "none", ..to }, "database not found"),
         (Write { retention_policy: "none", ..to }, "retention policy not found"),
@@ -59,6 +61,7 @@ async fn refusals_are_understood() {
         let error = cluster.write(to, gzip("m v=1 1")).await.expect_err("nowhere to write to");
         assert!(error.to_string().contains(expected) && !error.is_temporary(), "{error}");
     }
+
     for (statement, expected) in
         [("SELECT", "error parsing query"), ("SELECT v FROM none.a.m", "database not found")]
     {
@@ -82,6 +85,7 @@ async fn subscriptions_bring_points() {
     for database in ["d", "e \"1\"", "secret"] {
         cluster.create_database(database, "").await.expect("a database");
     }
+
     let excluded = BTreeMap::from([("secret".to_owned(), vec!["autogen".to_owned()])]);
     let wanted = Wanted {
         name: "kapacitor-1",
@@ -91,16 +95,19 @@ async fn subscriptions_bring_points() {
         destinations: &|_, _| vec![url.clone()],
         is_own: &|_| true,
     };
+
     // The second time nothing is left to do.
     for _ in 0..2 {
         assert_eq!(subscribe(&cluster, &wanted).await, 2);
     }
+
     until_async("a point to arrive", async || {
         // InfluxDB learns of a subscription a moment later.
         cluster.write(Write { database: "d", ..Write::default() }, gzip("cpu v=1 1")).await.expect("written");
         !log.requests().is_empty()
     })
     .await;
+
     assert!(log.requests()[0].target().contains("/write?"));
     let none = Wanted { destinations: &|_, _| Vec::new(), ..wanted };
     assert_eq!(subscribe(&cluster, &none).await, 0);
@@ -123,6 +130,7 @@ async fn influxdb_sends_to_the_destinations_of_a_replaced_subscription() {
             is_own: &|_| true,
         };
         assert_eq!(subscribe(&cluster, &wanted).await, 1);
+
         until_async("the new destination", async || {
             format!("{:?}", influxd.rows("SHOW STATS FOR 'subscriber'")).contains(&url)
         })

@@ -20,10 +20,12 @@ async fn requests_have_what_all_versions_need() {
     let cluster = cluster(&[&format!("{url}/behind/proxy/")]);
     cluster.query("SELECT v FROM \"a b\"", "").await.expect("an answer");
     cluster.create_database("a\"b", "rp").await.expect("an answer");
+
     let flux = Flux { query: "buckets()", org: "o", org_id: "", now: 1 };
     cluster.flux(flux).await.expect("an answer");
     let to = Write { database: "d", retention_policy: "rp", precision: "s", ..Write::default() };
     cluster.write(to, gzip("cpu v=1 1")).await.expect("written");
+
     let log = log.requests();
     let lines: Vec<&str> = log.iter().map(|request| request.head[0].as_str()).collect();
     assert_eq!(
@@ -35,6 +37,7 @@ async fn requests_have_what_all_versions_need() {
             "POST /behind/proxy/write?db=d&rp=rp&precision=s HTTP/1.1",
         ]
     );
+
     let json: serde_json::Value = serde_json::from_slice(&log[2].body).expect("JSON");
     assert_eq!(json["now"], "1970-01-01T00:00:00.000000001Z");
     assert_eq!(log[3].body, b"cpu v=1 1");
@@ -69,6 +72,7 @@ async fn requests_prove_who_sends_them() {
         let url = url.replace("http://", "http://a:b@");
         let cluster = Cluster::new(Settings { credentials, ..settings(&[&url]) }).expect("valid settings");
         cluster.ping().await.expect("an answer");
+
         let log = log.requests();
         let sent: Vec<&str> = log[0]
             .head
@@ -101,11 +105,13 @@ async fn versions_are_recognised() {
 async fn the_next_url_is_tried_and_a_bad_one_avoided() {
     let (good, log) = serve(&ok(EMPTY), false);
     let (broken, failures) = serve(&response("503 Service Unavailable", "", "", 0), false);
+
     // Nobody listens on port 1.
     let cluster = cluster(&["http://127.0.0.1:1", &broken, &good]);
     for _ in 0..9 {
         cluster.query("SELECT 1", "").await.expect("an answer");
     }
+
     assert_eq!(log.requests().len(), 9);
     // Six, if it was tried whenever it is its turn.
     assert!(failures.requests().len() < 6);
@@ -140,8 +146,10 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
         let Error::Refused { retry_after, .. } = error else { panic!("{error}") };
         assert_eq!(retry_after, answer.contains("429").then_some(Duration::from_secs(7)));
     }
+
     let cluster = cluster(&["http://127.0.0.1:1"]);
     assert_eq!(cluster.reachable(), None);
+
     let nobody = cluster.ping().await.expect_err("nobody listens");
     assert!(!cluster.reachable().expect("it was asked").answers);
     assert!(nobody.is_temporary());
@@ -201,6 +209,7 @@ async fn slow_answers_end_with_the_timeout() {
     let error =
         Cluster::new(with_timeout(&silent)).expect("valid settings").ping().await.expect_err("no answer");
     assert!(matches!(error, Error::TimedOut { .. }), "{error}");
+
     let (slow, _) = serve(&response("200 OK", "", "", 1 << 30), true);
     let cluster = Cluster::new(with_timeout(&slow)).expect("valid settings");
     let mut answer = cluster.query("SELECT 1", "").await.expect("it begins well");
@@ -214,6 +223,7 @@ fn settings_are_checked() {
         credentials: Credentials::Token(token.to_owned()),
         ..settings(&["http://a"])
     };
+
     for (settings, expected) in [
         (settings(&[]), "at least one URL"),
         (settings(&["localhost:8086"]), "must begin with http://"),
@@ -235,6 +245,7 @@ async fn series_take_room_until_they_are_released() {
     };
     let body: String = (0..20).map(line).chain([EMPTY.to_owned()]).collect();
     let (url, _) = serve(&ok(&body), false);
+
     for released in [true, false] {
         let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
@@ -244,12 +255,14 @@ async fn series_take_room_until_they_are_released() {
             Ok(())
         }));
         let mut count = 0;
+
         while answer.next().await.expect("valid").is_some() {
             count += 1;
             if released {
                 answer.release();
             }
         }
+
         let most = most.load(Relaxed);
         assert_eq!((count, most < 1_000_000), (20, released), "{most} bytes");
     }
@@ -264,12 +277,14 @@ async fn rows_with_much_text_come_in_small_parts() {
     let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("an answer");
     let mut times = Vec::new();
     let mut partial = Vec::new();
+
     while let Some(part) = answer.next().await.expect("valid") {
         assert!(part.bytes() < 5_000_000, "{} bytes", part.bytes());
         assert!(part.fields.iter().all(|(_, column)| column.len() == part.times.len()));
         times.extend(part.times);
         partial.push(part.partial);
     }
+
     assert_eq!(times, Vec::from_iter(0..10));
     assert_eq!(partial, [true, true, true, false]);
 }
@@ -291,6 +306,7 @@ async fn responses_of_influxdb_3_7_are_read() {
             format!(r#"{{"name":"m","tags":{{"host":"{host}"}},"columns":["time"],"values":[[1]]}}"#);
         format!(r#"{{"results":[{{"statement_id":0,"series":[{series}]}}]}}"#)
     };
+
     for hosts in [&[][..], &["a"], &["a", "b", "c"]] {
         let body: String = hosts.iter().map(|host| document(host)).collect();
         let (url, _) = serve(&ok(&body), false);

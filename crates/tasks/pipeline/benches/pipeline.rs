@@ -174,10 +174,12 @@ fn all(c: &mut Criterion) {
     bench(c, "union", one(UNION), true);
     bench(c, "flatten", one(FLATTEN), false);
     bench(c, "combine", one(COMBINE), false);
+
     for (name, node) in ROWS {
         let script = format!("stream|from().measurement('cpu').groupBy('host'){node}");
         bench(c, name, one(&script), false);
     }
+
     let hundred = (0..100).map(|i| {
         let period = format!("period({}s).every({}s)", 10 + i, 10 + i);
         WINDOW.replace("period(10s).every(10s)", &period)

@@ -159,6 +159,7 @@ impl Args<'_> {
         if T::GO == "string" && matches!(value, Value::Reference(_)) {
             return Err(wrong_quotes());
         }
+
         T::take(value).ok_or_else(|| {
             let got = value.go_type();
             let hint = unit_hint::<T>(value);
@@ -181,9 +182,11 @@ impl Args<'_> {
                 self.receiver
             )));
         };
+
         if T::GO == "string" && matches!(value, Value::Reference(_)) {
             return Err(wrong_quotes());
         }
+
         T::take(value).ok_or_else(|| {
             let got = value.go_type();
             let want = T::GO;

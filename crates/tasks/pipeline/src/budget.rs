@@ -189,15 +189,20 @@ mod tests {
         let mut other = Share::new(budget.clone());
         one.held = 80 << 20;
         assert!(one.exceeded().is_none());
+
         other.held = 22 << 20;
         assert!(other.exceeded().is_none(), "it has less than its part");
+
         one.held += 1 << 20;
         assert!(one.exceeded().is_some());
+
         drop(one);
         assert_eq!(budget.held.load(Relaxed), 22 << 20);
+
         other.held = 99 << 20;
         assert!(other.exceeded().is_none());
         assert!(other.report(0.9).is_some());
+
         let mut alone = Share::new(Arc::new(Budget::new(1 << 20, || false, || ())));
         alone.held = 9 << 20;
         assert!(alone.exceeded().is_none(), "there is memory");

@@ -35,6 +35,7 @@ pub fn column_of<'a>(fields: &'a mut Vec<(Name, Column)>, name: &Name) -> &'a mu
         0..=FEW => fields.iter().position(|(other, _)| Arc::ptr_eq(other, name) || other == name),
         _ => fields.binary_search_by(|(other, _)| other.cmp(name)).ok(),
     };
+
     let at = known.unwrap_or_else(|| {
         let at = fields.partition_point(|(other, _)| other < name);
         fields.insert(at, (name.clone(), Column::default()));
@@ -150,11 +151,13 @@ impl Buffer {
         } else {
             self.tags[from..to].to_vec()
         };
+
         let fields = self.fields.iter().filter(|(_, column)| column.len() > from).map(|(name, column)| {
             let mut column = column.slice(from, column.len());
             column.pad_sparse(to - from);
             Field { name: name.clone(), column: Arc::new(column) }
         });
+
         Rows {
             origins: OriginColumn::One(origin.clone()),
             times: Arc::new(self.times[from..to].to_vec()),

@@ -66,9 +66,11 @@ pub fn compile_with(
             Refused::Here(why) | Refused::Script(why) => whole(why),
         })?;
     }
+
     if builder.nodes.len() <= 1 {
         return Err(whole("task does nothing".into()));
     }
+
     (0..builder.nodes.len()).try_for_each(|at| builder.validate(at)).map_err(whole)?;
     let nodes = builder.nodes;
     Ok(Compiled { graph: Graph { nodes }, vars: evaluated.vars, dbrps: evaluated.dbrps })
@@ -99,6 +101,7 @@ fn followers(parent: &GraphNode) -> impl Iterator<Item = &'static Kind> {
     let is = |kind: &'static Kind| std::ptr::eq(parent.kind, kind);
     let selects = is(&nodes::stream::KIND) || is(&nodes::from::KIND);
     let asks = is(&nodes::batch::KIND);
+
     nodes::all().filter(move |kind| match kind.name {
         "stats" | "deadman" => true,
         "from" => selects,
@@ -173,6 +176,7 @@ impl<'a> Builder<'a> {
             let got = parent.provides.name();
             return Err(call.refuse(format!("cannot {method} {got} edge")));
         }
+
         let mut parents = vec![receiver.0 as usize];
         let definition = if kind.joins {
             for value in &values {
@@ -181,16 +185,19 @@ impl<'a> Builder<'a> {
                         format!("reflect: cannot use {} as type pipeline.Node in Call", value.go_type());
                     return Err(call.refuse(why));
                 };
+
                 if other.0 == 0 {
                     let method = upper_first(kind.name);
                     return Err(call.refuse(format!("cannot {method} the stream itself: give it a |from()")));
                 }
                 parents.push(other.0 as usize);
             }
+
             (kind.create)(&Args { values: &[], ..call })?
         } else {
             (kind.create)(&call)?
         };
+
         let at = {
             let any: &dyn Any = &*definition;
             match any.downcast_ref::<Deadman>() {
@@ -214,6 +221,7 @@ impl<'a> Builder<'a> {
                 call.refuse("a user-defined function takes the output of a node, such as that of |from()")
             );
         }
+
         let function = Udf::new(self.functions, &call, parent.provides)?;
         let provides = function.provides();
         let at = self.add(&nodes::udf::KIND, Box::new(function), vec![receiver.0 as usize]);
@@ -274,9 +282,11 @@ impl<'a> Builder<'a> {
         let stats = self.tap(of, create(&nodes::stats::KIND, &interval)?);
         write_call(&mut self.nodes[stats].calls, nodes::stats::KIND.name, &interval);
         self.set_all(stats, [("align", Vec::new())])?;
+
         let derivative = create(&nodes::derivative::KIND, &[Value::String("emitted".into())])?;
         let derivative = self.add(&nodes::derivative::KIND, derivative, vec![stats]);
         self.set_all(derivative, switch.derivative())?;
+
         let alert = self.add(&nodes::alert::KIND, create(&nodes::alert::KIND, &[])?, vec![derivative]);
         let name = format!("{}{}", self.nodes[of].stem(), self.nodes[of].number);
         self.set_all(alert, switch.alert(&name, self.deadman))?;
@@ -287,6 +297,7 @@ impl<'a> Builder<'a> {
         let receiver_type = self.describe(receiver);
         let values: Vec<Value> = args.iter().map(|arg| arg.value.clone()).collect();
         let call = Args { values: &values, name: &member.name, receiver: &receiver_type };
+
         let node = &mut self.nodes[receiver.0 as usize];
         if same_name(&member.name, "quiet") {
             node.quiet = call.flag()?;
@@ -295,6 +306,7 @@ impl<'a> Builder<'a> {
         } else if std::ptr::eq(node.kind, &nodes::udf::KIND) {
             write_call(&mut node.calls, call.name, call.values);
         }
+
         Ok(Value::Object(receiver))
     }
 
@@ -329,6 +341,7 @@ impl Host for Builder<'_> {
         if name != kind.name {
             return None;
         }
+
         if self.nodes.is_empty() {
             self.nodes.push(GraphNode {
                 kind,
@@ -358,19 +371,23 @@ impl Host for Builder<'_> {
             let why = format!("a task can have {NODES_MAX} nodes at most: split it into several tasks");
             return Err(Diagnostic::eval(codes::PIPELINE, call_span, why));
         }
+
         let done = match link {
             Link::Property => self.set(receiver, member, args),
             Link::Chain => self.link(receiver, member, args),
             Link::Dynamic => self.function(receiver, member, args),
         };
+
         if let (Ok(Value::Object(node)), Link::Chain | Link::Dynamic) = (&done, link) {
             self.nodes[node.0 as usize].span = call_span;
         }
+
         if let Ok(Value::Object(node)) = &done
             && args.iter().any(|arg| arg.is_placeholder)
         {
             self.with_placeholders.insert(node.0 as usize);
         }
+
         done.map_err(|refused| match refused {
             Refused::Here(why) => Diagnostic::eval(codes::ARGUMENTS, call_span, why),
             Refused::Script(why) => Diagnostic::plain(codes::ARGUMENTS, call_span, why),

@@ -19,6 +19,7 @@ fn evaluate(name: &str, args: &[Value]) -> Result<Value, String> {
     let call = Call { name: name.clone(), args, multiline: false, trailing: None };
     let call = Expr { span, comment: None, kind: ExprKind::Call(call) };
     let lambda = Lambda::compile(&call, FunctionSet::Task).map_err(|error| error.message)?;
+
     // Every member compiles the script, and does so again after a restart: all must get the same.
     if lambda.is_stateful() || name.name == "now" {
         return Err(format!(
@@ -26,6 +27,7 @@ fn evaluate(name: &str, args: &[Value]) -> Result<Value, String> {
             name.name
         ));
     }
+
     let scope = TagScope { tags: &TagSet::empty(), time: 0 };
     let value =
         lambda.eval(&scope, &mut State::default(), &Env::utc(0)).map_err(|error| error.to_string())?;

@@ -21,9 +21,11 @@ pub fn dimensions(args: &Args<'_>) -> Result<GroupBy, Refused> {
             }
         }
     }
+
     if by.all && args.len() > 1 {
         return Err(Refused::Script("cannot group by both '*' and named dimensions.".into()));
     }
+
     by.tags.sort();
     by.tags.dedup();
     Ok(by)

@@ -103,6 +103,7 @@ fn formats_are_unchanged() {
         for field in ["Buffer.tags", "Points.groups", "Plain.origin_of", "Plain.tags"] {
             samples.hint(field, Hint::Number(0));
         }
+
         // A dense column of one row. The model has samples of the other kinds of column.
         samples.hint("Plain.fields", Hint::Number(1));
         samples.hint("Plain.fields", Hint::FirstVariant);
@@ -110,6 +111,7 @@ fn formats_are_unchanged() {
         checkpoint(samples);
         responses(samples);
         shared_types(samples);
+
         // `Kept` is stored as `Plain`.
         samples.require_types("pipeline", &["pipeline::merge::kept::Kept"]);
         samples.require_types("lambda", &[]);
@@ -121,6 +123,7 @@ fn node_states(samples: &mut Samples) {
     for kind in nodes::all().filter(|kind| NODES.iter().all(|(name, _)| kind_of(name) != kind.name)) {
         samples.undeclared(&format!("|{}() is a node", kind.name));
     }
+
     let mut operators = Vec::new();
     for (name, script) in NODES {
         let task = build(script).unwrap_or_else(|error| panic!("the script of {name}: {error}"));
@@ -131,6 +134,7 @@ fn node_states(samples: &mut Samples) {
         let operator = operator.unwrap_or_else(|| panic!("the script of {name} has no such node"));
         operators.push(operator.node.declare_state(samples, &format!("state of {name}")));
     }
+
     samples.require_implementors("pipeline", "Node", &operators);
 }
 

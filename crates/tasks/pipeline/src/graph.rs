@@ -143,6 +143,7 @@ impl Graph {
             if std::mem::replace(&mut seen[source], true) {
                 continue;
             }
+
             // Each entry is a node and the number of its visited children. This is not recursive,
             // because a script may chain ten thousand nodes.
             let mut stack = vec![(source, 0)];
@@ -158,6 +159,7 @@ impl Graph {
                 }
             }
         }
+
         order.reverse();
         order
     }
@@ -184,6 +186,7 @@ impl Graph {
                 "digraph {task} {{\ngraph [label=\"Throughput: {throughput}\" forcelabels=true pad=\"0.8,0.5\"];\n"
             ),
         };
+
         for &node in &walk {
             let figures_of = figures.node(node);
             let name = self.name(node);
@@ -199,6 +202,7 @@ impl Graph {
                     format!("\n{name} [xlabel=\"{}\"];\n", all.join("\\r"))
                 }
             });
+
             for &child in walk.iter().filter(|child| self.nodes[node].children.contains(child)) {
                 let to = self.name(child);
                 let n = figures.edge(node, child);
@@ -208,6 +212,7 @@ impl Graph {
                 });
             }
         }
+
         dot.push('}');
         dot
     }

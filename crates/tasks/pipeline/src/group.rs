@@ -53,6 +53,7 @@ impl Group {
                 id.push('\n');
             }
         }
+
         for (i, (key, value)) in self.tags.iter().enumerate() {
             if i > 0 {
                 id.push(',');
@@ -201,13 +202,16 @@ impl GroupTable {
         if let Some(at) = self.find(&group) {
             return at;
         }
+
         let hash = self.hash(&group);
         let at = self.free.pop_first().unwrap_or(self.end());
         self.index.insert_unique(spread(hash), (hash, at), |&(hash, _)| spread(hash));
         self.dirty.insert(at / CHUNK as u32);
+
         if let Some(idle) = &mut self.idle {
             idle.touch(&[at], at + 1);
         }
+
         if at == self.end() {
             self.push(group);
         } else {
@@ -230,11 +234,13 @@ impl GroupTable {
                 self.set_name(group, None);
             }
         }
+
         // One pass over all series, however many groups have ended.
         let mut over = vec![false; self.tags.len() + 1];
         for &group in groups.iter() {
             over[group as usize + 1] = true;
         }
+
         let mut series = 0;
         for known in &mut self.by_series {
             if over[*known as usize] {
@@ -242,6 +248,7 @@ impl GroupTable {
                 series += 1;
             }
         }
+
         // A loaded table knows only the series that were written since.
         series.max(groups.len() as u64)
     }

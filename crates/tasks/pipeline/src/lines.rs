@@ -18,6 +18,7 @@ pub fn put<'v>(
     if name.is_empty() || name.starts_with(['#', '\u{feff}']) {
         return Err(format!("no line of line protocol can have the measurement {name:?}"));
     }
+
     word(out, name, b", ", "measurement")?;
     for (tag, value) in tags.iter().filter(|(_, value)| !value.is_empty()) {
         out.push(b',');
@@ -25,6 +26,7 @@ pub fn put<'v>(
         out.push(b'=');
         word(out, value, b",= ", "tag value")?;
     }
+
     let mut separator = b' ';
     let mut left_out = None;
     for (field, value) in fields {
@@ -36,15 +38,18 @@ pub fn put<'v>(
             }
             _ => {}
         }
+
         out.push(separator);
         separator = b',';
         word(out, field, b",= ", "field")?;
         out.push(b'=');
         put_value(out, &value);
     }
+
     if separator == b' ' {
         return Err(left_out.unwrap_or_else(|| "the point has no fields".into()));
     }
+
     writeln!(out, " {time}").map_err(|error| error.to_string())?;
     Ok(left_out)
 }
@@ -54,11 +59,13 @@ pub fn put<'v>(
 fn word(out: &mut Vec<u8>, text: &str, ends: &[u8], what: &str) -> Result<(), String> {
     let bytes = text.as_bytes();
     let refused = || format!("no line of line protocol can have the {what} {text:?}");
+
     // Parsers skip a tab before a word as white space.
     let blank = bytes.first().is_none_or(|first| *first == b'\t');
     if blank || bytes.iter().any(|byte| matches!(byte, b'\n' | b'\r' | 0)) {
         return Err(refused());
     }
+
     for (at, &byte) in bytes.iter().enumerate() {
         if byte == b'\\'
             && bytes.get(at + 1).is_none_or(|next| ends.contains(next) || b",= \\\"".contains(next))

@@ -74,6 +74,7 @@ mod tests {
             ("tag_a\n\"b\"", "1", " tag_a__b_=1"),
             ("field_größe", "1", " field_größe=1"),
         ];
+
         for (key, value, expected) in cases {
             let mut text = String::new();
             pair(&mut text, key, value);

@@ -145,19 +145,24 @@ mod tests {
         let first = account.open(limit, |_| unreachable!("nothing is held"));
         take(300);
         assert_eq!([0, 500, 501].map(|more| exceeded(first, more)), [false, false, true]);
+
         account.close(first);
         // Memory that others take in between does not count.
         take(10_000);
+
         let second = account.open(limit, |_| unreachable!("less than half is held"));
         take(200);
         assert_eq!([300, 301].map(|more| exceeded(second, more)), [false, true]);
+
         account.close(second);
         let third = account.open(limit, |_| 100);
         assert_eq!([700, 701].map(|more| exceeded(third, more)), [false, true], "the states were measured");
+
         take(400);
         account.close(third);
         let fourth = account.open(limit, |_| 700);
         assert_eq!([300, 301].map(|more| exceeded(fourth, more)), [false, true], "it took no more than 500");
+
         account.close(fourth);
         let fifth = account.unmeasured().open(limit, |_| 0);
         assert_eq!([800, 801].map(|more| exceeded(fifth, more)), [false, true], "the states were dropped");

@@ -35,10 +35,12 @@ fn in_order(parts: &[&Rows]) -> Vec<Pick> {
         let order = InOrder::new(parts.iter().map(|rows| rows.ordinals.as_slice()));
         return order.map(|(part, row)| Pick { part: part as u32, row: row as u32 }).collect();
     }
+
     let mut order: Vec<(u32, u32, u32)> = Vec::with_capacity(parts.iter().map(|rows| rows.len()).sum());
     for (part, rows) in parts.iter().enumerate() {
         order.extend((0..rows.len()).map(|row| (rows.ordinals[row], part as u32, row as u32)));
     }
+
     order.sort_unstable();
     order.into_iter().map(|(_, part, row)| Pick { part, row }).collect()
 }
@@ -71,9 +73,11 @@ fn origins(parts: &[&Rows], picks: &[Pick]) -> OriginColumn {
         OriginColumn::One(origin) => *one.get_or_insert(origin) == origin,
         OriginColumn::Many(_) => false,
     });
+
     if let Some(one) = one.filter(|_| same) {
         return OriginColumn::One(one.clone());
     }
+
     let of = |pick: &Pick| parts[pick.part as usize].origins.get(pick.row as usize).clone();
     OriginColumn::Many(Arc::new(picks.iter().map(of).collect()))
 }
@@ -87,11 +91,13 @@ fn tags(parts: &[&Rows], picks: &[Pick], series: &SeriesTable) -> TagColumn {
             TagColumn::Sets(_) => break,
         }
     }
+
     if ids.len() == parts.len() {
         return TagColumn::Series(Arc::new(
             picks.iter().map(|at| ids[at.part as usize][at.row as usize]).collect(),
         ));
     }
+
     let of = |at: &Pick| parts[at.part as usize].tags.get(at.row as usize, series).clone();
     TagColumn::Sets(Arc::new(picks.iter().map(of).collect()))
 }
@@ -104,6 +110,7 @@ fn fields(parts: &[&Rows], picks: &[Pick]) -> Vec<Field> {
             names.entry(&field.name).or_insert_with(|| vec![None; parts.len()])[part] = Some(&field.column);
         }
     }
+
     let wide = names.len() * picks.len() > CELLS_MAX;
     let field = |(name, sources): (&Name, Vec<Option<&Column>>)| {
         let column = column(&sources, picks, wide);
@@ -123,9 +130,11 @@ fn column(sources: &[Option<&Column>], picks: &[Pick], wide: bool) -> Column {
     } else {
         floats(sources, picks).or_else(|| ints(sources, picks)).or_else(|| bools(sources, picks))
     };
+
     if let Some(data) = data {
         return Column { data, mask: mask(sources, picks) };
     }
+
     let mut column = Column::default();
     for (row, pick) in picks.iter().enumerate() {
         if let Some(source) = sources[pick.part as usize].filter(|from| from.mask.get(pick.row as usize)) {
@@ -133,6 +142,7 @@ fn column(sources: &[Option<&Column>], picks: &[Pick], wide: bool) -> Column {
             column.push_from(source, pick.row as usize);
         }
     }
+
     column.pad_sparse(picks.len());
     column
 }
@@ -166,6 +176,7 @@ fn mask(sources: &[Option<&Column>], picks: &[Pick]) -> Mask {
     if !full.contains(&false) {
         return Mask::all(picks.len());
     }
+
     let has = |at: &Pick| {
         let part = at.part as usize;
         full[part] || sources[part].is_some_and(|column| column.mask.get(at.row as usize))
@@ -174,6 +185,7 @@ fn mask(sources: &[Option<&Column>], picks: &[Pick]) -> Mask {
         picks.iter().enumerate().fold(0, |word, (bit, pick)| word | u64::from(has(pick)) << bit)
     };
     let words: Vec<u64> = picks.chunks(64).map(word).collect();
+
     if words.iter().map(|word| word.count_ones() as usize).sum::<usize>() == picks.len() {
         return Mask::all(picks.len());
     }

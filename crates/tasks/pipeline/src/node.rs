@@ -458,6 +458,7 @@ impl<N: Node> AnyNode for N {
             Some(only) => only.set_due(states.due()),
             None => to.each(|target| target.wake_by(states.due())),
         }
+
         Node::reshard(self, states, &mut to);
     }
 
@@ -611,6 +612,7 @@ impl Cx<'_> {
         if self.quiet {
             return;
         }
+
         self.effects.logs.push(Log {
             level: LogLevel::Error,
             task: self.task.clone(),

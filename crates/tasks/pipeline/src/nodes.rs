@@ -92,5 +92,6 @@ pub fn all() -> impl Iterator<Item = &'static Kind> {
         &r#where::KIND,
         &window::KIND,
     ];
+
     NODES.iter().copied().chain(influxql::all())
 }

@@ -27,6 +27,7 @@ impl Placement {
         if shards == 1 {
             return 0;
         }
+
         let hash = match self {
             Placement::Whole(task) => xxh3_64(task.as_bytes()),
             Placement::Tags(keys) => tags.with_projection(keys, xxh3_64),
@@ -109,10 +110,12 @@ mod tests {
                 .collect()
         };
         let of_host = shards(Placement::Tags(names(&["host"])), "a");
+
         for placement in [Placement::Tags(names(&["cpu", "host"])), Placement::AllBut(Vec::new())] {
             assert_eq!(shards(placement.clone(), "a"), of_host);
             assert!(shards(placement, "").len() > 8);
         }
+
         for placement in [Placement::Tags(names(&["cpu", "dc"])), Placement::AllBut(names(&["host"]))] {
             assert_eq!(placement.clone().preferring(&"host".into()), placement);
         }

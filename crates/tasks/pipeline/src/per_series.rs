@@ -28,6 +28,7 @@ impl<T: Default> PerSeries<T> {
         if self.0.len().is_power_of_two() && !self.0.contains_key(&key) {
             self.0.retain(|_, (seen, _)| now.saturating_sub(*seen) <= IDLE_MAX);
         }
+
         let (seen, value) = self.0.entry(key).or_default();
         // Whether it was dropped meanwhile depends on the other series.
         if now.saturating_sub(std::mem::replace(seen, now)) > IDLE_MAX {

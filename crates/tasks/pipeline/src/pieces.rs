@@ -93,10 +93,12 @@ impl Pieces {
         if parts == 0 {
             return None;
         }
+
         let rows = self.pace.next().div_ceil(parts);
         let paced = self.sources.iter().flatten().filter_map(|part| part.ordinals().get(rows)).min();
         let narrow = self.sources.iter().filter_map(|parts| widened_at(parts)).min();
         let goes = |upto: &u32| self.sources.iter().flatten().any(|part| part.ordinals()[0] < *upto);
+
         let Some(upto) = paced.copied().into_iter().chain(narrow).min().filter(goes) else {
             let whole = |part: Part| match part.gone {
                 0 => part.run,
@@ -105,6 +107,7 @@ impl Pieces {
             let sources = self.sources.iter_mut();
             return Some(sources.map(|parts| parts.drain(..).map(whole).collect()).collect());
         };
+
         let mut piece = Vec::with_capacity(self.sources.len());
         for parts in &mut self.sources {
             piece.push(parts.iter_mut().filter_map(|part| part.take(upto)).collect());
@@ -126,6 +129,7 @@ fn widened_at(parts: &[Part]) -> Option<u32> {
     if parts.len() < 2 || rows * columns <= CELLS_MAX {
         return None;
     }
+
     let mut in_order: Vec<&Part> = parts.iter().collect();
     in_order.sort_by_key(|part| part.ordinals().first());
     let mut names = BTreeSet::new();

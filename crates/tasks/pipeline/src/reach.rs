@@ -91,6 +91,7 @@ impl<'a> Reach<'a> {
         let above = task.graph.above(node);
         let rewritten: Vec<String> =
             above.iter().flat_map(|at| nodes[*at].definition.changes_tags()).collect();
+
         Some(Reach {
             template: &alert.id,
             templates: Templates::parse(&alert.id, "", "", &Server::default()).ok()?,
@@ -159,6 +160,7 @@ impl<'a> Reach<'a> {
                 || filter.eval_bool(&TagScope { tags, time: 0 }, &mut Default::default(), &Env::utc(0));
             filter.references().iter().all(|tag| self.is_known(tags, tag)) && matches!(result(), Ok(false))
         };
+
         let nodes = &self.task.graph.nodes;
         let mut is_dropped = vec![false; self.node];
         for (at, filter) in &self.above {
@@ -169,6 +171,7 @@ impl<'a> Reach<'a> {
             is_dropped[*at] = keeps_tags && node.parents.iter().all(|parent| is_dropped[*parent])
                 || filter.as_deref().is_some_and(rejects);
         }
+
         nodes[self.node].parents.iter().all(|parent| is_dropped[*parent])
     }
 }

@@ -56,6 +56,7 @@ impl Reasons {
         });
         let known = &mut self.0[at];
         known.points += reason.points;
+
         if reason.at >= known.at {
             (known.last, known.at) = (reason.last, reason.at);
         }

@@ -64,15 +64,18 @@ impl Recent {
         if !is_watched {
             self.due.store(now.saturating_add(INTERVAL), Relaxed);
         }
+
         let rows = latest(message, series, max);
         let new = rows.into_iter().map(|row| Shown { since: (now, 0), row: Some(Arc::new(row)) });
         let mut results = self.lock();
         results.extend(new.filter(|result| result.bytes() <= BYTES_MAX / 4));
+
         let mut bytes: usize = results.iter().map(Shown::bytes).sum();
         while results.len() > max || bytes > BYTES_MAX {
             let Some(oldest) = results.pop_front() else { break };
             bytes -= oldest.bytes();
         }
+
         if !is_watched {
             results.shrink_to_fit();
         }
@@ -115,6 +118,7 @@ mod tests {
         for value in values.iter() {
             column.push_str(value);
         }
+
         let origin = model::Origin { db: "d".into(), rp: "r".into(), name: "m".into() };
         let rows = Rows {
             origins: OriginColumn::One(Arc::new(origin)),
@@ -142,17 +146,21 @@ mod tests {
         note(&["a", "b"], 1);
         note(&["c"], 2);
         assert_eq!(values(&recent), ["b"], "one result an interval");
+
         recent.watch(100);
         note(&["d", "e"], 3);
         note(&["f"], 4);
         note(&[], 5);
         assert_eq!(values(&recent), ["b", "d", "e", "f"]);
+
         note(&["g"], 100);
         assert_eq!(values(&recent), ["g"], "nobody looks any more");
+
         recent.watch(200);
         for value in ["h", "i"] {
             note(&[value], 101);
         }
+
         recent.unwatch();
         assert_eq!(values(&recent), ["i"]);
     }
@@ -165,13 +173,16 @@ mod tests {
         for _ in 0..RESULTS_MAX * 2 {
             recent.note(&message(&["x"]), &series, 1);
         }
+
         assert_eq!(recent.results().len(), RESULTS_MAX);
         let long = "x".repeat(BYTES_MAX / 5);
         for _ in 0..10 {
             recent.note(&message(&[&long]), &series, 1);
         }
+
         let bytes: usize = recent.results().iter().map(Shown::bytes).sum();
         assert!(bytes <= BYTES_MAX && recent.results().len() < 10);
+
         recent.note(&message(&[&"x".repeat(BYTES_MAX)]), &series, 1);
         assert!(!values(&recent).iter().any(|value| value.len() == BYTES_MAX), "too long for a page");
     }

@@ -34,11 +34,13 @@ fn unchanged_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
     if !is_fed_alike(old, new) {
         return vec![None; new.names.len()];
     }
+
     let mut classes = Classes::default();
     let mut waiting: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
     for (node, class) in classes.of(&old.graph).into_iter().enumerate() {
         waiting.entry((class, public_name(old, node))).or_default().push_back(node);
     }
+
     let kept = |(node, class)| {
         let from = waiting.get_mut(&(class, public_name(new, node)))?.pop_front()?;
         // With its first handler an alert gets a topic, which may remember alerts that have ended since.
@@ -57,6 +59,7 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
     if old.placement != new.placement || !is_fed_alike(old, new) || shape(old) != shape(new) {
         return Vec::new();
     }
+
     let grouping = |task: &Task, node: usize| task.operators[node].as_ref().map(|one| one.by_in.clone());
     let is_continued = |&node: &usize| {
         let before = &old.graph.nodes[node];
@@ -66,6 +69,7 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
             .is_some_and(|alert| alert.pending_period() > 0 || alert.resolve_on_expiry);
         has_clocks && before.calls == now.calls && grouping(old, node) == grouping(new, node)
     };
+
     let is_reset = |node: &usize| kept[*node].is_none() && !kept.contains(&Some(*node));
     (0..kept.len()).filter(is_continued).filter(is_reset).collect()
 }
@@ -75,6 +79,7 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
 fn keep_step(graph: &Graph, kept: &mut [Option<usize>]) {
     let joins = graph.nodes.iter().filter(|node| std::ptr::eq(node.kind, &join::KIND));
     let joined: Vec<Vec<usize>> = joins.map(|join| rhythms_above(graph, &join.parents)).collect();
+
     // A window may be above several joins.
     while let Some(out_of_step) = joined.iter().find(|above| {
         let kept = above.iter().filter(|at| kept[**at].is_some()).count();
@@ -101,6 +106,7 @@ fn rhythms_above(graph: &Graph, nodes: &[usize]) -> Vec<usize> {
             waiting.extend(&node.parents);
         }
     }
+
     found.into_iter().collect()
 }
 
@@ -150,6 +156,7 @@ impl<'g> Classes<'g> {
             let provides = node.provides.name();
             let below = wanted_below(graph, at);
             let traits = Traits { kind, calls: &node.calls, provides, below, parents };
+
             let next = self.0.len();
             let class = *self.0.entry(traits).or_insert(next);
             classes.push(class);
@@ -183,19 +190,23 @@ impl Shard {
     ) {
         let Some(at) = self.position(&task.id) else { return self.start(task, definition, restored) };
         let kept = kept_nodes(&self.tasks[at].task, &task);
+
         // Finishing the nodes allocates their states.
         let has_state = self.tasks[at].is_allocated();
         let mut ends = vec![true; self.tasks[at].task.operators.len()];
         for &from in kept.iter().flatten() {
             ends[from] = false;
         }
+
         self.finish_nodes(at, &ends, (index, clock), effects);
         if self.tasks[at].failed.is_some() {
             return self.start(task, definition, restored);
         }
+
         // It is released only after the new one has started, so that the groups keep their numbers.
         let mut old = self.tasks.remove(at);
         self.start(task, definition, restored);
+
         let at = self.position(&old.task.id).expect("the task was just started");
         let new = &mut self.tasks[at];
         let continued = continued_alerts(&old.task, &new.task, &kept);
@@ -204,9 +215,11 @@ impl Shard {
                 continue_clocks(&**old, &mut **new);
             }
         }
+
         if has_state {
             new.take_summaries(&mut old, |node| kept[node].is_some() || continued.contains(&node));
         }
+
         for (node, from) in kept.into_iter().enumerate() {
             let Some(from) = from else { continue };
             if has_state {
@@ -216,6 +229,7 @@ impl Shard {
             // An alert knows its groups better than its topics do.
             new.restored.take_over(&new.task.names[node], &mut old.restored, &old.task.names[from]);
         }
+
         new.account = take(&mut old.account).unmeasured();
         self.saved.task_changed(&new.task.id);
         self.release(old);
@@ -230,6 +244,7 @@ impl Running {
         if let Some(states) = &mut self.states[node] {
             states.transfer();
         }
+
         self.seen[node] = take(&mut old.seen[from]);
         if let (Some(new), Some(old)) = (&mut self.traces[node], &mut old.traces[from])
             && new.title == old.title
@@ -296,10 +311,12 @@ mod tests {
             let kept = kept_nodes(&script("x"), &script(changed));
             kept.iter().map(Option::is_some).collect::<Vec<_>>()
         };
+
         // stream0, from1, window2, mean3, window4, mean5, join7, http_out8
         let free = ".period(10s).every(10s)";
         assert_eq!(kept(free, "x"), [true; 8]);
         assert_eq!(kept(free, "z"), [true, true, false, false, false, false, false, false]);
+
         let aligned = ".period(10s).every(10s).align()";
         assert_eq!(kept(aligned, "z"), [true, true, false, false, true, true, false, false]);
     }

@@ -36,10 +36,12 @@ fn shaped(
     let mut values = Vec::with_capacity(likely);
     columns.push(time_column());
     values.push(Some(Value::Time(rows.times[row])));
+
     for (name, value) in fields {
         columns.push(name);
         values.push(Some(value));
     }
+
     let name = rows.name(row).clone();
     let tags = rows.tags.get(row, series).clone();
     Row { name, tags, columns, values: vec![values] }
@@ -54,15 +56,18 @@ pub fn batch_row(batch: &Batch, series: &SeriesTable) -> Row {
         columns: Vec::new(),
         values: Vec::new(),
     };
+
     let rows = &batch.rows;
     if rows.is_empty() {
         return row;
     }
+
     let mut names: Vec<Name> = rows.values(0).map(|(name, _)| name.clone()).collect();
     let own = rows.tags.get(0, series);
     names.extend(own.iter().filter(|(key, _)| batch.tags.get(key).is_none()).map(|(key, _)| Name::from(key)));
     names.sort();
     row.columns = std::iter::once(time_column()).chain(names).collect();
+
     row.values = (0..rows.len())
         .map(|at| {
             let tags = rows.tags.get(at, series);

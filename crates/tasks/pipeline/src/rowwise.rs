@@ -96,6 +96,7 @@ impl Predicate {
         let mut binding = states.take_binding(slot);
         let mut grouped = Grouped { states, group, part, allowance: cx.allowance, node: cx.name };
         let input = Input::new(rows, cx.series, cx.env);
+
         self.lambda.predicate_rows(
             &input,
             &mut binding,
@@ -103,6 +104,7 @@ impl Predicate {
             &mut verdicts.truth,
             &mut verdicts.errors,
         );
+
         states.put_binding(slot, binding);
         verdicts
     }
@@ -183,11 +185,13 @@ impl Expression {
         let input = Input { rows, table: cx.series, results, active: some, env: cx.env };
         self.0.eval_rows(&input, &mut binding, &mut grouped, &mut column, &mut errors);
         states.put_binding(slot, binding);
+
         if !errors.is_empty() {
             for row in (0..rows.len()).filter(|&row| errors.failed(row)) {
                 active.set(row, false);
             }
         }
+
         let first = errors.kept().first();
         (column, first.map(|(_, first)| (errors.count() as u64, first.to_string())))
     }

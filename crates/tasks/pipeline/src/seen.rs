@@ -63,11 +63,13 @@ impl Seen {
         if self.has(group) {
             return;
         }
+
         self.count += 1;
         match self.bits.get_mut(group as usize / 64) {
             Some(word) => *word |= 1 << (group % 64),
             None => drop(self.sparse.insert(group)),
         }
+
         // A bit is far smaller than a state.
         if let Some(&last) = self.sparse.last().filter(|last| is_dense(self.count as usize, **last / 8)) {
             self.bits.resize(last as usize / 64 + 1, 0);
@@ -95,6 +97,7 @@ mod tests {
         let task = task("stream|from().groupBy('h')|where(lambda: \"v\" > 5.0)|httpOut('o')");
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None);
         shard.start(task.clone(), Arc::from(&b""[..]), Restored::default());
+
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         let series = |host: &str| Series { origin: origin.clone(), tags: TagSet::new([("h", host)]) };
         let run = SourceRun {
@@ -104,6 +107,7 @@ mod tests {
             ordinals: vec![0, 1, 2, 3],
             fields: vec![("v".into(), Column::from(vec![1.0, 2.0, 9.0, 8.0]))],
         };
+
         let new_series = ["a", "b", "c"].map(series).into();
         let entry = Entry { clock: 0, first_series: 0, new_series, runs: vec![run], named: Vec::new() };
         shard.apply(0, entry, &mut Effects::default());

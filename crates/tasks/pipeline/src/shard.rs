@@ -134,11 +134,13 @@ impl Shard {
             Some(operator) => (self.use_space(&operator.by_in, ttl), self.use_space(&operator.by_out, ttl)),
         });
         let spaces: Vec<(usize, usize)> = spaces.collect();
+
         let views = task.sources.iter().enumerate().map(|(at, source)| {
             let required = task.required_tags.as_ref().map(|required| &required[at]);
             self.views.add(&task.placement, source, &task.zone, required)
         });
         let views = views.collect();
+
         let due = |node: &usize| {
             task.operators[*node]
                 .as_ref()
@@ -146,10 +148,12 @@ impl Shard {
         };
         let timed: Vec<usize> = (0..task.operators.len()).filter(|node| due(node) < Time::MAX).collect();
         self.due = timed.iter().map(due).fold(self.due, Time::min);
+
         let (states, seen, traces, summaries) = Default::default();
         let account = Account::default();
         let arrivals = Vec::new();
         self.saved.task_started(&task.id);
+
         self.tasks.insert(Running {
             definition,
             restored,
@@ -186,6 +190,7 @@ impl Shard {
                 self.release_space(output);
             }
         }
+
         for view in running.views {
             self.views.release(view);
         }
@@ -266,10 +271,12 @@ impl Shard {
         if let Some(run_hook) = &self.run_hook {
             run_hook(&self.tasks[at].task.id);
         }
+
         let Running { task, account, states, .. } = self.tasks[at].allocate();
         let limit = task.memory(self.memory);
         let measure = |meter| states.iter().flatten().map(|states| states.bytes(meter)).sum();
         self.share.held -= account.held();
+
         let allowance = account.open(limit, measure);
         let opened = account.held();
         self.share.held += opened;
@@ -285,6 +292,7 @@ impl Shard {
                 self.end_failed(at, Failure { why: why(&*panic), since: now });
             }
         }
+
         let due = self.tasks[at].due();
         self.due = self.due.min(due);
     }
@@ -296,6 +304,7 @@ impl Shard {
         for (operator, states) in running.task.operators.iter().zip(&mut running.states) {
             *states = operator.as_ref().map(|operator| AnyNode::states(&*operator.node));
         }
+
         running.traces.fill_with(|| None);
         running.summaries.clear();
         self.share.held -= std::mem::take(&mut running.account).held();
@@ -311,6 +320,7 @@ impl Shard {
         for Running { account, states, .. } in self.tasks.iter_mut() {
             account.measure(states.iter().flatten().map(|states| states.bytes(meter)).sum());
         }
+
         self.share.held = self.tasks.iter().map(|running| running.account.held()).sum();
         // Ends tasks until a little room is left. Otherwise everything would be measured again and again.
         while self.share.report(7.0 / 8.0).is_some() {
@@ -396,6 +406,7 @@ pub(crate) fn tell_once(logs: &mut Vec<Log>, first: usize) {
     if logs.len() - first < 2 {
         return;
     }
+
     let mut told: HashMap<(Name, String), usize> = HashMap::new();
     for log in logs.split_off(first) {
         // Lines of `log` nodes are all kept. There can be tens of thousands.
@@ -403,6 +414,7 @@ pub(crate) fn tell_once(logs: &mut Vec<Log>, first: usize) {
             logs.push(log);
             continue;
         }
+
         let what = log.message.split_once(": ").map_or(&*log.message, |(what, _)| what);
         let at = *told.entry((log.node.clone(), what.to_owned())).or_insert(logs.len());
         match logs.get_mut(at) {

@@ -145,6 +145,7 @@ impl<S: GroupState> States<S> {
         if !self.is_used(group) {
             return;
         }
+
         self.count -= 1;
         if self.sparse.remove(&group).is_some() {
             self.sparse_dirty.insert(group / CHUNK as u32);
@@ -179,10 +180,12 @@ impl<S: GroupState> States<S> {
             self.count += 1;
             self.make_room(group);
         }
+
         if at >= self.values.len() {
             self.sparse_dirty.insert(chunk as u32);
             return self.sparse.entry(group).or_default();
         }
+
         self.touched[chunk] |= 1 << (at % CHUNK);
         self.used[chunk] |= 1 << (at % CHUNK);
         self.dirty[chunk / 64] |= 1 << (chunk % 64);
@@ -197,12 +200,14 @@ impl<S: GroupState> States<S> {
         if !is_wanted || (end as usize) < self.values.len() {
             return;
         }
+
         self.grow(end as usize);
         let beyond = self.sparse.split_off(&((self.used.len() * CHUNK) as u32));
         for (group, state) in std::mem::replace(&mut self.sparse, beyond) {
             self.values[group as usize] = state;
             self.used[group as usize / CHUNK] |= 1 << (group as usize % CHUNK);
         }
+
         let beyond = self.sparse_dirty.split_off(&(self.used.len() as u32));
         for chunk in std::mem::replace(&mut self.sparse_dirty, beyond) {
             self.dirty[chunk as usize / 64] |= 1 << (chunk % 64);
@@ -220,6 +225,7 @@ impl<S: GroupState> States<S> {
             values.resize((group - first) as usize, &unused);
             values.push(state);
         }
+
         self.encode(used, &values)
     }
 
@@ -272,6 +278,7 @@ impl<S: GroupState> AnyStates for States<S> {
             self.due_saved = Some(self.due);
             put(DUE, postcard::to_allocvec(&self.due).expect("plain values always encode"));
         }
+
         for word in 0..self.dirty.len() {
             let mut bits = std::mem::take(&mut self.dirty[word]);
             while bits != 0 {
@@ -284,6 +291,7 @@ impl<S: GroupState> AnyStates for States<S> {
                 put(chunk as u32, self.encode(self.used[chunk], &values));
             }
         }
+
         for chunk in std::mem::take(&mut self.sparse_dirty) {
             put(chunk, self.encode_sparse(chunk));
         }
@@ -304,6 +312,7 @@ impl<S: GroupState> AnyStates for States<S> {
             self.due_saved = Some(self.due);
             return Ok(());
         }
+
         let ((used, mut values), rest): ((u64, Vec<S>), _) = postcard::take_from_bytes(bytes)?;
         if let Some(trailer) = self.trailer.as_ref().filter(|_| !rest.is_empty()) {
             (trailer.read)(&mut values, rest)?;
@@ -311,9 +320,11 @@ impl<S: GroupState> AnyStates for States<S> {
         if values.len() > CHUNK {
             return Err(postcard::Error::DeserializeBadEncoding);
         }
+
         for (offset, value) in (0..).zip(values).filter(|(offset, _)| used >> offset & 1 == 1) {
             *self.get(chunk * CHUNK as u32 + offset) = value;
         }
+
         // The chunk is saved as it is.
         self.sparse_dirty.remove(&chunk);
         if let Some(touched) = self.touched.get_mut(chunk as usize) {
@@ -332,6 +343,7 @@ impl<S: GroupState> AnyStates for States<S> {
                 // Almost all of it is values, in buffers with room for up to twice as many.
                 return 2 * bytes;
             }
+
             let saved = postcard::to_allocvec(state).expect("plain values always encode");
             let before = meter();
             let copy: Result<S, _> = postcard::from_bytes(&saved);
@@ -339,6 +351,7 @@ impl<S: GroupState> AnyStates for States<S> {
             drop(copy);
             taken.max(0) as usize
         };
+
         (self.values.capacity() + self.sparse.len()) * size_of::<S>()
             + self.iter().map(buffers).sum::<usize>()
     }
@@ -396,18 +409,22 @@ mod tests {
                     *states.get(group) += 1;
                     *expected.entry(group).or_default() += 1;
                 }
+
                 assert_eq!(states.is_used(group), expected.contains_key(&group));
                 assert_eq!(states.peek(group).unwrap_or(&0), expected.get(&group).unwrap_or(&0));
+
                 if chance.one_in(30) {
                     if chance.one_in(5) {
                         disk.clear();
                         states.transfer();
                     }
+
                     states.save(&mut |chunk, bytes| drop(disk.insert(chunk, bytes)));
                     let mut loaded = States::default();
                     for (chunk, bytes) in disk.iter() {
                         loaded.load(*chunk, bytes).expect("it loads");
                     }
+
                     loaded.save(&mut |chunk, _| panic!("chunk {chunk} has not changed"));
                     assert_eq!((contents(&states), contents(&loaded)), (expected.clone(), expected.clone()));
                     states = if chance.one_in(2) { loaded } else { states };

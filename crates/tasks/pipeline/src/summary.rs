@@ -79,6 +79,7 @@ impl<T: Record> Records<T> {
             self.states.wake_by(Time::from(minute) * MINUTE);
             self.states.get(key);
         }
+
         let Some(record) = self.states.peek_mut(key) else { return false };
         let is_new_cell = record.activity().minute() / CELL_MINUTES != minute / CELL_MINUTES;
         record.advance(minute);

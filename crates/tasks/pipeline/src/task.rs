@@ -115,17 +115,20 @@ impl Task {
         let names: Vec<Name> = graph.names().into_iter().map(Name::from).collect();
         check_edges(&graph, &names)?;
         graph.nodes.shrink_to_fit();
+
         let inputs = groupings(&graph);
         let placement = placement(&id, &graph, &inputs.of_parents);
         let cadences = cadences(&graph);
         let lookbacks = lookbacks(&graph);
         let mut operators = Vec::with_capacity(graph.nodes.len());
         let mut needs = Vec::new();
+
         for (at, node) in graph.nodes.iter().enumerate() {
             let Some(&first) = node.parents.first() else {
                 operators.push(None);
                 continue;
             };
+
             let cx = Build {
                 task: &id,
                 name: &names[at],
@@ -138,6 +141,7 @@ impl Task {
                 server,
                 dbrps: &dbrps,
             };
+
             let of_parent = operators[first].as_ref().map(|operator: &Operator| &operator.stats);
             let fused = of_parent.and_then(|stats| fusion::build(&graph, at, &cx, stats));
             operators.push(Some(Operator {
@@ -156,6 +160,7 @@ impl Task {
             }));
             needs.extend(node.definition.need(&cx, at)?.map(|need| (at, need)));
         }
+
         let mut task = Task {
             source_stats: Arc::new(NodeStats::new(0, shards)),
             sources: Vec::new(),
@@ -179,9 +184,11 @@ impl Task {
             operators,
             placement,
         };
+
         for (at, need) in needs {
             task.add_need(at, need)?;
         }
+
         task.required_tags = required_tags(&task);
         Ok(task)
     }
@@ -216,6 +223,7 @@ impl Task {
                     placement.narrow(&alert.id_tags(&self.id, &operator.by_in), &[]).or_whole(&self.id);
             }
         }
+
         match &self.locality {
             Some(tag) => placement.preferring(tag),
             None => placement,
@@ -244,6 +252,7 @@ impl Task {
                 pending = pending.max(alert.pending_period());
             }
         }
+
         std::time::Duration::from_nanos(window as u64 + pending as u64)
     }
 
@@ -433,13 +442,16 @@ fn placement(task: &Name, graph: &Graph, inputs: &[Vec<GroupBy>]) -> Placement {
                 placement = placement.narrow(by, &above);
             }
         }
+
         if let Some(by) = node.definition.meets_by() {
             placement = placement.narrow(&by, &above);
         }
+
         let edge = node.parents.first().map(|&parent| graph.nodes[parent].provides);
         if edge.is_some_and(|edge| node.definition.spans_groups(edge)) {
             placement = placement.narrow(&GroupBy::default(), &above);
         }
+
         above.extend(node.definition.changes_tags());
         changed.push(above);
     }

@@ -124,6 +124,7 @@ impl TaskIndex {
                 let partition = &mut readers.partitions[at];
                 partition.add(tags, reader, slot);
                 arrivals.push(Arrivals::new(task, task.sources[source].node, &partition.arrived));
+
                 if source == sources[0] {
                     arrivals.push(Arrivals::new(task, 0, &partition.arrived));
                 }
@@ -145,6 +146,7 @@ impl TaskIndex {
                     readers.partitions[at].remove(tags, &reader);
                 }
             }
+
             readers.partitions.retain(|partition| !partition.lists.is_empty());
             if readers.unfiltered.is_empty() && readers.partitions.is_empty() {
                 self.wildcards -= usize::from(origin.name.is_empty());
@@ -166,6 +168,7 @@ impl TaskIndex {
         if task.placement.fixed_shard(self.shards).is_some_and(|shard| shard != self.shard) {
             return Vec::new();
         }
+
         let mut found: BTreeMap<(&Name, &Name, Option<&Name>), Vec<usize>> = BTreeMap::new();
         for (number, source) in task.sources.iter().enumerate() {
             for (db, rp) in task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)) {
@@ -174,6 +177,7 @@ impl TaskIndex {
                 sources.dedup();
             }
         }
+
         let origin = |(db, rp, name): (&Name, &Name, Option<&Name>)| Origin {
             db: db.clone(),
             rp: rp.clone(),
@@ -200,6 +204,7 @@ impl TaskIndex {
                     }));
                 };
                 add(&readers.unfiltered, None);
+
                 for partition in &mut readers.partitions {
                     for (list, rows) in partition.split(arrived, series, (self.shard, self.shards), now) {
                         add(&partition.lists[list], Some(Arc::new(rows)));
@@ -274,9 +279,11 @@ impl Partition {
         } else {
             self.by_values.get(&tags.project(&self.keys)).map_or(NO_READER, |list| *list as u32 + FIRST_LIST)
         };
+
         if self.routes.len() <= series as usize {
             self.routes.resize(series as usize + 1, 0);
         }
+
         self.routes[series as usize] = route;
         route
     }
@@ -303,11 +310,13 @@ impl Partition {
             }
             arrived += 1;
         }
+
         self.arrived.points.fetch_add(arrived, Relaxed);
         let own = if self.lists.len() == 1 { matched.len() } else { 0 };
         if arrived > (undecided.len() + own) as u64 {
             self.arrived.skipped_at.store(now, Relaxed);
         }
+
         let candidates = |rows| Candidates { rows, arrived, has_tags: undecided.is_empty() };
         matched.sort_unstable();
         let rows_of = |matches: &[(usize, u32)]| matches.iter().map(|&(_, row)| row).collect::<Vec<u32>>();
@@ -315,6 +324,7 @@ impl Partition {
             let by_list = matched.chunk_by(|one, other| one.0 == other.0);
             return by_list.map(|matches| (matches[0].0, candidates(rows_of(matches)))).collect();
         }
+
         let with_undecided = |(list, _)| {
             let from = matched.partition_point(|&(of, _)| of < list);
             let to = matched.partition_point(|&(of, _)| of <= list);

@@ -83,6 +83,7 @@ impl Trace {
         if !is_late {
             (self.latest, self.limits) = (Some((time, value)), limits);
         }
+
         let was_firing = self.is_firing();
         let is_change = self.level != level;
         self.level = level;
@@ -90,12 +91,14 @@ impl Trace {
             self.changed = seconds(time);
             self.alert = if was_firing { self.alert.take() } else { id() };
         }
+
         if is_late || !is_change && time < self.next_sample() {
             return is_change;
         }
         if self.samples.len() >= SAMPLES_MAX {
             self.thin(seconds(time));
         }
+
         self.samples.push((seconds(time), value as f32));
         true
     }
@@ -111,6 +114,7 @@ impl Trace {
             }
             return;
         }
+
         // Of each pair, the one further from the mean stays, so that peaks do. So does the first, which precedes the alert.
         let mean = self.samples.iter().map(|(_, value)| value / SAMPLES_MAX as f32).sum::<f32>();
         for at in 1..SAMPLES_MAX / 2 {
@@ -118,6 +122,7 @@ impl Trace {
             let b = self.samples[2 * at + 1];
             self.samples[at] = if (a.1 - mean).abs() > (b.1 - mean).abs() { a } else { b };
         }
+
         self.samples.truncate(SAMPLES_MAX / 2);
         self.gap = now.saturating_sub(self.samples[0].0) / (SAMPLES_MAX / 2) as u32;
     }
@@ -147,11 +152,13 @@ mod tests {
             let mut trace = Trace::default();
             feed(&mut trace, 0..600, 50.0);
             assert!((530..=571).contains(&minutes(&trace)[0]), "{:?}", minutes(&trace));
+
             feed(&mut trace, 600..end, 95.0);
             let points = trace.points();
             let minutes = minutes(&trace);
             assert!(minutes[0] < 600 && points[0].1 == 50.0 && minutes.is_sorted(), "{points:?}");
             assert_eq!(points.last(), Some(&((end * 60 - 10) * SECOND, 95.0)));
+
             let longest = minutes.windows(2).map(|pair| pair[1] - pair[0]).max().expect("samples");
             assert!(longest <= (end - minutes[0]) / 8, "the samples are spread evenly: {minutes:?}");
             assert_eq!(trace.thresholds().collect::<Vec<_>>(), [(Level::Critical, 90.0)]);

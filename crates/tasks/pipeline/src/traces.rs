@@ -72,11 +72,13 @@ impl Traces {
         let before = trace.alert().cloned();
         let was_firing = trace.is_firing();
         let is_sample = trace.add(reading, id);
+
         slot.due = due(trace);
         let after = trace.alert().cloned();
         if is_sample && (was_firing || trace.is_firing()) || before != after {
             self.changed.insert(group);
         }
+
         if before != after {
             self.unlist(before.as_ref(), group);
             self.alerts.extend(after.map(|id| (id, group)));
@@ -150,15 +152,18 @@ mod tests {
         for group in 20..40 {
             offer(&mut traces, group, Level::Critical);
         }
+
         assert_eq!(traces.by_group.len(), 8);
         let saved = |traces: &mut Traces| -> Vec<(u32, bool)> {
             traces.take_changed().map(|(group, trace)| (group, trace.is_some())).collect()
         };
         assert_eq!(saved(&mut traces), [(20, true), (21, true)]);
+
         traces.remove(20);
         traces.remove(0);
         assert_eq!(saved(&mut traces), [(20, false)]);
         assert!(traces.of_alert("20").is_none() && traces.of_alert("21").is_some());
+
         drop(traces);
         assert!(budget.has_trace_capacity(false));
     }

@@ -62,6 +62,7 @@ impl<T: Track> Node for Tracking<T> {
                     let verdicts =
                         self.state.verdicts(cx, &batch.rows, |_| batch.group, states, 0, |s| &mut s.lambda);
                     let kept = verdicts.decided();
+
                     // Each batch starts afresh.
                     let mut memory = T::Memory::default();
                     let times = &batch.rows.times;
@@ -71,6 +72,7 @@ impl<T: Track> Node for Tracking<T> {
                     batch.rows = batch.rows.gather(&kept);
                     batch.rows.set_field(self.field.clone(), Arc::new(column));
                 }
+
                 Message::Batches(batches)
             }
         }

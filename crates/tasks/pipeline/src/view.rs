@@ -132,6 +132,7 @@ impl Views {
             filter: source.filter_key.as_ref().map(|key| format!("{key} in {zone:?}")),
             is_indexed: required.is_some(),
         });
+
         let number = *self.numbers.entry(conditions.clone()).or_insert_with(|| {
             self.views.insert(View {
                 conditions,
@@ -186,6 +187,7 @@ impl View {
         } else {
             slot(&mut self.passes, series)
         };
+
         if *answer == Answer::Unknown {
             *answer = match filter.fold_tags(&|_| false, &at.series.get(series).tags) {
                 Some(true) => Answer::Yes,
@@ -219,6 +221,7 @@ impl View {
     fn filter_rows(&mut self, rows: &Rows, at: &Surroundings<'_>) -> (Rows, (u64, Option<String>)) {
         let Some(filter) = self.filter.clone() else { return (rows.clone(), (0, None)) };
         let TagColumn::Series(series) = &rows.tags else { unreachable!("a source run has series") };
+
         // A field with the name of a tag makes the reference ambiguous. Then the filter runs on each row.
         let shadowed = filter.references().iter().any(|name| rows.column(name).is_some());
         let mut keep = Vec::new();
@@ -235,10 +238,12 @@ impl View {
                 }
             }
         }
+
         let mut failed = (0, None);
         if depends {
             (keep, failed) = filter_by_row(&filter, rows, at, &mut self.binding);
         }
+
         let kept = if keep.len() == rows.len() { rows.clone() } else { rows.gather(&keep) };
         (kept, failed)
     }
@@ -272,6 +277,7 @@ impl Arrived {
         let mut fields: Vec<Field> =
             run.fields.into_iter().map(|(name, column)| Field { name, column: Arc::new(column) }).collect();
         fields.sort_by(|a, b| a.name.cmp(&b.name));
+
         let series = Arc::new(run.series);
         Arrived {
             rows: Rows {

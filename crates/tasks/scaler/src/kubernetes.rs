@@ -81,6 +81,7 @@ impl Kubernetes {
             finish(if token.is_empty() { request } else { request.bearer_auth(&token) })
         };
         let answer = self.servers.send(request).await?;
+
         answer.json().map_err(|failure| match failure {
             Failure::Permanent(why) if answer.status == 403 => Failure::Permanent(format!(
                 "{why}; deploy/kubernetes/statefulsets/kapacitor.yaml has the role that is needed"
@@ -105,6 +106,7 @@ impl Kubernetes {
         {
             return Ok(client.clone());
         }
+
         let client = http_client::client(&Tls { ca: self.ca.clone(), ..Tls::default() }, None)?;
         *known = Some((ca, client.clone()));
         Ok(client)
@@ -130,6 +132,7 @@ fn path(resource: Resource<'_>) -> Result<String, Failure> {
     let kind = plain(kind)?;
     let name = plain(name)?;
     let mut parts = kind.splitn(3, '.');
+
     let (api, kind) = match (parts.next(), parts.next(), parts.next()) {
         (Some(kind), Some(version), Some(group)) => (format!("/apis/{group}/{version}"), kind),
         _ if kind == "replicationcontrollers" => ("/api/v1".to_owned(), kind),

@@ -67,6 +67,7 @@ impl Scaler {
             Scaler::Swarm(swarm) => swarm.read(resource.name).await?,
             Scaler::Ec2(ec2) => ec2.read(resource.name).await?,
         };
+
         let Some((_, new)) = change.filter(|(old, _)| *old == found.replicas) else {
             return Ok(found.replicas);
         };

@@ -31,10 +31,12 @@ async fn talk(
     let server = Server::start(move |_| {
         responses.lock().expect("no panic").next().unwrap_or_else(|| Response::status(500))
     });
+
     let resource = Resource { namespace: "default", kind: "deployments", name: "app" };
     let outcome = client(server.url()).scale(resource, change).await;
     let requests: Vec<String> = server.requests().iter().map(|request| request.dump()).collect();
     assert_eq!(requests.len(), steps.len(), "{requests:?}; the outcome is {outcome:?}");
+
     for ((expected, ..), request) in steps.iter().zip(&requests) {
         assert!(
             expected.split(" … ").all(|part| request.contains(part)),
@@ -82,6 +84,7 @@ async fn kubernetes_scales() {
         r#"{"metadata":{"resourceVersion":"7"},"spec":{"replicas":3},"status":{"selector":"app=app"}}"#;
     let five = r#"{"metadata":{"resourceVersion":"8"},"spec":{"replicas":5}}"#;
     let denied = r#"{"kind":"Status","message":"deployments.apps \"app\" is forbidden"}"#;
+
     let cases: &[Case<'_>] = &[
         (&[(get, 200, three)], None, Ok(3)),
         (&[(get, 200, r#"{"spec":{}}"#)], None, Ok(0)),
@@ -106,6 +109,7 @@ async fn kubernetes_scales() {
             ),
         ),
     ];
+
     for (steps, change, expected) in cases {
         let outcome = talk(steps, kubernetes, *change).await;
         assert_eq!(outcome, expected.map_err(str::to_owned), "{steps:?}");
@@ -118,6 +122,7 @@ async fn swarm_scales() {
     let update = "POST /v1.52/services/x1/update?version=9 HTTP … {\"Name\":\"app\",\"Mode\":{\"Replicated\":{\"Replicas\":2}},\"Labels\":{}}";
     let one = r#"{"ID":"x1","Version":{"Index":9},"Spec":{"Name":"app","Mode":{"Replicated":{"Replicas":1}},"Labels":{}}}"#;
     let late = r#"{"message":"rpc error: code = Unknown desc = update out of sequence"}"#;
+
     let cases: &[Case<'_>] = &[
         (&[(get, 200, one)], None, Ok(1)),
         (&[(get, 200, one), (update, 200, r#"{"Warnings":null}"#)], Some((1, 2)), Ok(2)),
@@ -129,6 +134,7 @@ async fn swarm_scales() {
             Err("its mode is {\"Global\":{}}: only replicated services have a number of replicas"),
         ),
     ];
+
     for (steps, change, expected) in cases {
         let steps: Vec<Step> = steps.iter().flat_map(|step| [PING, *step]).collect();
         let outcome = talk(&steps, swarm, *change).await;
@@ -147,11 +153,13 @@ async fn ec2_scales_with_the_keys_of_its_role() {
             r#"{"Code":"Success","AccessKeyId":"AK","SecretAccessKey":"SK","Token":"ST","Expiration":"2999-01-01T00:00:00Z"}"#,
         ),
     ];
+
     let describe = "POST / HTTP … Credential=AK/ … /eu-west-1/autoscaling/aws4_request … Action=DescribeAutoScalingGroups&Version=2011-01-01&AutoScalingGroupNames.member.1=app";
     let set = "POST / HTTP … Action=SetDesiredCapacity&Version=2011-01-01&AutoScalingGroupName=app&DesiredCapacity=4";
     let two = "<R><MinSize>1</MinSize><DesiredCapacity>2</DesiredCapacity></R>";
     let busy = "<E><Code>ScalingActivityInProgress</Code><Message>wait</Message></E>";
     let above = "<E><Code>ValidationError</Code><Message>above max value 3</Message></E>";
+
     let cases: &[Case<'_>] = &[
         (&[(describe, 200, two)], None, Ok(2)),
         (&[(describe, 200, two), (set, 200, "<R/>")], Some((2, 4)), Ok(4)),
@@ -167,6 +175,7 @@ async fn ec2_scales_with_the_keys_of_its_role() {
         ),
         (&[(describe, 200, "<R/>")], None, Err("there is no such Auto Scaling Group in eu-west-1")),
     ];
+
     for (steps, change, expected) in cases {
         let steps = [&role[..], steps].concat();
         let outcome = talk(&steps, ec2, *change).await;
@@ -184,6 +193,7 @@ async fn aws_credentials_come_from_the_source_that_the_environment_names() {
     };
     let token = file("token", "a.b.c\n");
     let config = file("config", "[profile sso]\nsso_session = x\n[profile plain]\nregion = eu-west-1\n");
+
     let identity = [("AWS_WEB_IDENTITY_TOKEN_FILE", &*token), ("AWS_ROLE_ARN", "arn:role")];
     let profile = |name| [("AWS_CONFIG_FILE", &*config), ("AWS_PROFILE", name)];
     let assume = "POST / HTTP … Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=arn%3Arole&RoleSessionName=farad&WebIdentityToken=a.b.c";
@@ -192,6 +202,7 @@ async fn aws_credentials_come_from_the_source_that_the_environment_names() {
         <AccessKeyId>AK</AccessKeyId></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>";
     let denied =
         "<ErrorResponse><Error><Code>AccessDenied</Code><Message>no trust</Message></Error></ErrorResponse>";
+
     let describe = ("Credential=AK/ … Security-Token: ST", 200, "<DesiredCapacity>2</DesiredCapacity>");
     let keys =
         r#"{"AccessKeyId":"AK","SecretAccessKey":"SK","Token":"ST","Expiration":"2999-01-01T00:00:00Z"}"#;
@@ -201,6 +212,7 @@ async fn aws_credentials_come_from_the_source_that_the_environment_names() {
         ("GET /latest/meta-data/iam/security-credentials/node HTTP", 200, keys),
         describe,
     ];
+
     for (variables, steps, error) in [
         (&identity[..], &[(assume, 200, assumed), describe][..], None),
         (&identity, &[(assume, 403, denied)], Some("web identity: 403 AccessDenied: no trust")),

@@ -177,14 +177,18 @@ mod tests {
         backlog.add_entry(0, 1000);
         backlog.add_entry(1, 1000);
         assert!(backlog.wait_for_room().now_or_never().is_some(), "nobody knows yet how slow it is");
+
         // A second for a hundred bytes: nine more wait.
         backlog.remove_entry(1, 100, Duration::from_secs(1));
         assert!(backlog.wait_for_room().now_or_never().is_some());
+
         backlog.add_entry(3, 200);
         let mut waiting = std::pin::pin!(backlog.wait_for_room());
         assert!(waiting.as_mut().now_or_never().is_none());
+
         backlog.remove_entry(3, 200, Duration::from_secs(2));
         assert!(waiting.now_or_never().is_some(), "it is told");
+
         backlog.add_entry(0, 500_000);
         assert!(backlog.wait_for_room().now_or_never().is_some(), "the other thread is not slow");
     }

@@ -105,10 +105,12 @@ impl Crashes {
                 (Marks::in_memory(shards).map_err(text)?, Vec::new())
             }
         };
+
         let saved = state.get(Family::Checkpoints, CRASHES).map_err(text)?;
         let saved: Vec<Crash> = saved.and_then(|bytes| postcard::from_bytes(&bytes).ok()).unwrap_or_default();
         let out_of_memory = lacked_memory(&state, kills).map_err(text)?;
         let mut own = saved.clone();
+
         // Nothing that ran is to blame when somebody killed the process, or the machine lost its power.
         let is_own_fault = out_of_memory || marks.ended_by_fault();
         for mark in found.into_iter().filter(|_| is_own_fault) {
@@ -121,6 +123,7 @@ impl Crashes {
             );
             add(&mut own, crash);
         }
+
         own.retain(|crash| !is_saved(&state, crash));
         let crashes = Crashes {
             writes: [judge_writes(&own), judge_tasks_at_writes(&own)].concat(),
@@ -193,6 +196,7 @@ impl Crashes {
             %path,
             "an entry of the log is skipped, its points reach no task; please report it with the file"
         );
+
         // It holds points, which are for the server's user only.
         let create = || DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
         if self.skipped.fetch_add(1, Relaxed) < KEPT_MAX
@@ -261,11 +265,13 @@ pub(crate) fn judge(own: &[Crash], heard: &[Crash]) -> Vec<Poison> {
     for &crash in heard.iter() {
         add(&mut all, crash);
     }
+
     all.sort_by_key(|crash| crash.index);
     let mut of_tasks: BTreeMap<u64, u32> = BTreeMap::new();
     for crash in own.iter().filter(|crash| crash.out_of_memory && crash.times < AT_ENTRY_MAX) {
         *of_tasks.entry(crash.task).or_default() += crash.times;
     }
+
     let mut poison = judge_writes(&all);
     for &Crash { index, task, times, out_of_memory, .. } in &all {
         if times >= AT_ENTRY_MAX {
@@ -301,6 +307,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         std::fs::create_dir_all(data_dir.log_dir()).unwrap();
+
         let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
         for (kills, deaths) in [(0, 0), (0, 0), (0, 0), (1, 1), (1, 1), (2, 2)] {
             let crashes = Crashes::open(&data_dir, state.clone(), 1, kills).unwrap();

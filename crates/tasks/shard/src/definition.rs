@@ -160,6 +160,7 @@ impl Definition {
         task.zone = crate::zone::named(&self.time_zone);
         task.memory_max = self.memory_max;
         task.set_locality(self.locality.clone());
+
         if let Some(placement) = &self.placement {
             task.placement = placement.clone();
         }
@@ -187,6 +188,7 @@ mod tests {
         };
         assert_eq!(Definition::decode(&definition.encode()).as_ref(), Ok(&definition));
         assert!(Definition::decode(&definition.encode()[..10]).is_err());
+
         let task = Definition::decode(&definition.encode())
             .and_then(|read| read.build(&Server::default(), 1).map_err(|error| error.to_string()));
         let task = task.expect("it builds");

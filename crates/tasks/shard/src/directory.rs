@@ -182,6 +182,7 @@ mod tests {
         let room = Room::new(1000);
         let was_notified = || room.changed.notified().now_or_never().is_some();
         let directories = [Directory::default().shared_in(&room)];
+
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         for is_new in [true, false] {
             let mut write = InFlight::default();

@@ -88,6 +88,7 @@ impl Feed {
             }
             _ => true,
         };
+
         if fed.leading {
             let entry = self.entry(entry, None);
             self.worker.push(Job::Entry(entry));

@@ -32,15 +32,18 @@ fn entries(samples: &mut Samples) {
         runs: Vec::new(),
         named: Vec::new(),
     };
+
     samples.example(
         "points entry",
         &Header { sender: 7, number: 8, chain: Chain::begin(9).next() },
         |header| header.encode(&points),
         |bytes| Header::read(bytes).ok_or("it is too short"),
     );
+
     samples.generated("task entry", TaskEntry::encode, TaskEntry::decode);
     samples.generated("task run", Run::encode, Run::decode);
     samples.generated("task definition", Definition::encode, Definition::decode);
+
     let local = Definition {
         id: "T".into(),
         dbrps: Vec::new(),
@@ -54,6 +57,7 @@ fn entries(samples: &mut Samples) {
         placement: None,
     };
     samples.example("task definition with a locality tag", &local, Definition::encode, Definition::decode);
+
     let placed = Definition { placement: Some(Placement::Tags(vec!["service".into()])), ..local };
     samples.example("task definition with a placement", &placed, Definition::encode, Definition::decode);
     samples.generated(
@@ -64,6 +68,7 @@ fn entries(samples: &mut Samples) {
             other => Err(format!("it is {other:?}")),
         },
     );
+
     samples.generated(
         "response entry",
         |answered: &Answered| Other::Answered(answered.clone()).encode(),

@@ -76,6 +76,7 @@ impl<'a> Quarantine<'a> {
             Poison::Write { clock: at, times } if at == clock => Some(times),
             _ => None,
         });
+
         let shard = self.shard;
         let task = NO_TASK;
         let kept = deaths.map(|times| Crash { shard, index, task, clock, times, out_of_memory: false });

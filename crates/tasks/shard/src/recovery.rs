@@ -91,14 +91,17 @@ impl Recovery {
         let mut running = RunningShard::new(number, generation, shard, position, self.crashes.marks.clone());
         let clock = saved.value(CLOCK).map_err(text)?.and_then(|bytes| bytes.try_into().ok());
         running.clock = clock.map_or(0, Time::from_be_bytes);
+
         if let Some(bytes) = saved.value(TAKEN).map_err(text)? {
             (running.taken, running.chain) = postcard::from_bytes(&bytes).map_err(text)?;
         }
+
         running.load_loopback(saved.value(LOOPBACK).map_err(text)?)?;
         running.asked.load(&saved).map_err(text)?;
         if saved.position().map_err(text)? != before {
             return Err("the checkpoint was replaced while it was loaded".to_owned());
         }
+
         let led = self.read_ahead(&running, next, upto)?;
         self.clock.after(led.clock);
         Ok((running, led))
@@ -121,6 +124,7 @@ impl Recovery {
             .with_budget(budget.clone())
             .with_summaries()
             .with_run_hook(run_hook);
+
         let _suspect = quarantine.lock_suspect(next);
         let mut without_state = Vec::new();
         let loaded = shard.load(saved, &mut |saved: &SavedTask| {
@@ -134,6 +138,7 @@ impl Recovery {
         });
         loaded.map_err(text)?;
         quarantine.loaded();
+
         for (task, definition, restored) in without_state {
             shard.start(task, definition, restored);
         }
@@ -148,6 +153,7 @@ impl Recovery {
             runs: running.runs(),
             clock: running.clock,
         };
+
         let mut next = from;
         let mut chain = running.chain;
         let mut decoder = Decoder::new();
@@ -156,6 +162,7 @@ impl Recovery {
             if record.index != next {
                 break;
             }
+
             next += 1;
             // An entry that cannot be read is skipped when it is run, which says so.
             if let Ok(entry) = read_committed(record)
@@ -164,6 +171,7 @@ impl Recovery {
                 let _ = led.note(&proposal, &mut chain, &mut decoder);
             }
         }
+
         if next <= upto {
             return Err(format!("the log lacks entry {next} of those between the checkpoint and {upto}"));
         }
@@ -183,11 +191,13 @@ impl Recovery {
         let from = running.next_index();
         let mut quarantine = Quarantine::new(&self.crashes, number);
         quarantine.set_tasks_aside(running, from, 0);
+
         let mut texts = 0;
         for record in self.log.read(group(number), from..upto + 1) {
             let record = record?;
             let known = effects.events.len();
             let index = record.index;
+
             let bytes = record.bytes.clone();
             match read_committed(record) {
                 Ok(entry) => {
@@ -202,15 +212,18 @@ impl Recovery {
                 }
                 Err(error) => running.skip(index, &bytes, &error.to_string(), &self.crashes),
             }
+
             running.take_replayed(effects);
             // Those of a large entry are published already.
             let new = effects.events.iter().skip(known);
             texts += new.map(|event| event.state.message.len() + event.state.details.len()).sum::<usize>();
+
             if effects.events.len() >= EVENTS_TOGETHER || texts > EVENT_TEXTS_MAX {
                 texts = 0;
                 publish(world, effects);
             }
         }
+
         publish(world, effects);
         quarantine.end();
         Ok(())
@@ -226,15 +239,18 @@ impl Led {
                 if !chain.take(header.chain) {
                     return Ok(());
                 }
+
                 let known = self.directory.len();
                 let entry = decoder.decode_series(&proposal.bytes[HEADER..], known).map_err(text)?;
                 for series in &entry.new_series {
                     self.directory.add(&series.origin, &series.tags);
                 }
+
                 self.directory.set_logged(self.directory.len());
                 if header.sender == FREE_SERIES {
                     self.directory = Directory::default();
                 }
+
                 self.taken.take(header.sender, header.number, entry.clock);
                 self.taken.take_named(&entry.named, entry.clock);
                 self.clock = entry.clock;

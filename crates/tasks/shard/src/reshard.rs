@@ -42,6 +42,7 @@ pub fn reshard(
         let saved = SavedShard::new(state, number).value(CLOCK)?.and_then(|bytes| bytes.try_into().ok());
         clock = saved.map_or(0, Time::from_be_bytes).max(clock);
     }
+
     let mut shards: Vec<Shard> = (0..to).map(|number| empty(number, to)).collect();
     for number in 0..from {
         let saved = SavedShard::new(state, number);
@@ -53,6 +54,7 @@ pub fn reshard(
         }
         batch.delete_prefix(Family::Checkpoints, prefix(number));
     }
+
     let index = position.id.index;
     let mut calls = unfinished.calls(to, index)?;
     let mut writes = unfinished.writes(to, index);
@@ -75,6 +77,7 @@ impl Unfinished {
         let tasks: BTreeMap<&Name, &Arc<Task>> = shard.tasks().map(|task| (&task.id, task)).collect();
         let with_task = |call: &Arc<Call>| Some((Arc::clone(tasks.get(&call.task)?), Call::clone(call)));
         self.calls.extend(asked.calls().filter_map(with_task));
+
         if let Some(bytes) = saved.value(LOOPBACK)? {
             self.writes.extend(postcard::from_bytes::<Vec<Write>>(&bytes)?);
         }
@@ -94,6 +97,7 @@ impl Unfinished {
                 Some(_) => Identity { shard, ..call.identity },
                 None => Identity { shard, index, sequence },
             };
+
             let asked = moved.entry(shard).or_default();
             if asked.has(&call) {
                 return Err(format!(
@@ -102,6 +106,7 @@ impl Unfinished {
                 )
                 .into());
             }
+
             asked.add(Arc::new(call));
         }
         Ok(moved)

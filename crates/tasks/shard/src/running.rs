@@ -172,16 +172,19 @@ impl RunningShard {
             }
             Content::Blank => return,
         };
+
         if kind::is_checkpoint(proposal.kind) {
             // The replica takes them.
             return;
         }
+
         let clock = points.as_ref().map_or_else(|| entry::clock_of(&proposal), |points| points.clock);
         self.marks.begin(self.number, index, clock);
         let applied = self.run(index, &proposal, points, admitted, cx, effects);
         self.note_revisions(effects);
         self.marks.done(self.number);
         self.report_failures();
+
         if let Err(why) = applied {
             cx.crashes.skip(self.number, index, &proposal.bytes, &why);
         }
@@ -208,20 +211,24 @@ impl RunningShard {
                 if !self.chain.take(header.chain) {
                     return Ok(());
                 }
+
                 let (mut entry, skipped) = match points {
                     Some(points) => (points, Ok(())),
                     None => self.read_points(&proposal.bytes[HEADER..], admitted)?,
                 };
                 self.taken.take(header.sender, header.number, entry.clock);
+
                 for duplicate in self.taken.take_named(&entry.named, entry.clock) {
                     entry.remove_lines(&duplicate);
                 }
+
                 self.clock = entry.clock;
                 if entry.points() > POINTS_AT_ONCE {
                     self.apply_in_parts(index, entry, cx.world, effects);
                 } else {
                     self.shard.apply(index, entry, effects);
                 }
+
                 if header.sender == FREE_SERIES {
                     self.shard.free_series();
                 }
@@ -252,6 +259,7 @@ impl RunningShard {
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
         let without_points = model::Entry { clock, new_series, ..model::Entry::default() };
         self.shard.apply_part(&mut identity, without_points, effects);
+
         for part in entry.parts(POINTS_AT_ONCE) {
             self.shard.apply_part(&mut identity, part, effects);
             // The entry is not to blame if the process ends while this waits.
@@ -293,10 +301,12 @@ impl RunningShard {
                 let Some(task) = tasks.build_or_log(&run) else { return };
                 let id = task.id.clone();
                 let revision = self.revision(&task.id);
+
                 let since = |run: &[u8]| Run::decode(run).ok().map(|run| run.since);
                 if self.shard.definition(&id).is_some_and(|before| since(before) != since(&run)) {
                     self.shard.finish(index, self.clock, &id, effects);
                 }
+
                 self.shard.reload((index, self.clock), task, run.into(), restored, effects);
                 effects.revisions.resize(effects.events.len(), revision);
                 for (node, content) in sources {
@@ -350,6 +360,7 @@ impl RunningShard {
         if index == self.saved {
             return None;
         }
+
         let permit = self.checkpoints.clone().try_acquire_owned().ok()?;
         let begun = Instant::now();
         let mut changes = Changes::default();
@@ -357,9 +368,11 @@ impl RunningShard {
         if are_summaries_due {
             self.summaries_due = begun + SUMMARIES_INTERVAL;
         }
+
         self.shard.save_changes(&mut changes, are_summaries_due);
         changes.set(POSITION, self.position.encode());
         changes.set(CLOCK, self.clock.to_be_bytes().to_vec());
+
         let taken = postcard::to_allocvec(&(&self.taken, self.chain)).expect("plain values always encode");
         changes.set(TAKEN, taken);
         if self.loopback_saved || !self.loopback.is_empty() {
@@ -367,9 +380,11 @@ impl RunningShard {
             changes.set(LOOPBACK, postcard::to_allocvec(&waiting).expect("plain values always encode"));
             self.loopback_saved = !self.loopback.is_empty();
         }
+
         self.asked.save(&mut changes);
         self.schedule =
             Schedule::after(Instant::now(), changes.0.iter().map(Change::bytes).sum(), begun.elapsed());
+
         let base = std::mem::replace(&mut self.saved, index);
         let shard = self.number;
         let generation = self.generation;
@@ -401,6 +416,7 @@ impl RunningShard {
                 }
             }
         }
+
         self.failures = failures;
     }
 }
@@ -423,9 +439,11 @@ mod tests {
         let first = checkpoint_at(9).expect("there is something to save");
         assert_eq!((first.generation, first.base, first.index), (3, 4, 9));
         assert!(checkpoint_at(12).is_none(), "the first is still on its way");
+
         drop(first);
         let second = checkpoint_at(15).expect("the first has arrived");
         assert_eq!((second.base, second.index), (9, 15));
+
         let has_position =
             second.changes.0.iter().any(|change| matches!(change, Change::Put(key, _) if key == POSITION));
         assert!(has_position);

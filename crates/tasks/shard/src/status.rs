@@ -33,6 +33,7 @@ impl ShardStatuses {
             expired: AtomicU64::new(0),
             series: Mutex::default(),
         };
+
         ShardStatuses {
             shards: (0..shards).map(status).collect(),
             due_earlier: Notify::new(),
@@ -45,6 +46,7 @@ impl ShardStatuses {
         if shard.due() < status.due.swap(shard.due(), Relaxed) {
             self.due_earlier.notify_one();
         }
+
         status.groups.store(shard.groups() as u64, Relaxed);
         self.set_series_use(number, shard.series_use());
         let expired = shard.take_expired();

@@ -66,6 +66,7 @@ impl Tasks {
         if let Some(task) = self.built.lock().get(run) {
             return Ok(task.clone());
         }
+
         let Run { definition, .. } = Run::decode(run)?;
         let prepared = self.prepared.lock().take_if(|(prepared, _)| *prepared == definition);
         let built = match prepared {
@@ -75,6 +76,7 @@ impl Tasks {
                 self.build_measured(&definition).map_err(|error| format!("{}: {error}", definition.id))?
             }
         };
+
         // Another thread may have been faster. All must share one task.
         Ok(self.built.lock().entry(run.to_vec()).or_insert(built).clone())
     }

@@ -26,6 +26,7 @@ impl Translation {
         if self.source.as_ptr() != Arc::as_ptr(source) {
             *self = Translation { source: Arc::downgrade(source), numbers: Vec::new() };
         }
+
         let mut locked = None;
         let mut translate = |&series: &u32| match self.numbers.get(series as usize) {
             Some(&known) if known != UNKNOWN => known,

@@ -88,17 +88,20 @@ impl Worker {
             if self.backlog.delay(shard) > INLINE_MAX {
                 return self.queue.wake();
             }
+
             // Whoever has the lock looks at the queue again afterwards.
             let Some(mut core) = self.core.try_lock() else { return };
             if !core.is_light || !core.behind.is_empty() || !self.queue.take_entries(&mut jobs) {
                 drop(core);
                 return self.queue.wake();
             }
+
             for job in jobs.drain(..) {
                 if let Job::Entry(entry) = job {
                     core.apply(entry);
                 }
             }
+
             let has_effects = core.effects.counts() != [0; 4];
             drop(core);
             if has_effects {
@@ -135,6 +138,7 @@ impl Core {
         if !matches!(job, Job::Lead { .. } | Job::Unlead { .. }) {
             self.catch_up();
         }
+
         match job {
             Job::Entry(entry) => self.apply(entry),
             Job::Lead { shard, generation, upto, reply } => {
@@ -174,6 +178,7 @@ impl Core {
                     let pinned_bytes = log
                         .pinning_index(group(running.number))
                         .map_or(0, |_| log.stats().segment_bytes as usize);
+
                     // The shards' intervals differ a little, so that they do not all save at once.
                     let interval = interval
                         .map(|interval| interval.saturating_add(interval / 32 * (running.number % 8)));
@@ -201,6 +206,7 @@ impl Core {
             Content::Proposal(proposal) => Some(proposal.kind),
             _ => None,
         };
+
         if let Some(running) = self.shards.get_mut(&shard) {
             // Every member finds the same, so only this entry is lost if it is bad.
             let cx = self.recovery.context(&*self.world);
@@ -210,9 +216,11 @@ impl Core {
                 running.schedule.count(bytes, begun.elapsed());
             }
         }
+
         if entry_kind == Some(kind::TASK) {
             self.weigh_tasks();
         }
+
         self.backlog.remove_entry(shard, bytes, begun.elapsed());
         waiting.remove(bytes);
     }
@@ -239,6 +247,7 @@ impl Core {
         let shard = running.number;
         let begun = Instant::now();
         let entries = upto.saturating_sub(running.applied());
+
         let mut effects = Effects::default();
         // It could be read a moment ago.
         while let Err(error) = self.recovery.replay(&mut running, upto, &mut effects, &*self.world) {
@@ -248,10 +257,12 @@ impl Core {
             tracing::error!(shard, %error, "cannot replay the log; the shard waits until it can be read");
             std::thread::sleep(REPLAY_RETRY);
         }
+
         running.schedule.expedite();
         if entries > 0 {
             tracing::debug!(shard, entries, took = ?begun.elapsed(), "replayed the log after the checkpoint");
         }
+
         self.statuses.set(shard, &mut running.shard);
         let calls = effects.calls.into_iter().map(Arc::new).chain(running.asked.calls().cloned());
         self.world.begin(shard, &running.loopback, calls.collect());
@@ -274,6 +285,7 @@ impl Core {
             }
             self.world.call(calls);
         }
+
         for write in self.effects.writes.drain(..) {
             let shard = write.identity.shard;
             let Some(running) = self.shards.get_mut(&shard) else { continue };
@@ -282,6 +294,7 @@ impl Core {
             running.loopback.push_back(write.clone());
             self.world.write(shard, write);
         }
+
         for line in self.effects.logs.drain(..) {
             self.world.log(&line);
         }
@@ -312,6 +325,7 @@ mod tests {
             clock: Arc::new(Clock::default()),
             tasks: Tasks::new(4, pipeline::Server::default),
         };
+
         let statuses = Arc::new(ShardStatuses::new(4));
         Arc::new(Worker::new(
             Arc::new(recovery),
@@ -339,6 +353,7 @@ mod tests {
         let data_dir = DataDir::open(dir.path()).unwrap();
         let log = Arc::new(store::Log::open(data_dir.log_dir(), store::Options::default()).unwrap().0);
         log.append(&[store::Record { group: group(SHARD), index: 0, kind: 0, parts: &[b"x"] }]).unwrap();
+
         let worker = worker(&data_dir, &log);
         let running = worker.clone();
         let thread = std::thread::spawn(move || running.run());

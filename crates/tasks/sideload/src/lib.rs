@@ -25,9 +25,11 @@ pub fn folder(root: &Path, node: &Sideload) -> Result<Content, String> {
     };
     let metadata =
         std::fs::metadata(root).map_err(|error| failed(format!("lstat {}", named(root, &error))))?;
+
     if !metadata.is_dir() {
         return Err(failed("the source must be a directory".to_owned()));
     }
+
     let content = Content::default();
     let ancestors = Vec::new();
     let mut walk = Walk { root, node, content, ancestors, bytes_left: BYTES_MAX, files_left: FILES_MAX };
@@ -106,18 +108,22 @@ impl Walk<'_> {
         if self.ancestors.len() >= DEPTH_MAX {
             return Err(format!("{}: directories are nested more than {DEPTH_MAX} deep", path.display()));
         }
+
         let entries = std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| named(path, &error))?;
+
         // Such as `.git`, and the `..data` of a Kubernetes volume.
         let hidden: &[u8] = if self.ancestors.is_empty() { b"." } else { b".." };
         entries.retain(|entry| !entry.file_name().as_encoded_bytes().starts_with(hidden));
         entries.sort_by_key(std::fs::DirEntry::file_name);
         self.ancestors.push(canonical);
+
         for path in entries.iter().map(std::fs::DirEntry::path) {
             let left = self.files_left.checked_sub(1);
             self.files_left = left.ok_or_else(|| format!("there are more than {FILES_MAX} files"))?;
             if path.is_dir() { self.directory(&path) } else { self.file(&path) }?;
         }
+
         self.ancestors.pop();
         Ok(())
     }
@@ -143,10 +149,12 @@ impl Walk<'_> {
             // It is a place without values, as in Kapacitor.
             _ => return Ok(Document::default()),
         };
+
         let file = files::open(path).map_err(|why| failed("open values file", why.to_string()))?;
         let mut bytes = Vec::new();
         let got = file.take(self.bytes_left + 1).read_to_end(&mut bytes);
         got.map_err(|error| failed("read values file", error.to_string()))?;
+
         let too_large = || format!("the files of the source have more than {} MB together", BYTES_MAX >> 20);
         self.bytes_left = self.bytes_left.checked_sub(bytes.len() as u64).ok_or_else(too_large)?;
         let text = files::decode(&bytes).map_err(|error| failed("read values file", error.to_string()))?;
@@ -179,9 +187,11 @@ mod tests {
         at(dir.path(), "host/b.json", r#"{"v":"x","w":[1]}"#);
         at(dir.path(), "all.yaml", "");
         at(dir.path(), "readme.txt", "v: 1");
+
         let content = folder(dir.path(), &node(&["v", "w"], &[])).expect("it reads");
         let places: Vec<&str> = content.places().into_iter().collect();
         assert_eq!(places, ["all.yaml", "host/a.yml", "host/b.json", "readme.txt"]);
+
         let of = |place: &str, key: &str| content.lookup(&[place.to_owned()], key).cloned();
         assert_eq!(of("host/a.yml", "v"), Some(Datum::Number(1.0)));
         assert_eq!(of("host/a.yml", "other"), None);
@@ -203,8 +213,10 @@ mod tests {
             let error = folder(dir.path(), &node(&[], &[])).expect_err(name);
             assert!(error.contains(expected) && error.contains(name), "{error}");
         }
+
         let dir = tempfile::tempdir().expect("a folder");
         assert!(folder(&dir.path().join("none"), &node(&[], &[])).is_err());
+
         at(dir.path(), "a.yml", "v: 1");
         assert!(
             folder(&dir.path().join("a.yml"), &node(&[], &[]))
@@ -220,12 +232,15 @@ mod tests {
             let made = std::process::Command::new("mkfifo").arg(dir.path().join(name)).status();
             assert!(made.expect("mkfifo").success());
         };
+
         // Without an ending that we read it is not even opened.
         pipe("pipe");
         assert!(folder(dir.path(), &node(&[], &[])).is_ok());
+
         pipe("a.yml");
         let error = folder(dir.path(), &node(&[], &[])).expect_err("a pipe");
         assert!(error.contains("a.yml") && error.contains("not a regular file"), "{error}");
+
         std::fs::remove_file(dir.path().join("a.yml")).expect("it was there");
         symlink("/dev/zero", dir.path().join("b.json")).expect("a link");
         let error = folder(dir.path(), &node(&[], &[])).expect_err("a device");
@@ -290,6 +305,7 @@ mod tests {
         symlink("..2026_01_01", dir.path().join("..data")).expect("a link");
         symlink("..data/host", dir.path().join("host")).expect("a link");
         symlink(".", dir.path().join("cycle")).expect("a link");
+
         for (root, place) in [("", "host/a.JSON"), ("host", "a.JSON")] {
             let content = folder(&dir.path().join(root), &node(&["v"], &[])).expect("it is read");
             assert_eq!(Vec::from_iter(content.places()), [place]);

@@ -11,6 +11,7 @@ pub(crate) fn parse(text: &str) -> Result<Document, SyntaxError> {
     let mut document = Document::from_yaml(text).or_else(|error| {
         Document::from_json(text).or_else(|_| Document::from_yaml(&repaired())).map_err(|_| error)
     })?;
+
     // The YAML library reads `1_000.5` and `08` as strings.
     for lines in &entries {
         let Some((key, rest)) = split(lines[0]) else { continue };
@@ -46,6 +47,7 @@ fn entries(text: &str) -> Vec<Vec<&str>> {
 fn repair(lines: &[&str]) -> String {
     let original = lines.join("\n") + "\n";
     let Some((key, rest)) = split(lines[0]) else { return original };
+
     // Keys are strings: `null` is a valid one, and `1` differs from `01`.
     let name = key.trim_start_matches(' ');
     let quoted_key = if name.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '~') {
@@ -54,9 +56,11 @@ fn repair(lines: &[&str]) -> String {
         key.to_owned()
     };
     let entry = format!("{quoted_key}{}", &original[key.len()..]);
+
     if Document::from_yaml(&entry).is_ok() {
         return entry;
     }
+
     let value = folded(rest, &lines[1..]);
     let first_below = lines[1..].iter().map(|line| uncommented(line)).find(|line| !line.is_empty());
     let replacement = match (uncommented(rest).chars().next(), first_below) {
@@ -129,6 +133,7 @@ mod tests {
             assert_eq!(values(&text), expected, "{text}");
             assert_eq!(values(&text.replace('\n', "\r\n")), expected, "{text}");
         }
+
         assert_eq!(values("---\n  null: -\n  b: 2\n"), json!({"null": "-", "b": 2}));
         assert_eq!(values(r#"{"a": 1, "a": 2}"#), json!({"a": 2}));
     }

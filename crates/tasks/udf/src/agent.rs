@@ -58,6 +58,7 @@ pub async fn start(
     else {
         return Err(Error::Protocol("the call starts no agent".into()));
     };
+
     let init = Init { task: call.task.to_string(), node: call.node.to_string(), options: options.clone() };
     let (agent, input) = Agent::start(function, &init, snapshot).await?;
     if (agent.info().wants, agent.info().provides) != (*wants, *provides) {
@@ -95,6 +96,7 @@ impl Agent {
             Some(Message::Init(answer)) => return Err(Error::Refused(shortened(answer.error))),
             _ => return Err(wrong_answer()),
         }
+
         if let Some(snapshot) = snapshot {
             match connection.ask(request::Message::Restore(RestoreRequest { snapshot })).await? {
                 Some(Message::Restore(answer)) if answer.success => {}
@@ -102,6 +104,7 @@ impl Agent {
                 _ => return Err(wrong_answer()),
             }
         }
+
         let agent =
             Agent { info, timeout: function.timeout, connection: Some(connection), is_in_batch: false };
         Ok((agent, Input { queue, room: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) }))
@@ -123,6 +126,7 @@ impl Agent {
             Ok(None) if self.is_in_batch => Err(Error::Protocol("it ended within a batch".into())),
             end => end.map(|_| None),
         };
+
         if !matches!(output, Ok(Some(_))) {
             self.connection = None;
         }
@@ -154,6 +158,7 @@ impl Agent {
             Message::Keepalive(_) => return Ok(Output::Mark),
             _ => return Err(wrong_answer()),
         };
+
         if !fits {
             return Err(Error::Protocol(if provides_batches {
                 "it provides batches, but sent a part of one out of order".into()
@@ -161,6 +166,7 @@ impl Agent {
                 "it provides a stream, but sent a batch".into()
             }));
         }
+
         self.is_in_batch = provides_batches && !matches!(output, Data::End(_));
         Ok(Output::Data(output))
     }

@@ -58,6 +58,7 @@ impl Connection {
             let (reader, writer) = socket::connect(function).await?.into_split();
             (Box::new(reader), Box::new(writer), None)
         };
+
         let period = (function.timeout / 2).max(Duration::from_millis(1));
         let mut keepalive = interval_at(Instant::now() + period, period);
         keepalive.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -89,8 +90,10 @@ impl Connection {
                     answer => return Ok(answer),
                 }
             }
+
             Err(Error::Protocol("it sends a lot of data, but no response to the initial requests".into()))
         });
+
         let answer = match answer.await {
             Ok(answer) => answer?,
             Err(_) => self.give_up().await?,
@@ -112,6 +115,7 @@ impl Connection {
         if !self.is_deaf() {
             self.deadline.take_if(|deadline| *deadline <= Instant::now());
         }
+
         loop {
             if let Some(message) = frame::take(&mut self.incoming)? {
                 if !self.is_deaf() {
@@ -123,12 +127,14 @@ impl Connection {
                     message => return Ok(Some(message)),
                 }
             }
+
             if self.is_ending && self.outgoing.is_empty() {
                 self.close_input();
             }
             if self.writer.is_none() {
                 self.deadline.get_or_insert_with(|| Instant::now() + 2 * self.timeout);
             }
+
             let is_open = self.writer.is_some();
             let has_room = !self.is_ending && self.outgoing.len() < BUFFER_BYTES;
             tokio::select! {

@@ -41,6 +41,7 @@ fn to_point(point: &Point) -> proto::udf::Point {
         tags: owned(&point.tags),
         ..Default::default()
     };
+
     for (name, value) in &point.fields {
         let name = name.to_string();
         match value {
@@ -74,6 +75,7 @@ pub fn of_point(point: proto::udf::Point) -> Data {
     let floats = point.fields_double.into_iter().map(|(name, value)| (name, Value::Float(value)));
     let bools = point.fields_bool.into_iter().map(|(name, value)| (name, Value::Bool(value)));
     let fields = strings.chain(ints).chain(floats).chain(bools);
+
     Data::Point(Point {
         time: point.time,
         name: point.name.into(),

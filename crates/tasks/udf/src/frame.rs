@@ -25,6 +25,7 @@ pub fn take(buffer: &mut BytesMut) -> Result<Option<Message>, Error> {
         Err(_) if buffer.len() < LENGTH_BYTES_MAX => return Ok(None),
         Err(_) => return Err(no_message(buffer)),
     };
+
     match rest.first() {
         _ if length == 0 => return Err(no_message(buffer)),
         None => return Ok(None),
@@ -32,9 +33,11 @@ pub fn take(buffer: &mut BytesMut) -> Result<Option<Message>, Error> {
         Some(first) if !FIRST_BYTES.contains(first) => return Err(no_message(buffer)),
         Some(&first) => check_length(length, first)?,
     }
+
     if rest.len() < length {
         return Ok(None);
     }
+
     buffer.advance(buffer.len() - rest.len());
     let body = buffer.split_to(length).freeze();
     let message = Response::decode(body.clone()).ok().and_then(|response| response.message);

@@ -36,6 +36,7 @@ impl Process {
         let (Some(group), (Some(stdin), Some(stdout), Some(stderr))) = (group, pipes) else {
             return Err(failed(std::io::ErrorKind::BrokenPipe.into()));
         };
+
         let source = Source {
             program: function.prog.clone(),
             task: init.map(|init| init.task.clone()),
@@ -58,6 +59,7 @@ impl Process {
             Ok(Ok(line)) if !line.is_empty() => format!("; its last output was: {line}"),
             _ => String::new(),
         };
+
         match status {
             Ok(Ok(status)) => (status.success(), format!("{status}{last_line}")),
             Ok(Err(error)) => (false, format!("{error}{last_line}")),

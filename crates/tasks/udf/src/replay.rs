@@ -115,6 +115,7 @@ impl Session {
             }
             input.mark().await
         };
+
         // If the agent takes no more input, its output ends with the reason.
         let (_, collected) = tokio::join!(send, self.output.collect(&mut agent));
         collected?;

@@ -18,9 +18,11 @@ pub async fn connect(function: &Function) -> Result<UnixStream, Error> {
             Ok(stream) => return Ok(stream),
             Err(why) => why,
         };
+
         if Instant::now() + wait >= end {
             return Err(Error::Connect { path: function.socket.clone(), why });
         }
+
         sleep(wait).await;
         wait = (2 * wait).min(LONGEST_WAIT);
     }

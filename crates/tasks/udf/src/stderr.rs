@@ -33,6 +33,7 @@ pub async fn log(stderr: impl AsyncRead + Unpin, source: Source) -> String {
         }
         last = text;
     }
+
     limit.tell();
     last
 }
@@ -58,6 +59,7 @@ impl Limit {
             self.tell();
             *self = Limit { second: Instant::now(), written: 0, left_out: 0 };
         }
+
         let allowed = self.written < LINES_PER_SECOND_MAX;
         if allowed {
             self.written += 1;

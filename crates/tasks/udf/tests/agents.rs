@@ -13,6 +13,7 @@ fn function(arguments: &[&str]) -> Option<Function> {
     if !test_support::has_python() {
         return None;
     }
+
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/agent.py");
     Some(Function {
         prog: "python3".into(),
@@ -29,6 +30,7 @@ fn point(time: i64) -> Data {
         ("state", Value::str("ok, \"fine\"\n")),
         ("threads", Value::Int(i64::MIN)),
     ];
+
     Data::Point(Point {
         time,
         name: "cpu".into(),
@@ -97,16 +99,20 @@ async fn an_agent_learns_what_it_is_started_for() {
 #[tokio::test]
 async fn a_stream_comes_back_in_order() {
     const POINTS: i64 = 50_000;
+
     let Some(mirror) = function(&["mirror"]) else { return };
     let (mut agent, input) = Agent::start(&mirror, &Init::default(), None).await.expect("it starts");
     assert_eq!(agent.info().provides, EdgeKind::Stream);
+
     // Far more than the pipes and the queue hold.
     let sender = tokio::spawn(async move { send(&input, &(0..POINTS).map(point).collect::<Vec<_>>()).await });
     let outputs = rest(&mut agent).await;
     sender.await.expect("everything is sent");
+
     let Some((Output::Data(Data::Point(early)), rest)) = outputs.split_first() else { panic!("no output") };
     assert_eq!(&*early.name, "early");
     assert_eq!(rest.len() as i64, POINTS);
+
     for (time, output) in (0..).zip(rest) {
         assert_eq!(*output, Output::Data(point(time)));
     }

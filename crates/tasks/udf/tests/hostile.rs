@@ -26,6 +26,7 @@ async fn failure(function: &Function) -> Error {
         Ok(started) => started,
         Err(error) => return error,
     };
+
     let data = Data::End(End {
         name: "x".repeat(1000).into(),
         group: "".into(),
@@ -34,6 +35,7 @@ async fn failure(function: &Function) -> Error {
         by_name: false,
     });
     let sender = tokio::spawn(async move { while input.send(&data).await.is_ok() {} });
+
     let error = loop {
         match agent.next().await {
             Ok(Some(_)) => {}
@@ -42,6 +44,7 @@ async fn failure(function: &Function) -> Error {
         }
     };
     assert!(matches!(agent.next().await, Ok(None)), "an error is told once");
+
     sender.await.expect("nobody waits for an agent that has failed");
     error
 }
@@ -118,6 +121,7 @@ async fn every_failure_has_a_reason() {
             "it closed its output and kept running",
         ),
     ];
+
     let mut agents = JoinSet::new();
     for (name, timeout, script, expected) in cases {
         agents.spawn(async move {
@@ -160,6 +164,7 @@ async fn a_flood_of_output_waits_until_somebody_reads_it() {
     for _ in 0..100_000 {
         assert!(agent.next().await.expect("points").is_some());
     }
+
     drop((agent, input));
     all_gone(mark).await;
 }

@@ -54,8 +54,10 @@ impl Bolt {
             Err(TryLockError::WouldBlock) => return Err(Error::InUse),
             Err(TryLockError::Error(error)) => return Err(error.into()),
         }
+
         let bytes = file.metadata()?.len();
         let mut bolt = Bolt { file, bytes, page_size: 0, root: 0 };
+
         // The second page has a copy of the first. The one with the newer transaction counts. If the first is damaged, the
         // size of a page is unknown.
         let mut newest = None;
@@ -67,6 +69,7 @@ impl Bolt {
                 (bolt.page_size, bolt.root) = (page_size, root);
             }
         }
+
         newest.map(|_| bolt).ok_or(Error::Damaged("it does not begin like one"))
     }
 
@@ -76,6 +79,7 @@ impl Bolt {
         self.file.read_exact_at(&mut page, start).ok()?;
         let meta = &page[PAGE_HEADER..];
         let page_size = u64::from(u32_at(meta, 8)?);
+
         let valid = u32_at(meta, 0)? == MAGIC
             && u32_at(meta, 4)? == FORMAT
             && u64_at(meta, 56)? == fnv1a(&meta[..56])
@@ -104,6 +108,7 @@ impl Bolt {
         };
         let mut seen = HashSet::from([root]);
         let mut left = vec![root];
+
         while let Some(number) = left.pop() {
             let page = self.page(number)?;
             match u16_at(&page, 8) {
@@ -128,11 +133,13 @@ impl Bolt {
         let start = number.checked_mul(self.page_size).filter(|start| *start < self.bytes).ok_or(SHORT)?;
         let mut header = [0; PAGE_HEADER];
         self.file.read_exact_at(&mut header, start)?;
+
         let more = u64::from(u32_at(&header, 12).ok_or(SHORT)?);
         let bytes = (more + 1) * self.page_size;
         if u64_at(&header, 0) != Some(number) || bytes > PAGE_BYTES_MAX || start + bytes > self.bytes {
             return Err(Error::Damaged("a page is not where it must be"));
         }
+
         let mut page = vec![0; bytes as usize];
         self.file.read_exact_at(&mut page, start)?;
         Ok(page)

@@ -36,6 +36,7 @@ pub fn decode(bytes: &[u8]) -> Option<Value> {
     if bytes.len() > BYTES_MAX {
         return None;
     }
+
     let mut types = known();
     let mut left = bytes;
     loop {
@@ -104,6 +105,7 @@ fn value(types: &HashMap<i64, Type>, id: i64, left: &mut &[u8], depth: usize) ->
     if depth > DEPTH_MAX {
         return None;
     }
+
     let part = |id: i64, left: &mut &[u8]| value(types, id, left, depth + 1);
     Some(match types.get(&id)? {
         Type::Bool => (uint(left)? != 0).into(),
@@ -177,6 +179,7 @@ mod tests {
         ] {
             assert_eq!(uint(&mut &*bytes), expected, "{bytes:?}");
         }
+
         for (bytes, expected) in [([0x06], 3), ([0x05], -3), ([0x01], -1)] {
             assert_eq!(int(&mut &bytes[..]), Some(expected));
         }

@@ -65,6 +65,7 @@ pub fn each<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
     values(bolt, "task_store", "/templates/data/", &mut |id, value| each(template(id, value)))?;
     values(bolt, "task_store", "/tasks/data/", &mut |id, value| each(task(id, value)))?;
     values(bolt, "fluxtasks", "tasksv1/", &mut |id, value| each(flux_task(id, value)))?;
+
     for (bucket, prefix, kind, why) in LEFT {
         values(bolt, bucket, prefix, &mut |id, _| {
             each(Object::Left { kind, id: id.to_owned(), why: why.to_owned() })
@@ -100,6 +101,7 @@ fn topics<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
             .chunks(EVENTS_MAX)
             .try_for_each(|some| each(Object::Events { topic: topic.to_owned(), events: some.to_vec() }))
     })?;
+
     let Some(all) = bolt.bucket("topic_states_store")? else { return Ok(()) };
     bolt.each(&all, &mut |topic, value| {
         let Stored::Bucket(bucket) = value else { return Ok(()) };
@@ -112,6 +114,7 @@ fn topics<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
                 Ok(state) => events.push(json!({"id": id, "state": state})),
                 Err(_) => each(damaged("event", &format!("{topic}/{id}")))?,
             }
+
             if events.len() == EVENTS_MAX {
                 each(Object::Events { topic: topic.clone(), events: std::mem::take(&mut events) })?;
             }
@@ -154,6 +157,7 @@ fn task(id: &str, value: &[u8]) -> Object {
         "type": kind(&task),
         "status": if task["Status"] == 1 { "enabled" } else { "disabled" },
     });
+
     // A script that names its databases is refused if the request does it as well.
     if !tick::parse(script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
         let dbrps = task["DBRPs"].as_array().into_iter().flatten();
@@ -161,10 +165,12 @@ fn task(id: &str, value: &[u8]) -> Object {
             .map(|dbrp| json!({"db": text(dbrp, "Database"), "rp": text(dbrp, "RetentionPolicy")}))
             .collect();
     }
+
     match text(&task, "TemplateID") {
         "" => request["script"] = script.into(),
         template => request["template-id"] = template.into(),
     }
+
     if let Some(vars) = task["Vars"].as_object() {
         request["vars"] = vars.iter().map(|(name, var)| (name.clone(), variable(var))).collect();
     }

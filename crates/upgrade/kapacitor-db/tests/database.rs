@@ -38,8 +38,10 @@ fn objects(bytes: &[u8]) -> (Vec<Value>, Result<(), Error>) {
 fn everything_is_found() {
     let (found, read) = objects(&example(false, 100));
     assert!(read.is_ok(), "{read:?}");
+
     let critical: Value = serde_json::from_str(CRITICAL).expect("JSON");
     assert_eq!(found[0], json!(["events", "cpu", [{"id": "host=a", "state": critical}]]));
+
     let options = json!({"set": {"host": "mail.example", "password": "secret"}});
     assert_eq!(found[1], json!(["setting", "smtp/", options]));
     assert_eq!(
@@ -47,6 +49,7 @@ fn everything_is_found() {
         (&json!("cpu"), &json!("log"), &json!("log"))
     );
     assert_eq!((&found[3][1], &found[3][2]["type"]), (&json!("generic"), &json!("stream")));
+
     let dbrps = json!([{"db": "d", "rp": "r"}]);
     let tags = json!([{"type": "string", "value": "host", "description": ""}]);
     let vars = json!({
@@ -58,6 +61,7 @@ fn everything_is_found() {
         "vars": vars,
     });
     assert_eq!(found[4], json!(["task", "from-template", task]));
+
     let vars = json!({
         "every": {"type": "duration", "value": 60_000_000_000_i64, "description": ""},
         "any": {"type": "star", "value": "*", "description": ""},
@@ -77,6 +81,7 @@ fn the_layout_does_not_matter() {
         assert!(read.is_ok(), "{read:?}");
         assert_eq!(found, expected, "{new} {leaf_max}");
     }
+
     // The first page is damaged, and the second has a copy of it.
     let mut bytes = example(false, 100);
     bytes[..PAGE_BYTES].fill(0);
@@ -107,6 +112,7 @@ fn circles_end() {
             changed += 1;
         }
     }
+
     assert!(changed > 0);
     assert!(matches!(objects(&bytes).1, Err(Error::Damaged("its pages go in a circle"))));
 }

@@ -112,6 +112,7 @@ impl Migration<'_> {
             }
             Ok(())
         };
+
         let mut result = Ok(());
         self.old.state.scan_from(family, prefix, prefix, |key, value| {
             result = copy(key, value);

@@ -52,9 +52,11 @@ pub fn migrate(data_dir: &DataDir, me: MemberId, server: &Server) -> Result<(), 
         if data_dir.format().read()? != Some(from) {
             return Ok(());
         }
+
         let begun = Instant::now();
         tracing::info!(path = %data_dir.path().display(), from, to, "migrating the data directory");
         format1::convert(data_dir, &data_dir.begin_migration()?, me, server)?;
+
         let original = data_dir.commit_migration(to)?;
         tracing::info!(
             took = ?begun.elapsed(),

@@ -50,6 +50,7 @@ impl Scenario {
         let scripts = tasks.iter().map(Script::to_string).collect();
         let mut time = 100;
         let mut clock = 0;
+
         let steps = (0..STEPS).map(|_| match chance.below(20) {
             0 => Step::FreeSeries,
             1 => Step::Restart,
@@ -64,6 +65,7 @@ impl Scenario {
             }
             _ => Step::Write(draw_lines(chance, &mut time)),
         });
+
         Scenario {
             scripts,
             steps: steps.collect(),
@@ -78,6 +80,7 @@ impl Scenario {
         for (task, script) in self.scripts.iter().enumerate().filter(|(task, _)| *task != observed) {
             server.set_neighbor(NEIGHBORS[task], script)?;
         }
+
         // What tasks share belongs to the one that started first, which must not always be the observed one.
         server.start_again();
         for step in &self.steps {
@@ -90,6 +93,7 @@ impl Scenario {
                 Step::Restart => server.restart()?,
             }
         }
+
         server.stop()?;
         Ok(server.observe())
     }
@@ -110,6 +114,7 @@ impl Scenario {
             }
             server.restart()?;
         }
+
         server.stop()?;
         Ok(server.observe())
     }
@@ -124,6 +129,7 @@ fn draw_lines(chance: &Chance, time: &mut i64) -> String {
         let dc = pick(chance, &["x", "y"]);
         let host = if chance.one_in(15) { "" } else { pick(chance, &[",host=a", ",host=b", ",host=c"]) };
         let value = chance.below(10);
+
         let field = match chance.below(20) {
             0 => format!("v={value}i"),
             1 => format!("w={value}"),
@@ -165,6 +171,7 @@ fn tasks_give_the_same_results_together_as_alone() {
             let together = scenario.run_together(task).expect(&context);
             tasks += 1;
             alerting += usize::from(!alone.events.is_empty());
+
             let alone = comparable(alone);
             let together = comparable(together);
             for line in 0..alone.len().max(together.len()) {
@@ -172,5 +179,6 @@ fn tasks_give_the_same_results_together_as_alone() {
             }
         }
     }
+
     assert!(alerting * 2 > tasks, "only {alerting} of {tasks} tasks had events to compare");
 }

@@ -102,6 +102,7 @@ impl Script {
             1 => Script { transform: other.transform, lifetime: other.lifetime, ..self.clone() },
             _ => Script { values: self.values, filters: self.filters, ..other },
         };
+
         if chance.one_in(2) {
             similar.filters.reverse();
         }

@@ -114,6 +114,7 @@ impl Generator {
                 }
             }
         }
+
         let index = self.plan.get(self.chosen.len()).copied().unwrap_or(0);
         self.chosen.push(index);
         index

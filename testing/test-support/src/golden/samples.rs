@@ -65,6 +65,7 @@ impl Samples {
             value: describe(value),
             bytes: encode(value).as_ref().to_vec(),
         };
+
         let values = self.generator.values::<T>();
         let current =
             values.map(|values| values.into_iter().map(|(name, value)| sample(name, &value)).collect());
@@ -121,6 +122,7 @@ impl Samples {
         if current.is_empty() {
             self.problem(format, "has no constants");
         }
+
         self.compare(format, Ok(current.clone()), &|old| {
             let same = current.iter().find(|new| full_name(format, &new.name) == old.name);
             same.cloned().ok_or("the constant is gone".to_owned())
@@ -162,6 +164,7 @@ impl Samples {
     ) {
         assert!(!format.contains(SEPARATOR), "the name {format:?} contains {SEPARATOR:?}");
         assert!(self.formats.insert(format.to_owned()), "{format:?} is declared twice");
+
         let belongs = |sample: &mut Sample| sample.name.split(SEPARATOR).next() == Some(format);
         let recorded: Vec<Sample> = self.unclaimed.extract_if(.., belongs).collect();
         let current = current.unwrap_or_else(|error| {
@@ -171,6 +174,7 @@ impl Samples {
         let named = current.into_iter().map(|new| Sample { name: full_name(format, &new.name), ..new });
         let missing: Vec<Sample> =
             named.filter(|new| recorded.iter().all(|old| old.name != new.name)).collect();
+
         for old in recorded.iter().chain(&missing) {
             let changed =
                 |what, was: &str, is: &str| format!("{what}\n    recorded: {was}\n    now:      {is}");
@@ -184,6 +188,7 @@ impl Samples {
             };
             self.problem(&old.name, problem);
         }
+
         self.missing.extend(missing);
     }
 

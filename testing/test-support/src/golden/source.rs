@@ -24,6 +24,7 @@ fn modules(module: &str) -> Vec<(String, String)> {
     let code = read(&file);
     let mut found = Vec::new();
     let mut is_test = false;
+
     for line in code.lines() {
         let child = after_visibility(line).strip_prefix("mod ").and_then(|rest| rest.strip_suffix(';'));
         if let Some(child) = child.filter(|_| !is_test) {
@@ -31,6 +32,7 @@ fn modules(module: &str) -> Vec<(String, String)> {
         }
         is_test = line == "#[cfg(test)]";
     }
+
     found.push((module.to_owned(), code));
     found
 }
@@ -90,6 +92,7 @@ pub(crate) fn constants(code: &str) -> Vec<(String, &str)> {
         } else if line == "}" {
             in_enum = None;
         }
+
         let Some((left, value)) = line.split_once(" = ").filter(|_| !line.starts_with("//")) else {
             continue;
         };

@@ -168,10 +168,12 @@ fn recursive_and_validating_types_have_values() {
         #[serde(deserialize_with = "zero")]
         offset: u32,
     }
+
     fn zero<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
         let offset = u32::deserialize(deserializer)?;
         if offset == 0 { Ok(0) } else { Err(serde::de::Error::custom("not zero")) }
     }
+
     let recorded = Recorded::new(|samples| {
         samples.hint("Tree.offset", Hint::Number(0));
         samples.postcard::<Tree>("tree");

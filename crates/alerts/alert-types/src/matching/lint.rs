@@ -36,6 +36,7 @@ pub(super) fn warnings(expression: &Expr) -> Vec<String> {
 
 fn advice(subject: &Expr, other: &Expr) -> Option<String> {
     use ExprKind::{Call, Float, Int, Reference, String};
+
     let function = if let Call(call) = &subject.kind { call.name.name.as_str() } else { "" };
     Some(match (function, &other.kind) {
         ("level", String { value: name, .. } | Reference(name)) => {

@@ -23,6 +23,7 @@ impl Zone {
         if span == 0 {
             return time;
         }
+
         let local = time.saturating_add(self.nanos_after(self.passed(time))).saturating_add(span);
         // Offsets are below a day, so only the transitions near the local time need a closer look.
         let mut passed = self.passed(local.saturating_sub(86_400 * SECOND));
@@ -31,6 +32,7 @@ impl Zone {
         }) {
             passed += 1;
         }
+
         local.saturating_sub(self.nanos_after(passed))
     }
 
@@ -76,6 +78,7 @@ mod tests {
             let active = [start - 1, start, end - 1, end].map(|now| silence.active_until(now));
             assert_eq!(active, [None, Some(end), Some(end), None], "day {day}");
         }
+
         // It begins in summer, so later windows are behind the fixed interval.
         let silence = daily(15 * DAY + 7 * HOUR, 15 * DAY + 9 * HOUR);
         assert_eq!(silence.last_active(21 * DAY + 7 * HOUR), Some(20 * DAY + 10 * HOUR));

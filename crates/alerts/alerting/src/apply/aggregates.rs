@@ -60,8 +60,10 @@ impl Alerting {
                 self.outbox.closed.insert(lane.clone(), terms.now);
             }
         }
+
         self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, terms.now);
         let mut published = Published::default();
+
         // An earlier summary may have had the time and text of an event that was held, and so the same key.
         let catches_up = batch.iter().any(|delivery| delivery.event.identity == Identity::default());
         let occurrence = if catches_up { self.revision } else { 0 };
@@ -89,6 +91,7 @@ impl Alerting {
             group.alerts.insert(&latest.id, latest);
             group.events.push(delivery);
         }
+
         for (id, alert) in self.matching(topic, handler) {
             let Some(group) = groups.get_mut(&alert.tags.project(&role.by)) else { continue };
             let is_latest = self.topics.latest(topic, id).is_some_and(|latest| latest.source == alert.source);
@@ -96,6 +99,7 @@ impl Alerting {
                 group.alerts.insert(id, &alert.state);
             }
         }
+
         let summaries = groups.into_iter().map(|(tags, Group { events, alerts })| {
             let mut states: Vec<_> = alerts
                 .into_values()

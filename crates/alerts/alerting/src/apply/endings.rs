@@ -56,6 +56,7 @@ impl Alerting {
                 topics.push(seen.topic.clone());
             }
         }
+
         let mut published = Published::default();
         for (alert, mut topics) in found.into_values() {
             topics.extend(self.sibling_topics(&alert, &topics));
@@ -68,6 +69,7 @@ impl Alerting {
                 terms,
             ));
         }
+
         self.remove_left_topics();
         Ok(published)
     }
@@ -78,6 +80,7 @@ impl Alerting {
         let mut topics = self.topics_of(&source.task);
         topics.extend(self.topics.names_with_prefix(DELETED));
         topics.push(source.topic.clone());
+
         topics.retain(|topic| {
             let same =
                 self.topics.alert(topic, &alert.state.id, &source.task).filter(|other| other.is_firing());
@@ -85,6 +88,7 @@ impl Alerting {
                 other.state.begun() == alert.state.begun() && other.source.topic == source.topic
             })
         });
+
         let has_own = topics.iter().any(|topic| chosen.contains(topic));
         topics.retain(|topic| has_own && !chosen.contains(topic));
         topics
@@ -100,12 +104,14 @@ impl Alerting {
             let Some(alert) = found.cloned() else { continue };
             let state = resolved_state(&alert.state, "", reason, terms.now);
             let event = Event { state, previous_level: alert.level(), ..alert.event(topic) };
+
             // Handlers have one incident for the ID, which another source may keep open.
             let sharing = self
                 .topics
                 .with_id(topic, id)
                 .iter()
                 .find(|other| other.is_firing() && other.source.task != *task);
+
             if let Some(heir) = sharing.map(|other| other.source.clone()) {
                 let fed = self.downstream(topic);
                 self.transfer(id, &heir, |name, copy| {
@@ -118,6 +124,7 @@ impl Alerting {
                 published.append(self.end(&alert, event, Origin::Orphaned, terms));
             }
         }
+
         self.remove_left_topics();
         published
     }
@@ -142,6 +149,7 @@ impl Alerting {
             .iter()
             .cloned()
             .partition(|topic| self.topics.get(topic).is_some_and(Topic::is_open));
+
         let last_event_time = |topic: &Name| match self.resets.all().get(&(topic.clone(), id.clone())) {
             Some(reset) => reset.after,
             None => self.topics.alert(topic, &id, task).unwrap_or(alert).state.time,
@@ -150,11 +158,13 @@ impl Alerting {
             .iter()
             .map(|topic| Reset::to(Some(&event.state), last_event_time(topic), self.revision))
             .collect();
+
         // The node would release the alerts that it inhibits only with its next point.
         self.holds.release_inhibitors(task, terms.now.saturating_add(INHIBITOR_GRACE), |source| {
             let is_its_node = alert.source.node.is_empty() || source.node == alert.source.node;
             !open.is_empty() && is_its_node && source.has_group_of(&alert.tags)
         });
+
         let mut published = self.publish_own(event, terms, |ended| ended.origin = origin);
         for (topic, reset) in open.iter().zip(resets) {
             self.resets.put(topic, &id, reset);
@@ -162,10 +172,12 @@ impl Alerting {
         for topic in closed.iter() {
             self.close_topic(topic);
         }
+
         let is_taken_over = |delivery: &mut Delivery| {
             (origin == Origin::Orphaned || closed.contains(&delivery.topic))
                 && self.has_successor(alert, delivery)
         };
+
         for delivery in published.deliveries.extract_if(.., is_taken_over).collect::<Vec<_>>() {
             self.outbox.remove(delivery.id);
             self.key_of(&delivery).inspect(|key| self.log.remove(key));
@@ -187,6 +199,7 @@ impl Alerting {
                         && other.revision > alert.revision
                         && other.source.topic != alert.source.topic
             };
+
             topic.with_id(&alert.state.id).iter().any(is_successor)
                 && topic.handlers().iter().any(|handler| is_same_receiver(&handler.spec, &delivery.handler))
         })

@@ -44,6 +44,7 @@ impl Alerting {
         if events.iter().any(|event| event.inhibits.is_some()) {
             self.holds.fading.retain(|_, until| *until > terms.now);
         }
+
         for event in events {
             let (reason, topics) = if self.marks.take(order, event) {
                 self.accept(event, Alert::new(event, self.revision, terms.now))
@@ -52,6 +53,7 @@ impl Alerting {
             };
             decisions.push(Decision { identity: event.identity, reason, topics });
         }
+
         for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
             self.marks.prune_ahead(shard);
         }
@@ -102,6 +104,7 @@ impl Alerting {
         let first = self.outbox.next_delivery;
         let event = Arc::new(Event { identity, ..event });
         self.marks.take(Order::Shard, &event);
+
         let mut alert = Alert::new(&event, self.revision, terms.now);
         adjust(&mut alert);
         let (reason, topics) = self.accept(&event, alert);
@@ -117,6 +120,7 @@ impl Alerting {
             let until = self.clock.saturating_add(INHIBITOR_GRACE);
             self.holds.set_inhibitors(Source::of(event), inhibitors.clone(), until);
         }
+
         self.overtake_backfill(event);
         let reason = match event.purpose {
             Purpose::Alert if self.holds.inhibitors.holding(&event.category, &event.tags).is_some() => {
@@ -134,10 +138,12 @@ impl Alerting {
                 return (Reason::NoAlert, Vec::new());
             }
         };
+
         let mut publication = Publication { event, alert, reached: Vec::new(), deliveries: Vec::new() };
         let topics = self.spread(&mut publication, reason);
         self.note_change(event, reason, &topics);
         self.enqueue(event, publication.deliveries);
+
         for decision in topics.iter() {
             self.bound_recovered(&decision.topic);
         }
@@ -159,6 +165,7 @@ impl Alerting {
     fn spread(&mut self, publication: &mut Publication<'_>, reason: Reason) -> Vec<TopicDecision> {
         let event = publication.event;
         publication.forward(&event.topics);
+
         // The topics of an alert node must agree, even if one has forgotten the later event.
         let is_ignored = event.topics.iter().any(|topic| self.is_outdated(topic, event));
         let mut decisions = Vec::new();
@@ -168,22 +175,26 @@ impl Alerting {
             if next > 1 && publication.alert.origin == Origin::Orphaned {
                 break;
             }
+
             let id = self.topics.shared_id(&topic, &event.state.id);
             if event.purpose == Purpose::Recover && self.topics.latest(&topic, &id).is_none() {
                 continue;
             }
+
             if is_ignored || self.is_outdated(&topic, event) {
                 // An alert node follows its first topic.
                 self.rejoins.mark(&topic, &id).ignored =
                     (next == 1).then_some((event.state.level, event.state.time));
                 continue;
             }
+
             if self.rejoins.get(&topic, &id).is_some() {
                 self.rejoins.mark(&topic, &id).ignored = None;
             }
             if reason == Reason::Taken {
                 self.collect(&topic, 1);
             }
+
             self.resets.take(&topic, &id);
             decisions.push(self.update_topic(publication, topic, &id));
         }
@@ -194,14 +205,17 @@ impl Alerting {
         let event = publication.event;
         let now = self.clock;
         self.topics.set_open(&topic, true);
+
         let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
         if let Some(ended) = self.undelivered_recovery(&topic, id) {
             alert.continue_incident(ended);
         }
+
         // The last events of a task follow its stop.
         let hold = |alert| self.hold(&topic, alert, now).filter(|hold| !matches!(hold, Hold::Stopped(_)));
         let latest = self.topics.latest(&topic, id);
         let was_held = latest.and_then(hold).is_some();
+
         let step = Step {
             topic: &topic,
             id,
@@ -212,11 +226,13 @@ impl Alerting {
             is_foreign: was_held
                 && latest.is_some_and(|old| old.origin == Origin::Imported && old.withheld.is_some()),
         };
+
         let mut verdicts = Vec::new();
         let mut needs_sample = step.hold.is_some()
             || self.rejoins.is_active()
             || self.rejoins.fork.is_some()
             || self.trial.is_running();
+
         for handler in self.topics.handlers(&topic).to_vec() {
             let verdict = self.offer(publication, &handler, &step, &alert);
             if !handler.defined && alert.origin == Origin::Reported {
@@ -225,10 +241,12 @@ impl Alerting {
             if let (Verdict::Acknowledged, Some(ack)) = (&verdict, &mut alert.ack) {
                 *ack.deliveries.entry(handler.spec.id.clone()).or_default() += 1;
             }
+
             needs_sample |=
                 alert.is_firing() && (handler.repeat.is_some() || matches!(handler.role, Role::Escalate(_)));
             verdicts.push((handler.spec, verdict));
         }
+
         let is_routed =
             *topic == *RECEIVED || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
         if is_routed && alert.is_firing() {
@@ -237,10 +255,12 @@ impl Alerting {
         if needs_sample {
             alert.keep_sample(event);
         }
+
         alert.withheld = step.hold.clone().map(Box::new);
         self.topics.bound(&topic, &mut alert);
         others.push(alert);
         self.set_alerts(&topic, id, others);
+
         let Step { before, hold, .. } = step;
         TopicDecision { topic, level_before: before, hold, handlers: verdicts }
     }
@@ -266,19 +286,23 @@ impl Alerting {
         };
         let own = known.iter().position(|old| old.source.task == event.task);
         let replaced = own.or_else(|| known.iter().rposition(is_adopted));
+
         if let Some(before) = replaced.map(|at| &known[at]) {
             alert.succeed(before);
             let repeats_time = event.identity.shard == NO_SHARD
                 && event.via.is_empty()
                 && event.state.time < before.state.time;
+
             // Groups that share an ID can change its level several times with one timestamp.
             let shares_time = event.state.time == before.state.time
                 && event.group != before.group
                 && event.identity.shard != NO_SHARD;
+
             if (repeats_time || shares_time) && before.level() != alert.level() {
                 alert.occurrence = digest(before.occurrence, before.state.time as u64);
             }
         }
+
         let others = known.iter().enumerate().filter(|(at, old)| Some(*at) != replaced && old.is_firing());
         (alert, others.map(|(_, old)| old.clone()).collect())
     }
@@ -356,6 +380,7 @@ impl Alerting {
         let id = &event.state.id;
         let find =
             |topic| self.topics.alert(topic, id, &event.task).or_else(|| self.topics.latest(topic, id));
+
         let (topic, alert) = match (find(anonymous), find(named)) {
             (Some(ours), Some(theirs)) if ours.level() != theirs.level() => (named, ours),
             // An edit has given the node this topic.
@@ -363,6 +388,7 @@ impl Alerting {
             (None, Some(theirs)) if theirs.is_firing() => (anonymous, theirs),
             _ => return,
         };
+
         let source = Arc::new(record::Source {
             task: event.task.clone(),
             topic: named.clone(),
@@ -393,6 +419,7 @@ impl Publication<'_> {
                 to.push(target.clone());
             }
         }
+
         Verdict::Published { to, again }
     }
 }

@@ -13,9 +13,11 @@ impl Alerting {
         if self.handler(topic, &spec.id).is_some() {
             return Err(Error::HandlerExists(spec.id.to_string()));
         }
+
         self.topics.set_open(topic, true);
         self.swap_handler(topic, &spec.id, Some(handler.clone()));
         self.subscribe(topic, &handler);
+
         // It inherits the queue of a deleted handler with its ID, which lacks the events since.
         for delivery in self.outbox.of_lane(topic, &spec.id) {
             self.key_of(&delivery).inspect(|key| self.fall_behind(key, delivery.previous_level));
@@ -34,15 +36,18 @@ impl Alerting {
         let before = self.handler(topic, id).filter(|handler| handler.defined);
         let regroups = before.and_then(grouping).zip(grouping(&handler)).is_some_and(|(old, new)| old != new);
         let has_same_kind = before.ok_or_else(|| Error::NoHandler(id.to_string()))?.spec.kind == spec.kind;
+
         if spec.id != *id && self.handler(topic, &spec.id).is_some() {
             return Err(Error::HandlerExists(spec.id.to_string()));
         }
+
         self.clock = terms.now;
         let published = if has_same_kind && spec.id == *id {
             Published::default()
         } else {
             self.end_windows(topic, id, terms)
         };
+
         if spec.id != *id {
             self.outbox.forget_count(topic, id);
             if let Some(number) = self.log.id(topic, id)
@@ -51,6 +56,7 @@ impl Alerting {
                 self.log.put_receiver(number, Receiver { handler: spec.id.clone(), ..receiver });
             }
         }
+
         self.swap_handler(topic, id, Some(handler.clone()));
         self.subscribe(topic, &handler);
         if regroups {
@@ -108,6 +114,7 @@ impl Alerting {
                     }
                 });
             }
+
             let is_withheld = alert.origin != Origin::Imported
                 && alert.ack.is_none()
                 && alert.withheld.is_some()
@@ -116,6 +123,7 @@ impl Alerting {
             else {
                 continue;
             };
+
             let entry = self.log.get(&key);
             let has_nothing =
                 entry.has == Has::Current && entry.sent.is_none() && self.queued(&key).next().is_none();

@@ -27,6 +27,7 @@ impl Alerting {
             let has_begun = (alert.phase.since, alert.phase.event_time) == (self.clock, state.time);
             (has_begun && event.previous_level == alert.previous_level()).then_some(event.previous_level)
         };
+
         let before = |topic: &TopicDecision| {
             own_change(&topic.topic)
                 .filter(|_| {
@@ -36,16 +37,19 @@ impl Alerting {
                 .unwrap_or(topic.level_before)
         };
         let changed = || topics.iter().filter(|topic| before(topic) != state.level);
+
         let Some(first) = changed().next() else {
             for decision in topics {
                 self.history.add_notified(&state.id, &decision.topic, &Vec::from_iter(notified(decision)));
             }
             return;
         };
+
         let silence = changed().find_map(|topic| match &topic.hold {
             Some(Hold::Silenced(id)) if notified(topic).next().is_none() => Some(id.clone()),
             _ => None,
         });
+
         self.history.push(Change {
             id: self.topics.shared_id(&first.topic, &state.id),
             topics: changed().map(|topic| topic.topic.clone()).collect(),
@@ -59,6 +63,7 @@ impl Alerting {
             silence: silence.unwrap_or_default(),
             inhibited: reason == Reason::Inhibited,
         });
+
         let handlers = topics.iter().flat_map(|topic| notified(topic).map(|id| (topic.topic.clone(), id)));
         let number = self.history.iter().next().map_or(0, |(number, _)| number);
         self.history.put_cause(number, Cause::of(event, handlers.collect()));

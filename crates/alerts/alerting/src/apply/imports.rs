@@ -15,11 +15,13 @@ impl Alerting {
         if event.name.is_empty() {
             return;
         }
+
         let id = Name::from(event.state.id.as_str());
         let source = Arc::new(Source::of(event));
         let is_unidentified = |alert: &&Alert| {
             alert.origin == Origin::Imported && alert.is_firing() && alert.source.measurement.is_empty()
         };
+
         let downstream = event.topics.iter().flat_map(|topic| self.downstream(topic));
         for topic in event.topics.iter().cloned().chain(downstream).collect::<Vec<_>>() {
             let Some(imported) = self.topics.latest(&topic, &id).filter(is_unidentified) else { continue };

@@ -18,6 +18,7 @@ impl Alerting {
             )
             .into());
         }
+
         let silences = &mut self.holds.silences;
         // Extending a silence must not change what it matches.
         if let Some(before) = silences
@@ -26,6 +27,7 @@ impl Alerting {
         {
             silence.sees_derived_labels = before.sees_derived_labels;
         }
+
         silences.prune(now, &silence);
         silences.has_room(&silence)?;
         silences.put(silence);
@@ -58,17 +60,20 @@ impl Alerting {
         if self.topics.acks() + alerts.len() > ACKS_MAX {
             return Err(Error::TooManyAcks(ACKS_MAX));
         }
+
         for selected @ Selected { topic, id, level, .. } in alerts {
             let author = author.to_owned();
             let comment = comment.to_owned();
             let ack = Ack { author, comment, time: now, level: *level, deliveries: BTreeMap::new() };
             let mut tasks = Vec::new();
+
             self.edit_alerts(topic, id, |alerts| {
                 for alert in alerts.iter_mut().filter(|alert| selected.is(alert)) {
                     alert.ack = Some(Box::new(ack.clone()));
                     tasks.push(alert.source.task.clone());
                 }
             });
+
             for task in tasks.iter() {
                 self.history.acknowledge(id, topic, task, *level);
             }

@@ -105,6 +105,7 @@ impl Alerting {
         if self.log.get(key).sent.is_some_and(|sent| sent.time >= alert.state.time) {
             return Some(Verdict::Superseded);
         }
+
         let was_silenced =
             self.holds.silences.covering(&self.labels(step.topic, alert), alert.state.time).is_some();
         let was_acknowledged = self.rejoins.get(step.topic, step.id).is_some_and(|merged| {
@@ -146,18 +147,21 @@ impl Alerting {
         } else {
             refusal(handler, step.event, step.before, now)
         };
+
         if let Some(verdict) = refusal {
             if level != step.before {
                 self.settle(&key);
             }
             return verdict;
         }
+
         let escalated = self.topics.level(&escalate.topic, step.id);
         if escalated == level && step.before != level {
             // An acknowledgement ends with its level, and the copy has not seen that end.
             let topics = self.downstream(&escalate.topic).into_iter().chain([escalate.topic.clone()]);
             self.unacknowledge(&Vec::from_iter(topics.map(|topic| (topic, step.id.clone()))));
         }
+
         if escalated != level && self.log.get(&key).has == Has::Current {
             self.log.edit(&key, |entry| (entry.has, entry.since) = (Has::Level(escalated), Some(now)));
         }
@@ -184,12 +188,14 @@ impl Alerting {
         let added = self.outbox.deliveries.range(first..);
         let lanes: BTreeSet<_> =
             added.map(|(_, stored)| (stored.topic.clone(), stored.handler.id.clone())).collect();
+
         let mut published = Published::default();
         for lane in &lanes {
             while let Some((id, reason)) = self.outbox.excess(lane, &terms.limits, terms.now) {
                 published.dropped.extend(self.drop_delivery(id, reason, None));
             }
         }
+
         let deliveries = (first..self.outbox.next_delivery).filter_map(|id| self.outbox.delivery(id));
         published.deliveries =
             deliveries.filter(|delivery| !alert_types::waits(&delivery.handler.kind)).collect();
@@ -208,6 +214,7 @@ impl Alerting {
         if let Some(error) = error {
             error.clone_into(&mut dropped.error);
         }
+
         self.note_lost(&dropped);
         let Some(key) = self.key_of(&delivery) else { return Some(dropped) };
         if reason == DropReason::Refused {
@@ -216,6 +223,7 @@ impl Alerting {
                     .failure
                     .as_ref()
                     .map_or((delivery.created, 1), |last| (last.since, last.attempts + 1));
+
                 entry.failure = Some(Box::new(Failure {
                     since,
                     attempts,
@@ -224,6 +232,7 @@ impl Alerting {
                 }));
             });
         }
+
         match reason {
             DropReason::Disabled
             | DropReason::Removed
@@ -245,6 +254,7 @@ impl Alerting {
             }
             _ => self.note_missed(&key, &delivery.event, Has::Level(delivery.previous_level)),
         }
+
         self.log.touched.insert(key.clone());
         self.tidy(&key);
         Some(dropped)
@@ -269,6 +279,7 @@ impl Alerting {
         else {
             return;
         };
+
         let latest = self.topics.latest(&topic, &key.group).cloned();
         let ended = (latest.is_none() && event.state.level == Level::Ok)
             .then(|| Alert::new(event, self.revision, self.clock));
@@ -283,6 +294,7 @@ impl Alerting {
                 entry.ended = ended.map(Box::new).or(entry.ended.take());
             }
         });
+
         if let Some(mut alert) = latest.filter(|alert| alert.sample.is_none() && *alert.state == event.state)
         {
             alert.keep_sample(event);

@@ -32,14 +32,17 @@ impl Alerting {
         let is_new = |state: &EventState| {
             state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
         };
+
         let free = RECEIVED_MAX.saturating_sub(self.deadlines.ids().len());
         if alerts.len() > free && alerts.iter().filter(|(event, _)| is_new(&event.state)).count() > free {
             return Err(Error::TooManyAlerts(RECEIVED_MAX));
         }
+
         let current = alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, terms.now));
         let current: BTreeMap<&str, _> =
             current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
         let topic = Name::from(RECEIVED);
+
         let mut published = Published::default();
         for (id, (event, until)) in current {
             let level = event.state.level;
@@ -52,6 +55,7 @@ impl Alerting {
                 }
                 self.confirm_in_isolation(event);
             }
+
             self.deadlines.set(&self.topics.shared_id(RECEIVED, id), (level != Level::Ok).then_some(until));
         }
         Ok(published)

@@ -26,16 +26,19 @@ impl Alerting {
             let Some(delivery) = self.outbox.delivery(id.0) else { continue };
             self.outbox.remove(*id);
             ends_script |= self.topics.get(&delivery.topic).is_some_and(|topic| topic.is_stopped());
+
             let Some(key) = self.key_of(&delivery) else { continue };
             let level = delivery.event.state.level;
             let time = delivery.event.state.time;
             let index = self.revision;
             let is_its_state = |alert: &&Alert| (alert.level(), alert.state.time) == (level, time);
+
             let made = self
                 .topics
                 .latest(&delivery.topic, &key.group)
                 .filter(is_its_state)
                 .map_or(0, |alert| alert.revision);
+
             let is_isolated = self.rejoins.fork.is_some();
             self.log.edit(&key, |entry| {
                 // The merge must know if events went back in time.
@@ -50,6 +53,7 @@ impl Alerting {
             });
             self.tidy(&key);
         }
+
         if ends_script {
             self.remove_left_topics();
         }
@@ -68,6 +72,7 @@ impl Alerting {
                 let ended = || Arc::new(Alert::new(event, index, self.clock).retracted().event(&topic));
                 self.note_missed(&key, &pending.unwrap_or_else(ended), Has::Unknown(index));
             }
+
             self.log.edit(&key, |entry| {
                 let history = entry.history_after(level, event.state.time);
                 let last = entry
@@ -97,6 +102,7 @@ impl Alerting {
             if !self.log.receivers().contains_key(&key.receiver) {
                 continue;
             }
+
             match outcome {
                 Outcome::Delivered(content) if self.trial.has_withheld(content.revision) => {}
                 Outcome::Delivered(content) => self.record_delivery(key, content, member, *at),
@@ -130,6 +136,7 @@ impl Alerting {
         if last.is_some_and(|sent| sent.history == content.history) {
             return;
         }
+
         let time = last.map_or(content.time, |last| last.time.max(content.time));
         let mut sent =
             Sent { level, time, at, index: self.revision, member, isolated: false, history: content.history };
@@ -143,6 +150,7 @@ impl Alerting {
             self.log.edit(key, |entry| entry.has = after_delivery(entry.has, level, content.revision));
             self.note_caught_up(key, level);
         }
+
         self.log.edit(key, |entry| (entry.sent, entry.doubts, entry.failure) = (Some(sent), 0, None));
     }
 
@@ -174,6 +182,7 @@ impl Alerting {
         if changed.alerts.iter().any(|(_, listed)| listed.alert.ends.is_some()) {
             self.log.note_pruned(key.receiver, self.revision);
         }
+
         self.log.edit(key, |entry| {
             let mut listing = changed.clone();
             listing.incident.merge(entry.incident());
@@ -190,17 +199,20 @@ impl Alerting {
             let alert = self.handler_alert(subscription.topic, key, terms.now)?;
             Some((subscription, alert.clone(), entry.level_instead_of(level)?))
         });
+
         let Some((subscription, alert, previous_level)) =
             found.filter(|(_, alert, _)| alert.level() == level)
         else {
             return Published::default();
         };
+
         if let Mode::Escalation(escalate) = subscription.mode {
             let event = alert.event(&escalate.topic);
             // The plan may have crossed an acknowledgement.
             if alert.ack.is_some() {
                 return Published::default();
             }
+
             self.settle(key);
             let time = alert.state.time;
             let index = self.revision;
@@ -208,6 +220,7 @@ impl Alerting {
                 entry.sent =
                     Some(Sent { level, time, at: terms.now, index, member: 0, isolated: false, history: 0 })
             });
+
             return self.publish_own(event, terms, |copy| {
                 (copy.source, copy.annotations) = (alert.source, alert.annotations);
                 if copy.origin == Origin::Reported {
@@ -215,6 +228,7 @@ impl Alerting {
                 }
             });
         }
+
         let topic = subscription.topic.clone();
         let handler = subscription.handler.spec.clone();
         self.outbox.push(
@@ -222,6 +236,7 @@ impl Alerting {
             vec![New { topic, handler, previous_level }],
             terms.now,
         );
+
         self.settle(key);
         self.note_caught_up(key, level);
         Published::default()
@@ -241,12 +256,14 @@ impl Alerting {
         else {
             return;
         };
+
         if self.queued(key).next().is_some() || self.rejoins.get(&topic, &key.group).is_some() {
             return;
         }
         if self.log.get(key).has == Has::Level(self.topics.level(&topic, &key.group)) {
             self.settle(key);
         }
+
         let entry = self.log.get(key);
         let is_needed = if topic.starts_with(RECEIVER_PREFIX) {
             // The merge must learn of the groups that an isolated member has closed.
@@ -255,6 +272,7 @@ impl Alerting {
             self.topics.latest(&topic, &key.group).is_some()
                 || entry.has != Has::Current && entry.ended.is_some()
         };
+
         if !is_needed {
             self.log.remove(key);
         }

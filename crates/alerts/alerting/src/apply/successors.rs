@@ -32,6 +32,7 @@ impl Alerting {
                 *id = found.map(|at| old.remove(at).id.clone());
             }
         }
+
         for (id, handler) in ids.into_iter().zip(handlers) {
             let id = id.unwrap_or_else(|| {
                 let numbered = (0..).map(|number| Name::from(format!("{}{number}", handler.spec.kind)));
@@ -57,9 +58,11 @@ impl Alerting {
             if queued.is_empty() && self.log.get(&old).has == Has::Current {
                 continue;
             }
+
             for delivery in queued.iter() {
                 self.outbox.withdraw(delivery.id);
             }
+
             self.log.remove(&old);
             if let Some(key) = self.log.key(topic, &handler.id, id) {
                 self.log.edit(&key, |entry| entry.has = Has::Unknown(0));
@@ -72,8 +75,10 @@ impl Alerting {
         let mut old = self.topics_of(task);
         old.retain(|name| self.topics.get(name).is_some_and(Topic::is_stopped));
         old.sort_by_key(|name| name.len());
+
         let has_same_count = old.len() == new.len();
         let has_same_names = has_same_count && new.iter().all(|(name, _)| old.contains(name));
+
         // The best match: all receivers, then some. Among equals the order decides, or the name if nodes came or went.
         let rank = |old: &Name, (name, handlers): &(Name, Vec<Handler>)| {
             let before = own_handlers(self.topics.get(old));
@@ -81,11 +86,13 @@ impl Alerting {
             let kept = before.clone().filter(is_kept).count();
             (kept > 0).then_some((kept < before.count().max(handlers.len()), has_same_count || old != name))
         };
+
         let mut candidates = Vec::new();
         for (from, old) in old.iter().enumerate() {
             candidates
                 .extend(new.iter().enumerate().filter_map(|(to, new)| Some((rank(old, new)?, from, to))));
         }
+
         candidates.sort_unstable();
         let mut pairs: Vec<(Name, Name)> = Vec::new();
         for (_, from, to) in candidates {
@@ -93,6 +100,7 @@ impl Alerting {
                 pairs.push((old[from].clone(), new[to].0.clone()));
             }
         }
+
         // With unchanged names, a partial match means that receivers were edited, not that nodes have moved.
         if has_same_names && pairs.len() < new.len() { Vec::new() } else { pairs }
     }

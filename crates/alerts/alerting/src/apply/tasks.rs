@@ -49,6 +49,7 @@ impl Alerting {
                         self.resets.take(&topic, &id);
                     }
                 }
+
                 self.holds.release_inhibitors(&task, held_until, |_| is_from_scratch);
             }
             TaskChange::Stopped(task) => {
@@ -120,6 +121,7 @@ impl Alerting {
         for topic in self.topics_of(from) {
             self.rename_topic(&topic, &topic.replacen(&topic_prefix(from), &topic_prefix(to), 1).into());
         }
+
         let firing = self
             .topics
             .iter()
@@ -139,6 +141,7 @@ impl Alerting {
                 }
             });
         }
+
         self.set_task_state(from, TaskState::Deleted);
         self.set_task_state(to, TaskState::Stopped);
     }
@@ -167,6 +170,7 @@ impl Alerting {
                 && topic.with_id(id).iter().any(|alert| is_chosen(name, alert))
                 && self.topics.alert(name, id, &to.task).is_none()
         });
+
         for topic in topics.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.edit_alerts(&topic, id, |alerts| {
                 for alert in alerts.iter_mut().filter(|alert| is_chosen(&topic, alert)) {
@@ -184,6 +188,7 @@ impl Alerting {
         for (old, _) in pairs() {
             self.rename_topic(old, &parked(old));
         }
+
         for (old, new) in pairs() {
             if self.topics.get(new).is_some_and(|topic| topic.script_handlers().next().is_some()) {
                 // Its node is gone.
@@ -192,6 +197,7 @@ impl Alerting {
             }
             self.rename_topic(&parked(old), new);
         }
+
         if pairs().next().is_some() {
             self.remove_left_topics();
         }
@@ -208,6 +214,7 @@ impl Alerting {
                 self.outbox.move_lane((from, &handler), to);
             }
         }
+
         let Some(topic) = self.topics.get(from).cloned() else { return };
         for handler in topic.script_handlers() {
             if let Some(id) = self.log.id(from, &handler.spec.id)
@@ -216,6 +223,7 @@ impl Alerting {
                 self.log.put_receiver(id, Receiver { topic: to.clone(), ..receiver });
             }
         }
+
         self.set_handlers(to, topic.script_handlers().chain(self.topics.handlers(to)).cloned().collect());
         self.topics.set_open(to, topic.is_open());
         self.topics.set_collected(to, topic.collected());
@@ -225,6 +233,7 @@ impl Alerting {
                 *self.rejoins.mark(to, id) = unconfirmed;
             }
         }
+
         for id in self.resets.of_topic(from) {
             if let Some(reset) = self.resets.take(from, &id) {
                 self.resets.put(to, &id, reset);
@@ -272,9 +281,11 @@ impl Alerting {
             .topics
             .iter()
             .filter(|(name, topic)| topic.is_stopped() && is_left(name) && !self.owes_recoveries(name));
+
         for name in left.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.remove_topic(&name);
         }
+
         let topics = &self.topics;
         let is_used =
             |task: &str| topics.has_firing(task) || !topics.names_with_prefix(&topic_prefix(task)).is_empty();

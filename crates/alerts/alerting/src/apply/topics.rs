@@ -70,12 +70,14 @@ impl Alerting {
             let mut oldest: Vec<_> = topic.ids().map(|id| (age(id), id.clone())).collect();
             oldest.sort_unstable();
             oldest.truncate(oldest.len().div_ceil(10));
+
             let name = name.clone();
             for ((is_firing, _), id) in oldest {
                 self.forget(&name, &id);
                 evicted.extend(is_firing.then(|| (name.clone(), id)));
             }
         }
+
         // A routed group would take a missing alert for a recovered one.
         let groups =
             self.log.entries().iter().filter(|(_, entry)| !evicted.is_empty() && entry.listing.is_some());
@@ -119,10 +121,12 @@ impl Alerting {
         for id in self.resets.of_topic(name) {
             self.resets.take(name, &id);
         }
+
         self.outbox.forget_counts(name);
         let mut handlers = self.topics.handlers(name).to_vec();
         handlers.retain(|handler| handler.defined || keeps_script);
         self.topics.remove(name);
+
         if !handlers.is_empty() {
             self.topics.set_handlers(name, handlers);
         }

@@ -22,6 +22,7 @@ fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
         .receivers
         .iter()
         .flat_map(|(name, integrations)| integrations.iter().map(move |one| (name, one)));
+
     all.map(|(name, integration)| Endpoint {
         topic: receiver_topic(name),
         integration,
@@ -39,6 +40,7 @@ fn successors<'a>(
     mut new: Vec<Endpoint<'a>>,
 ) -> Vec<(Endpoint<'a>, Endpoint<'a>)> {
     type Test = fn(&Endpoint<'_>, &Endpoint<'_>) -> bool;
+
     let tests: [Test; 6] = [
         |old, new| old.topic == new.topic && old.settings == new.settings,
         |old, new| old.settings == new.settings,
@@ -47,6 +49,7 @@ fn successors<'a>(
         |old, new| has_same_address(old.settings, new.settings),
         has_taken_over_routes,
     ];
+
     let mut pairs = Vec::new();
     for is_successor in tests {
         for candidate in std::mem::take(&mut new) {
@@ -100,6 +103,7 @@ impl Alerting {
         {
             return;
         }
+
         self.urgency = routes.as_ref().and_then(|routes| routes.urgency).unwrap_or(self.urgency);
         let new = routes.map(|routes| Tree::new(routes, true));
         let mut moved = Vec::new();
@@ -117,13 +121,16 @@ impl Alerting {
                 moved.push((id, Receiver { topic: new.topic, handler, ..receiver }));
             }
         }
+
         if self.tree.is_none() {
             self.route_imported();
         }
+
         self.install_tree(None);
         for (id, receiver) in moved {
             self.log.put_receiver(id, receiver);
         }
+
         self.install_tree(new);
         for (topic, handler, listings) in replaced {
             self.inherit_groups(&topic, &handler, listings);

@@ -48,23 +48,28 @@ impl Alerting {
         if !self.trial.is_running() {
             return;
         }
+
         (*self.trial.edit(), self.clock) = (Trial::Ended { index: self.revision }, now);
         for id in self.outbox.deliveries.keys().copied().collect::<Vec<_>>() {
             if self.outbox.delivery(id).is_some_and(|delivery| !alert_types::waits(&delivery.handler.kind)) {
                 self.outbox.withdraw(DeliveryId(id));
             }
         }
+
         for (topic, state) in shown.iter() {
             self.continue_foreign(topic, state);
         }
+
         let levels: Levels = shown
             .iter()
             .map(|(topic, state)| ((topic.clone(), state.id.as_str().into()), state.level))
             .collect();
         self.drop_withdrawn_imports(&levels);
+
         for (key, level) in levels.iter() {
             self.list_ended(key, *level);
         }
+
         for receiver in self.log.receivers().keys().copied().collect::<Vec<_>>() {
             let Some(subscription) = self.subscription(receiver) else { continue };
             if matches!(subscription.mode, Mode::Routed(_)) {
@@ -92,6 +97,7 @@ impl Alerting {
         let withdrawn = firing.filter(|&(topic, id, alert)| {
             alert.origin == Origin::Imported && !levels.contains_key(&(topic.clone(), id.clone()))
         });
+
         let mut recoveries: Vec<(Name, Alert)> = Vec::new();
         for (topic, id, alert) in withdrawn {
             for topic in self.downstream(topic).into_iter().chain([topic.clone()]) {
@@ -106,6 +112,7 @@ impl Alerting {
                 );
             }
         }
+
         for (topic, recovery) in recoveries {
             self.replace_alert(&topic, recovery);
         }
@@ -117,6 +124,7 @@ impl Alerting {
         let state = alert.state.clone();
         let last_event = self.topics.latest(topic, &state.id).map_or(Time::MIN, |ours| ours.state.time);
         self.put_alert(topic, alert);
+
         if is_open {
             self.resets.put(
                 topic,
@@ -136,6 +144,7 @@ impl Alerting {
             Arc::make_mut(&mut alert.state).level = level;
             Some(alert)
         });
+
         for alert in ended.collect::<Vec<_>>() {
             let labels = alert.routed_labels(self.severities());
             let listed = (fingerprint(id, &labels), listed(&member_key(topic, id, &alert), &alert, labels));

@@ -10,6 +10,7 @@ pub(super) fn check(state: &Alerting, key: &GroupKey, mut plan: Plan, context: C
     if !(plan.reason.is_timer() || follows_hold) || matches!(plan.action, Action::WaitUntil(_)) {
         return plan;
     }
+
     let mut alerts = Vec::new();
     for alert in members(state, key) {
         if !alert.source.via.is_empty() {
@@ -18,6 +19,7 @@ pub(super) fn check(state: &Alerting, key: &GroupKey, mut plan: Plan, context: C
             alerts.push(alert);
         }
     }
+
     let holds: Option<Vec<Hold>> = alerts.iter().map(|alert| staleness(state, alert)).collect();
     let Some(holds) = holds.filter(|holds| !holds.is_empty()) else { return plan };
     plan.holds.extend(holds);

@@ -61,6 +61,7 @@ pub(super) fn plan(
     if let Some(hold) = state.tree.as_ref().and_then(|tree| tree.muted(survey.timing, context.now)) {
         return Plan::held(hold);
     }
+
     let mut holds = survey.holds();
     let send_resolved = integration.send_resolved;
     let plan = match survey.next(integration) {
@@ -73,6 +74,7 @@ pub(super) fn plan(
         None if holds.is_empty() => Plan::nothing(Reason::UpToDate),
         None => Plan::nothing(Reason::Held),
     };
+
     let awaited = survey.former.values().filter(|(_, fate)| matches!(fate, Fate::Firing(_)));
     Plan {
         holds,
@@ -151,6 +153,7 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
     if state.awaits_backfill(&key.topic, &key.id) {
         return Fate::Firing(Some(Hold::Unconfirmed));
     }
+
     let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else {
         // Another task may have continued it.
         let continues = |other: &Alert| {
@@ -158,20 +161,24 @@ fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Ti
                 || state.scripts.tasks.get(&key.task) == Some(&crate::scripts::TaskState::Stopped)
                     && other.starts() == listed.alert.starts
         };
+
         if state.topics.with_id(&key.topic, &key.id).iter().any(|other| other.is_firing() && continues(other))
         {
             return Fate::Firing(None);
         }
         return if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently };
     };
+
     if alert.origin == Origin::Silent {
         return Fate::EndedSilently;
     }
+
     let is_member = group.is_some_and(|group| group.members.contains(key));
     let continues = alert.is_firing() && alert.starts() == listed.alert.starts;
     if !is_member && continues && alert.level() == listed.alert.level {
         return Fate::Firing(None);
     }
+
     // Another level has other labels. The old ones end only when the new ones can be sent.
     let hold = hold(state, key, alert, now).filter(|_| is_member || continues);
     hold.map_or(Fate::Ended(Some(alert)), |hold| Fate::Firing(Some(hold)))
@@ -197,6 +204,7 @@ impl<'a> Survey<'a> {
         let current = || state.tree.as_ref()?.timing_of(&name, &entry.listed().first()?.1);
         let logged = || listing.map(|listing| (&listing.labels, current().unwrap_or(&listing.timing)));
         let (labels, timing) = group.map(|group| (&group.labels, &group.timing)).or_else(logged)?;
+
         let mut members: BTreeMap<u64, Member<'a>> = BTreeMap::new();
         for key in group.into_iter().flat_map(|group| &group.members) {
             let Some(alert) = state.topics.alert(&key.topic, &key.id, &key.task) else { continue };
@@ -209,10 +217,12 @@ impl<'a> Survey<'a> {
                 members.insert(id, Member { key, alert, labels, hold, listed });
             }
         }
+
         let former = entry.listed().iter().filter(|(id, _)| !members.contains_key(id));
         let former = former
             .map(|(id, listed)| (*id, (as_known(state, listed), fate(state, group, listed, context.now))))
             .collect();
+
         Some(Survey {
             members,
             former,
@@ -261,6 +271,7 @@ impl<'a> Survey<'a> {
             // A firing notification would reopen an incident that the other side has closed.
             return !has_news || integration.opens_incidents();
         }
+
         // The notification would list an alert as firing whose recovery the isolated member may have sent.
         !self.has_unheld()
             && self
@@ -292,12 +303,14 @@ impl<'a> Survey<'a> {
     fn next(&self, integration: &Integration) -> Option<(Time, Reason)> {
         let now = self.context.now;
         let send_resolved = integration.send_resolved;
+
         // An alert whose acknowledgement was taken back pages again.
         let was_acknowledged = self.entry.incident().may_be_acknowledged();
         let is_news = |member: &&Member<'_>| {
             member.is_news(self.is_isolated) || was_acknowledged && member.hold.is_none()
         };
         let news = self.members.values().filter(is_news);
+
         // As in Alertmanager, an alert that flaps beside a firing one is no news to a receiver that gets no recoveries.
         let ignores_recoveries = !send_resolved && self.has_unheld() && self.is_received();
         let recoveries = self.former.values().filter_map(|(_, fate)| match fate {
@@ -306,6 +319,7 @@ impl<'a> Survey<'a> {
             }
             _ => None,
         });
+
         let reminder =
             self.notified_at().filter(|_| self.has_unheld()).map(|at| at.saturating_add(self.timing.repeat));
         let has_silent = self.former.values().any(|(_, fate)| matches!(fate, Fate::EndedSilently));
@@ -317,6 +331,7 @@ impl<'a> Survey<'a> {
             ),
             (reminder, Reason::Reminder),
         ];
+
         let candidates = candidates
             .into_iter()
             .filter_map(|(ready, reason)| Some((self.flush_after(ready?).max(now), reason)));
@@ -372,11 +387,13 @@ impl<'a> Survey<'a> {
     fn ended(&self, listed: &Listed, next: Option<&Alert>) -> Listed {
         let mut ended = Listed { is_confirmed: true, ..listed.clone() };
         ended.alert.ends = Some(next.map_or(self.context.now, |alert| alert.phase.event_time));
+
         // A sender's recovery has its own annotations, and one without a report says why.
         let has_own_text = |alert: &&Alert| {
             !alert.is_firing()
                 && (alert.source.is_received() || matches!(alert.origin, Origin::Ended | Origin::Orphaned))
         };
+
         if let Some(recovery) = next.filter(has_own_text) {
             ended.alert.annotations =
                 TagSet::new(listed.alert.annotations.iter().chain(recovery.routed_annotations().iter()));
@@ -394,6 +411,7 @@ impl<'a> Survey<'a> {
                 || *hold == Some(Hold::Unconfirmed) && listed.is_confirmed;
             Listed { is_confirmed: is_shown, ..listed.clone() }
         };
+
         let members = self.members.iter().filter_map(|(id, member)| match member.hold {
             None => Some((
                 *id,
@@ -401,6 +419,7 @@ impl<'a> Survey<'a> {
             )),
             Some(_) => Some((*id, held(member.listed?, &member.hold))),
         });
+
         let former = self.former.iter().map(|(id, (listed, fate))| match fate {
             Fate::Firing(hold) => (*id, held(listed, hold)),
             Fate::Ended(next) => (*id, self.ended(listed, *next)),
@@ -444,9 +463,11 @@ impl<'a> Survey<'a> {
         } else if self.has_unheld() {
             incident = incident.paged();
         }
+
         let mut shown: Vec<&(u64, Listed)> =
             alerts.iter().filter(|(_, listed)| listed.is_confirmed).collect();
         shown.sort_by_cached_key(|&(_, listed)| (listed.alert.order(), &listed.key.id));
+
         let entry = |(_, Listed { key, alert, .. }): &&(u64, Listed)| {
             ((key.topic.clone(), key.id.clone()), alert.clone())
         };
@@ -463,15 +484,18 @@ impl<'a> Survey<'a> {
             incident,
         };
         let level = notification.level();
+
         let time = notification.time;
         let history = self.history(&shown);
         let previous_level =
             self.entry.listed().iter().map(|(_, listed)| listed.alert.level).max().unwrap_or(Level::Ok);
+
         let mut content = Content { level, time, history, ..self.content(alerts, incident) };
         if let Some(listing) = content.listing.as_mut().filter(|_| notification.is_kept_open) {
             // The notification that closes the group needs them again.
             listing.doubt();
         }
+
         Action::Send(Box::new(Planned {
             event: Arc::new(notification.summary(Identity::default(), previous_level)),
             previous_level,

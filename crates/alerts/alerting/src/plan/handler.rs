@@ -30,23 +30,27 @@ pub(super) fn plan(
     let Some(alert) = state.handler_alert(topic, key, context.now) else {
         return Plan::nothing(Reason::UpToDate);
     };
+
     let case = Case { state, subscription, alert, entry, context };
     let has = entry.level_instead_of(alert.level());
     let repeat = subscription
         .handler
         .repeat
         .filter(|_| alert.is_firing() && matches!(subscription.handler.role, Role::Deliver));
+
     if has.is_none() && repeat.is_none() {
         return Plan::nothing(Reason::UpToDate);
     }
     if state.rejoins.get(topic, &key.group).is_some() {
         return Plan::held(Hold::Unconfirmed);
     }
+
     if alert.is_firing()
         && let Some(hold) = state.hold(topic, alert, context.now)
     {
         return Plan::held(hold);
     }
+
     if let Mode::Escalation(escalate) = subscription.mode {
         return case.escalate(escalate);
     }
@@ -60,14 +64,17 @@ impl Case<'_> {
         if has == alert.level() {
             return self.skip(Reason::UpToDate);
         }
+
         let is_own_summary = alert.source.via.contains(&via(self.subscription.topic, &handler.spec.id));
         if alert.origin == Origin::Silent || is_own_summary || !self.matches(has) {
             return self.skip(Reason::Unwanted);
         }
+
         let reason = if alert.is_firing() { Reason::Firing } else { Reason::Resolved };
         if matches!(handler.role, Role::Aggregate(_)) {
             return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
         }
+
         // The event's own key may have been used.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
         Plan::new(self.send(alert, has, is_correction), reason)
@@ -95,6 +102,7 @@ impl Case<'_> {
         if !self.matches_change() {
             return self.skip(Reason::Unwanted);
         }
+
         let began = context.plausible(self.entry.since.unwrap_or(alert.phase.since));
         let silenced =
             state.holds.silences.last_covered(&state.labels(self.subscription.topic, alert), context.now);

@@ -80,6 +80,7 @@ impl Agenda {
         if let Some(due) = watch.due {
             self.by_time.remove(&(due, key.clone()));
         }
+
         for trigger in &watch.triggers {
             if self.by_trigger.get_mut(trigger).is_some_and(|keys| keys.remove(key) && keys.is_empty()) {
                 self.by_trigger.remove(trigger);

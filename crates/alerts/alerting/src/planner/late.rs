@@ -26,6 +26,7 @@ impl Alerting {
                     .or_insert(Content { level: delivery.event.state.level, ..Content::default() });
             }
         }
+
         let context = Context { now, released: None, latest: &Latest::new() };
         let receivers = self.log.receivers().iter().filter(|(_, receiver)| owned(&receiver.topic));
         for key in receivers.flat_map(|(id, _)| groups_of(self, *id)) {

@@ -40,6 +40,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
     for (key, listing) in recoveries::unrecorded(state, receivers, now) {
         listings.entry(key).and_modify(|doubt| doubt.alerts.clone_from(&listing.alerts)).or_insert(listing);
     }
+
     for Candidate { member, alert, end } in candidates(state, now) {
         let labels = alert.routed_labels(state.severities());
         let id = fingerprint(&member.id, &labels);
@@ -54,11 +55,13 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
                 has_waited
                     && (was_free(until) || is_recent(state, due) && was_free(due.max(alert.phase.since)))
             };
+
             let is_unrecorded = |key: &GroupKey| {
                 end.is_none_or(|end| state.log.receivers()[&key.receiver].pruned < end.revision)
                     && !state.log.get(key).sent.is_some_and(|sent| sent.isolated)
                     && state.log.get(key).listing.as_ref().is_none_or(|listing| listing.get(id).is_none())
             };
+
             let keys = state.log.keys(&receiver, &name).into_iter();
             for key in
                 keys.filter(|key| receivers.contains(&key.receiver) && is_unrecorded(key) && was_due(key))
@@ -75,6 +78,7 @@ pub fn doubts(state: &Alerting, receivers: &BTreeSet<ReceiverId>, now: Time) -> 
             }
         }
     }
+
     let doubt = |(key, listing)| PlanResult {
         key,
         at: now,
@@ -96,6 +100,7 @@ fn due_acknowledgements(state: &Alerting, receiver: ReceiverId) -> Vec<(GroupKey
     if !matches!(mode, Some(Mode::Routed(integration)) if integration.send_acknowledged) {
         return Vec::new();
     }
+
     let unacknowledged =
         state.log.of_receiver(receiver).filter(|(_, entry)| !entry.incident().may_be_acknowledged());
     let doubts = unacknowledged.filter_map(|(key, entry)| {
@@ -124,6 +129,7 @@ fn candidates(state: &Alerting, now: Time) -> Vec<Candidate<'_>> {
         let both = just_ended(state, record).map(|alert| (alert, Some(record))).into_iter().chain(held);
         found.extend(both.map(|(alert, end)| Candidate { member: member.clone(), alert, end }));
     }
+
     for (topic, record) in state.displaced.iter().filter(|(topic, _)| state.is_routed(topic)) {
         let member = member_key(topic, &record.state.id.as_str().into(), record);
         found.extend(just_ended(state, record).map(|alert| Candidate { member, alert, end: Some(record) }));

@@ -8,6 +8,7 @@ fn users_end_alerts_that_no_task_ends() {
     for topic in ["t", "u"] {
         member.define(topic, handler("h")).expect("valid");
     }
+
     member.publish(at(1, &["t", "u"], Level::Critical));
     let resolve = |level| Command::Resolve {
         alerts: ["t", "u", "none"].map(|topic| (topic.into(), "e".into(), level)).to_vec(),
@@ -17,6 +18,7 @@ fn users_end_alerts_that_no_task_ends() {
         limits: OutboxLimits::default(),
     };
     assert_eq!(published(member.apply(resolve(Level::Warning))).deliveries.len(), 0, "it has another level");
+
     let told = published(member.apply(resolve(Level::Critical))).deliveries;
     let states: Vec<_> = told.iter().map(|one| (&*one.topic, one.previous_level, &one.event.state)).collect();
     let [("t", Level::Critical, state), ("u", Level::Critical, _)] = states[..] else { panic!("{states:?}") };
@@ -32,16 +34,20 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
     let own = Command::SetTopicHandlers { topic: ANON.into(), handlers: vec![handler("log0")] };
     member.apply(own).expect("valid");
     member.define("t", handler("h")).expect("valid");
+
     // Nobody is told of the second alert.
     member
         .apply(Command::PutSilence { silence: common::silence("id=quiet", 0, 1000), now: 0 })
         .expect("valid");
+
     for (index, id) in [(1, "e"), (2, "quiet")] {
         member.publish((*event(0, index, &[ANON, "t"], id, Level::Critical)).clone());
     }
+
     member.apply(Command::EndTask { id: "a".into(), topics: vec![ANON.into()] }).expect("never refused");
     let names: Vec<&str> = member.catalog().topics().map(|(name, _)| &**name).collect();
     assert_eq!(names, ["t"]);
+
     let mut resolve = |id: &str| {
         let alerts = vec![("t".into(), id.into(), Level::Critical)];
         let author = String::new();
@@ -69,17 +75,21 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
         member.apply(own).expect("valid");
         member.publish(at(1, &[ANON, "t"], Level::Critical));
         member.apply(Command::EndTask { id: "a".into(), topics: vec![ANON.into()] }).expect("never refused");
+
         let task = common::task("a", catalog::Status::Enabled);
         member.apply(Command::CreateTask { task, now: 1 }).expect("it is new");
         assert!(member.catalog().topic(ANON).is_none());
+
         if runs {
             let topics = vec![(ANON.into(), handlers)];
             let start = Command::StartTask { id: "a".into(), continues: None, definition: vec![], topics };
             member.apply(start).expect("it is defined");
         }
+
         if has_found {
             member.publish(Event { purpose: Purpose::Restore, ..at(2, &[ANON, "t"], Level::Ok) });
         }
+
         let alerts = [ANON, "t"].map(|topic| (topic.into(), "e".into(), Level::Critical)).to_vec();
         let author = String::new();
         let comment = String::new();
@@ -88,6 +98,7 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
         let made = published(member.apply(resolve)).deliveries;
         let topics: Vec<&str> = made.iter().map(|one| &*one.topic).collect();
         assert_eq!(topics, [told], "{runs} {has_found}");
+
         member.notify(5);
         assert!(member.catalog().topic(&deleted).is_none(), "nothing is left of the deleted task");
     }

@@ -49,6 +49,7 @@ impl Owner {
         if !std::mem::replace(&mut self.has_started, true) {
             self.planner.reassign(member.catalog.alerting(), now, &mut self.submitted);
         }
+
         for _ in 0..20 {
             let results = self.planner.results().to_vec();
             if !results.is_empty() {
@@ -62,6 +63,7 @@ impl Owner {
                     })
                     .unwrap();
             }
+
             let state = member.catalog.alerting();
             self.planner.note(state, std::mem::take(&mut member.inputs), now, &mut self.submitted);
             if self.planner.next().is_none_or(|due| due > now) {
@@ -69,6 +71,7 @@ impl Owner {
             }
             self.planner.run(state, now, &Default::default(), &mut self.submitted);
         }
+
         panic!("the planner does not come to rest: {:?}", self.planner);
     }
 

@@ -62,6 +62,7 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
         for receiver in OF_HOSTS {
             prop_assert_eq!(world.last(receiver, host), level, "{} for {}: {:?}", receiver, host, world.got);
         }
+
         let group = format!("{{}}:{{host={host:?}}}");
         prop_assert_eq!(world.last("routed", &group), level, "{}: {:?}", group, world.got);
         prop_assert!(
@@ -71,12 +72,14 @@ fn check_levels(world: &mut World) -> Result<(), TestCaseError> {
         );
         prop_assert!(world.story("critical", host).iter().all(|level| *level == Critical));
     }
+
     prop_assert!(world.got.keys().all(|(receiver, _)| receiver != "other"), "{:?}", world.got);
     let worst = HOSTS.map(|host| world.cluster.node_level(host)).into_iter().max().unwrap();
     prop_assert_eq!(world.last("group", "cpu dc=eu"), worst, "{:?}", world.got);
     prop_assert_eq!(world.last("received", "down"), world.cluster.level("alertmanager", "down"));
     prop_assert_eq!(world.last("routed", "{}:{}"), world.cluster.level("alertmanager", "down"));
     prop_assert_eq!(world.last("farad", "isolated:member=m2"), Ok);
+
     let catalog = &world.cluster.member.catalog;
     prop_assert_eq!((catalog.alerting().unsettled(world.now).len(), catalog.deliveries().count()), (0, 0));
     Result::Ok(())
@@ -98,6 +101,7 @@ fn check_order(world: &World) -> Result<(), TestCaseError> {
                 "{receiver} got a change of {id} twice: {got:?}"
             );
         }
+
         prop_assert!(world.was_split || got.is_sorted_by_key(|got| got.time), "{receiver} for {id}: {got:?}");
     }
     Result::Ok(())
@@ -131,6 +135,7 @@ fn every_receiver_ends_with_the_true_level() {
         max_shrink_iters: 20_000,
         ..Config::default()
     };
+
     let sequences = (prop::bool::weighted(0.2), prop::collection::vec(step(), 1..60));
     let skipped = RefCell::new(BTreeMap::new());
     let skip = |check: &'static str| *skipped.borrow_mut().entry(check).or_insert(0) += 1;
@@ -138,11 +143,13 @@ fn every_receiver_ends_with_the_true_level() {
         let entries_max = if is_small { 2 } else { 1000 };
         let mut world = play(OutboxLimits { entries_max, ..OutboxLimits::default() }, &steps);
         check_levels(&mut world)?;
+
         // Two owners of a topic repeat each other's deliveries, in any order.
         let has_one_owner = world.got.values().flatten().all(|got| got.member != 3);
         if has_one_owner {
             check_order(&world)?;
         }
+
         let may_drop = is_small || steps.iter().any(|step| matches!(step, Step::Wait(time) if *time > HOUR));
         if !has_one_owner {
             skip("order and duplicates, with two owners");
@@ -153,13 +160,16 @@ fn every_receiver_ends_with_the_true_level() {
         } else {
             check_duplicates(&world)?;
         }
+
         let member = &world.cluster.member;
         prop_assert_eq!(member.catalog.entries(), Vec::from_iter(member.store.clone()));
         Result::Ok(())
     });
+
     if let Err(proptest::test_runner::TestError::Fail(why, (is_small, steps))) = &result {
         panic!("{why}\nsmall queues: {is_small}\n{steps:?}");
     }
+
     result.unwrap();
     writeln!(std::io::stderr(), "checks skipped in {cases} sequences: {:#?}", skipped.borrow()).unwrap();
 }
@@ -328,11 +338,13 @@ fn the_rejoin_of_a_live_member_outlasts_a_clock_jump() {
     side.run_timers(HOUR);
     side.run_timers(2 * HOUR);
     assert!(side.member.catalog.is_rejoining(2));
+
     side.apply(catalog::Command::SetMemberStatus {
         id: 2,
         status: catalog::MemberStatus::Down,
         now: 2 * HOUR,
     });
+
     side.run_timers(2 * HOUR);
     assert!(!side.member.catalog.is_rejoining(2));
 }
@@ -344,6 +356,7 @@ fn known_after_merges(last: &[(Level, u64)]) -> Level {
     let state = side.member.catalog.alerting().clone();
     let fork = state.revision;
     let alert = state.topics.latest("cpu", "a").unwrap();
+
     let key = state.log.key("cpu", "direct", &"a".into()).unwrap();
     for (member, &(level, history)) in (2..).zip(last) {
         let sent = Some(Sent {
@@ -360,6 +373,7 @@ fn known_after_merges(last: &[(Level, u64)]) -> Level {
             vec![Report::Alert { topic: "cpu".into(), alert: alert.clone().into(), deadline: None, entries }];
         side.apply(catalog::Command::MergeReports { member, fork, reports });
     }
+
     side.member.catalog.alerting().log.get(&key).level_instead_of(Critical).unwrap_or(Critical)
 }
 
@@ -393,9 +407,11 @@ fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     for host in ["a", "b"].iter() {
         world.step(&Step::Point { host, level: Critical, isolated: false });
     }
+
     let side = &mut world.cluster;
     let id = side.member.catalog.deliveries().find(|one| &*one.handler.id == "direct").unwrap().id;
     side.apply(catalog::Command::DeliveryFailed { id, attempts: 1, next_at: 0, error: "429".into() });
+
     let explained = side.member.catalog.alerting().explain("b", 0);
     let mut receivers = explained.iter().flat_map(|topic| &topic.receivers);
     let next = receivers.find(|one| &*one.handler.spec.id == "direct").unwrap().pending.as_ref().unwrap();

@@ -53,6 +53,7 @@ impl Side {
         let Some(topic) = self.topic.clone().filter(|_| level != previous_level) else { return };
         let begun = if previous_level == Level::Ok { time } else { self.node[host].2 };
         self.node.insert(host, (level, time, begun));
+
         let mut event = Event::clone(&event(0, 0, &[&topic, "cpu"], host, level));
         (event.state.time, event.state.duration) = (time, time - begun);
         let tags = TagSet::new([("dc", "eu"), ("host", host)]);
@@ -80,6 +81,7 @@ impl Side {
         self.owner.plan(&mut self.member, now);
         let (arrived, failed): (Vec<_>, Vec<_>) =
             self.owner.deliveries(&self.member).into_iter().partition(is_up);
+
         let age_max = self.limits.age_max;
         for delivery in failed.iter().filter(|delivery| now - delivery.created > age_max) {
             self.apply(Command::DropDelivery { id: delivery.id, reason: DropReason::Age });
@@ -87,6 +89,7 @@ impl Side {
         for delivery in arrived.iter() {
             self.owner.delivered(&mut self.member, delivery.id, now);
         }
+
         self.owner.plan(&mut self.member, now);
         arrived
     }

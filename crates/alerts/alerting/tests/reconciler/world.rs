@@ -114,6 +114,7 @@ impl World {
             revision: 0,
             node: BTreeMap::new(),
         };
+
         let mut world = World {
             cluster,
             isolated: None,
@@ -126,6 +127,7 @@ impl World {
             was_split: false,
             straggling: Vec::new(),
         };
+
         for (topic, handler) in [
             ("cpu", post("direct", "direct")),
             ("cpu", HandlerSpec { matching: "changed()".into(), ..post("changes", "changes") }),
@@ -142,6 +144,7 @@ impl World {
         ] {
             world.cluster.apply(Command::DefineHandler { topic: topic.into(), handler });
         }
+
         let tree = json!({
             "route": {"receiver": "routed", "group_by": ["host"], "group_wait": "2s", "group_interval": "10s", "repeat_interval": "1y"},
             "receivers": [{"name": "routed", "webhook_configs": [{"url": "http://localhost"}]}],
@@ -190,6 +193,7 @@ impl World {
         };
         let author = String::new();
         let comment = String::new();
+
         let limits = side.limits;
         match *step {
             Step::Silence(host) => {
@@ -230,12 +234,14 @@ impl World {
                 let handlers =
                     receivers.iter().enumerate().map(|(at, name)| post(&format!("post{at}"), name));
                 let topics = vec![(topic.clone(), handlers.collect())];
+
                 side.apply(Command::StartTask {
                     id: "t".into(),
                     continues: None,
                     definition: Vec::new(),
                     topics,
                 });
+
                 let restored = HOSTS.into_iter().filter_map(|host| {
                     let state = side.member.catalog.topic(&topic)?.event(host)?;
                     Some((host, (state.level, state.time, state.begun())))
@@ -249,14 +255,17 @@ impl World {
                 if is_second {
                     topics.insert(0, ("main:t:alert2".into(), vec![post("post0", "other")]));
                 }
+
                 // The earlier run has got its resets under the earlier name.
                 side.node_level(host);
                 let continues = Some(vec![(before, topic.clone())]);
                 let definition = side.member.index.to_be_bytes().into();
                 let start = Command::StartTask { id: "t".into(), continues, definition, topics };
+
                 // As if two members had proposed it.
                 side.apply(start.clone());
                 side.apply(start);
+
                 let revision = side.member.index;
                 side.point(host, level, now, now);
                 (side.topic, side.revision) = (Some(topic), revision);
@@ -293,6 +302,7 @@ impl World {
             event(0, 0, &[], "down", if firing { Level::Critical } else { Level::Ok }).state.clone();
         (state.time, state.duration) = if firing { (begun, 0) } else { (now, now - begun) };
         self.received_since = firing.then_some(begun);
+
         let event = Arc::new(received::event(state, Level::Ok, TagSet::empty(), Vec::new()));
         let side = self.isolated.as_mut().filter(|_| isolated || self.is_outage).unwrap_or(&mut self.cluster);
         side.apply(Command::ReceiveAlerts {
@@ -306,6 +316,7 @@ impl World {
         if self.isolated.is_some() {
             return;
         }
+
         let Side { member, limits, topic, revision, node, .. } = &self.cluster;
         let mut side = Side {
             member: member.clone(),
@@ -329,12 +340,14 @@ impl World {
         let reports = member.catalog.alerting().reports_after(0);
         let now = self.now;
         let limits = self.cluster.limits;
+
         self.cluster.owner.submitted.withdrawn.extend(submitted.withdrawn);
         self.is_outage = false;
         self.cluster.apply(Command::MergeReports { member: id, fork, reports });
         for (host, level, time) in std::mem::take(&mut self.backlog) {
             self.cluster.point(host, level, time, now);
         }
+
         self.cluster.apply(Command::EndRejoin { member: id, now, limits });
     }
 
@@ -363,6 +376,7 @@ impl World {
             let made = side.deliver(|delivery| !down.contains(receiver(delivery)), now);
             arrived.extend(made.into_iter().map(|delivery| (member, delivery)));
         }
+
         for (member, delivery) in arrived.iter() {
             self.arrive(*member, delivery);
         }
@@ -375,11 +389,13 @@ impl World {
         for step in [Step::Rejoin, Step::EndSilence, Step::Enable { node: 2, has_inserted: false }] {
             self.step(&step);
         }
+
         self.finish_straggling();
         for host in HOSTS {
             self.step(&Step::Inhibit(host, false));
             self.step(&Step::Unacknowledge(host));
         }
+
         for round in 0.. {
             self.now += 100 * SECOND;
             if !(self.run_timers() | self.deliver()) {

@@ -35,9 +35,11 @@ fn a_recovery_follows_the_deletion_of_the_route_handler() {
         story
             .apply(Command::DeleteHandler { topic: "cpu".into(), id: "h".into(), now: story.now, limits })
             .until(100);
+
         if is_recreated {
             story.define(spec("h", "route", json!({})));
         }
+
         story.until(200).level("a", Ok).until(1000);
         assert_eq!(story.got, ["30 webhook0 +a", "210 webhook0 -a"]);
     }
@@ -77,6 +79,7 @@ fn a_receiver_with_a_new_name_and_a_new_key_is_notified_again_and_closes_the_old
         tree["receivers"][0] = json!({ "name": name, "pagerduty_configs": [{ "routing_key": key }] });
         story.apply(Command::SetRoutes { json: Some(tree.to_string()), now: story.now });
     };
+
     let mut story = Story::with("route", json!({}));
     install(&mut story, "ops", "old");
     story.level("ended", Critical).level("firing", Critical).level("held", Critical).until(40);
@@ -102,6 +105,7 @@ fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_ta
         } else if recovery == "delivered" {
             story.until(20);
         }
+
         story.report("a", Critical, pod("second")).report("a", Ok, pod("second"));
         let pods: Vec<_> = story
             .member
@@ -124,6 +128,7 @@ fn a_team_that_takes_one_route_of_a_receiver_gets_nothing_of_the_others() {
         tree["receivers"] = teams.chain([json!({ "name": "nobody" })]).collect();
         story.apply(Command::SetRoutes { json: Some(tree.to_string()), now: story.now });
     };
+
     let mut story = Story::with("route", json!({}));
     install(&mut story, ["ops", "ops"]);
     story.level("a", Critical).level("b", Critical).until(40).got.clear();

@@ -64,6 +64,7 @@ fn a_new_or_worse_alert_opens_another_incident_and_so_does_an_undo() {
         |story| story.level("a", Critical),
         |story| story.apply(Command::Unacknowledge { alerts: vec![("cpu".into(), "a".into())] }),
     ];
+
     for change in changes {
         let mut story = story(true);
         change(story.level("a", Warning).until(40).acknowledge("a", Warning).until(100)).until(300);

@@ -32,11 +32,13 @@ fn an_event_that_is_recorded_after_a_merge_is_repeated_if_it_was_delivered_befor
         let fork = cluster.member.index;
         isolated.level("a", Warning).until(10);
         cluster.level("a", Warning).until(10).level("a", Critical).merge(&isolated, fork);
+
         let Story { member, owner, now, .. } = &mut cluster;
         let critical = owner.deliveries(member)[0].id;
         if is_delivered_before {
             owner.planner.doubt_unrecorded(member.catalog.alerting(), &[critical]);
         }
+
         owner.delivered(member, critical, *now);
         let repeated = cluster.end_rejoin().until(100).got.len() - 1;
         assert_eq!(repeated, usize::from(is_delivered_before));

@@ -8,6 +8,7 @@ fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
     let mut story = Story::with("aggregate", options("dc"));
     let limits = OutboxLimits::default();
     story.level("a", Critical).until(20);
+
     let handler = HandlerSpec::new("h", "aggregate", options("host").as_object().unwrap().clone());
     story.apply(Command::ReplaceHandler {
         topic: "cpu".into(),
@@ -16,6 +17,7 @@ fn an_edited_aggregate_summarizes_the_firing_alerts_again() {
         now: story.now,
         limits,
     });
+
     story.until(50);
     assert_eq!(story.member.catalog.alerting().topics.level("groups", "cpu host=a"), Critical);
 }
@@ -55,13 +57,16 @@ fn a_summary_has_the_data_of_every_event_as_in_version_3() {
             let handler = HandlerSpec::new("h", kind, options.as_object().unwrap().clone());
             story.apply(Command::DefineHandler { topic: topic.into(), handler });
         }
+
         for level in [Warning, Critical, Ok] {
             story.report("a", level, |event| event.data = vec![empty_row(level.name())]);
         }
+
         let now = 20 * SECOND;
         let limits = OutboxLimits::default();
         story.apply(Command::CloseWindow { topic: "cpu".into(), handler: "h".into(), now, limits });
         story.owner.plan(&mut story.member, now);
+
         let summary = story.member.catalog.deliveries().next().unwrap().event;
         assert_eq!(Vec::from_iter(summary.data.iter().map(|row| &*row.name)), ["WARNING", "CRITICAL", "OK"]);
     }
@@ -71,9 +76,11 @@ fn a_summary_has_the_data_of_every_event_as_in_version_3() {
 fn a_summary_stays_firing_with_an_alert_of_another_task() {
     let mut story = Story::with("aggregate", json!({ "by": ["dc"], "interval": "1h", "topic": "groups" }));
     story.level("a", Critical).report("b", Warning, |event| event.task = "other".into()).until(10);
+
     // A shorter interval applies to the events that wait.
     let mut handler = spec("h", "aggregate", json!({ "by": ["dc"], "interval": "10s", "topic": "groups" }));
     handler.matching = "taskName() == 'other' OR level() != WARNING".into();
+
     let now = story.now;
     let limits = OutboxLimits::default();
     story.apply(Command::ReplaceHandler { topic: "cpu".into(), id: "h".into(), handler, now, limits });

@@ -60,15 +60,18 @@ fn a_withheld_notification_that_is_reported_after_the_end_is_still_sent() {
 fn only_an_unused_cluster_begins_a_trial_and_only_once() {
     let mut live = Story::with("post", json!({}));
     assert!(!live.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+
     live.apply(Command::DeleteHandler {
         topic: "cpu".into(),
         id: "h".into(),
         now: 0,
         limits: Default::default(),
     });
+
     assert!(!live.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
     let mut story = Story { member: Member::current(), ..Story::default() };
     assert!(story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
+
     story.cut_over(&[]).member.restart();
     assert!(!story.apply(Command::BeginTrial { now: 0 }).member.catalog.trial().is_running());
 }
@@ -91,11 +94,13 @@ fn a_withdrawn_import_ends_with_its_escalation_and_its_routed_group() {
     ] {
         story.apply(Command::DefineHandler { topic: topic.into(), handler });
     }
+
     let state = event(0, 0, &[], "a", Critical).state.clone();
     story.set_route(json!({})).apply(Command::RestoreEvent { topic: "cpu".into(), state, now: 0 });
     story.report("a", Ok, |event| event.purpose = model::Purpose::Restore).until(50);
     assert_eq!(story.got, ["10 page +a", "30 webhook0 +a"]);
     assert_eq!(story.cut_over(&[]).until(1000).got, [""; 0]);
+
     let topics = &story.member.catalog.alerting().topics;
     assert!(topics.iter().all(|(_, topic)| topic.firing().next().is_none()));
 }

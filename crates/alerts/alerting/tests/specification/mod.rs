@@ -14,6 +14,7 @@ use world::{ENDPOINTS, RECEIVED_RULE, Response, Step, World};
 
 fn step() -> impl Strategy<Value = Step> {
     use Response::*;
+
     let task = || 0..RECEIVED_RULE;
     let host = || 0..2usize;
     let alert = || (0..=RECEIVED_RULE, host());
@@ -54,12 +55,14 @@ fn check(version: u32, cases: u32, sequences: impl Strategy<Value = Vec<Step>>) 
     let rng_seed = RngSeed::Fixed(seed.into());
     let config =
         Config { cases, rng_seed, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
+
     let result = TestRunner::new(config).run(&sequences, |steps| {
         let World { model, member, trace, .. } = play(version, &steps);
         prop_assert!(model.violations.is_empty(), "{:#?}\n{}", model.violations, trace.join("\n"));
         prop_assert!(member.catalog.entries() == Vec::from_iter(member.store), "a change was not stored");
         Ok(())
     });
+
     if let Err(TestError::Fail(why, steps)) = &result {
         panic!("{why}\n{steps:?}");
     }
@@ -99,10 +102,12 @@ fn an_upgrade_from_version_3_repeats_nothing_loses_nothing_and_closes_what_was_o
 #[test]
 fn version_3_breaks_each_property() {
     use Step::*;
+
     let a = (0, 0);
     let b = (0, 1);
     let fire = |id| Level(id, 3);
     let wait = || Wait(3);
+
     let renamed = Tree { is_renamed: true, is_reordered: false, by_host: false };
     for (property, steps) in [
         (Property::MissedPage, vec![Respond("script", Response::Refuse), fire(a)]),
@@ -123,6 +128,7 @@ fn version_3_breaks_each_property() {
 #[test]
 fn rare_sequences() {
     use Step::*;
+
     let a = (0, 0);
     let b = (0, 1);
     for steps in [

@@ -110,6 +110,7 @@ impl World {
         ] {
             world.apply(Command::DefineHandler { topic: topic.into(), handler });
         }
+
         let routed = || Endpoint { is_routed: true, delay: 10, repeat: Some(60), ..Endpoint::default() };
         let endpoints = [
             ("script", Endpoint::default()),
@@ -121,6 +122,7 @@ impl World {
         ];
         world.model.endpoints = endpoints.map(|(name, endpoint)| (name.to_owned(), endpoint)).into();
         world.set_tree(false, false, false);
+
         for rule in 0..RECEIVED_RULE {
             world.start(rule, 2);
         }
@@ -141,6 +143,7 @@ impl World {
         self.trace.push(format!("{} {step:?}", self.model.now));
         let now = self.now();
         let author = String::new();
+
         let comment = String::new();
         match *step {
             Step::Level(id, level) => self.report(id, level),
@@ -150,6 +153,7 @@ impl World {
                     id: name(host),
                     ..silence(&format!("host={host}"), now, now + seconds * SECOND)
                 };
+
                 self.apply(if seconds > 0 {
                     Command::PutSilence { silence, now }
                 } else {
@@ -215,17 +219,21 @@ impl World {
         if before == level || self.model.stopped.contains(&rule) {
             return;
         }
+
         // Prometheus does not know of a manual resolve, and keeps its start.
         if before == 0 && rule != RECEIVED_RULE {
             self.begun.remove(&id);
         }
+
         let begun =
             if level == 0 { self.begun.remove(&id).unwrap() } else { *self.begun.entry(id).or_insert(now) };
         self.model.set_level(id, level);
+
         let topics: &[&str] = if rule == 0 { &[&self.anonymous, "cpu"] } else { &["all"] };
         let mut event = Event::clone(&event(0, 0, topics, &name(host), Level::ALL[level as usize]));
         event.state.time = if rule == RECEIVED_RULE && level > 0 { begun } else { now };
         event.state.duration = event.state.time - begun;
+
         let tags = TagSet::new([("host", name(host))]);
         let previous_level = Level::ALL[before as usize];
         if rule == RECEIVED_RULE {
@@ -266,6 +274,7 @@ impl World {
         if self.member.catalog.task(&id).is_none() {
             self.apply(Command::CreateTask { task: task(&id, Status::Enabled), now: self.now() });
         }
+
         let mut topics = Vec::new();
         let mut renumbered = Vec::new();
         if rule == 0 {
@@ -273,6 +282,7 @@ impl World {
             renumbered.push((std::mem::replace(&mut self.anonymous, topic.clone()), topic.clone()));
             topics.push((topic, vec![spec("post0", "post", json!({"url": "script"}))]));
         }
+
         let continues = self.member.catalog.run(&id).map(|_| renumbered);
         self.apply(Command::StartTask { id, continues, definition: vec![node], topics });
         self.model.stopped.remove(&rule);
@@ -297,9 +307,11 @@ impl World {
                 orphans.push(Orphan { key, revision: alert.revision, reason: "its task was deleted".into() });
             }
         }
+
         if !self.member.catalog.is_outdated() {
             self.apply(Command::EndOrphans { orphans, now: self.now(), limits: limits() });
         }
+
         for id in self.model.alerts.keys().filter(|(of, _)| *of == rule).copied().collect::<Vec<_>>() {
             self.model.set_level(id, 0);
         }
@@ -333,6 +345,7 @@ impl World {
             "inhibit_rules": [{"source_matchers": ["alertname=2"], "target_matchers": ["alertname=1"], "equal": ["host"]}],
         });
         self.apply(Command::SetRoutes { json: Some(tree.to_string()), now: self.now() });
+
         if std::mem::replace(&mut self.by_host, by_host) != by_host {
             for endpoint in self.model.endpoints.values_mut().filter(|endpoint| endpoint.is_routed) {
                 endpoint.disturbed = self.model.now;
@@ -352,6 +365,7 @@ impl World {
                 self.arrive(&endpoint, &delivery, true);
             }
         }
+
         recovering.inspect(|id| self.report(*id, 0));
         self.restart();
     }
@@ -384,6 +398,7 @@ impl World {
                 blocked.insert(lane);
             }
         }
+
         self.plan();
         for (name, endpoint) in &mut self.model.endpoints {
             endpoint.is_failing =
@@ -401,9 +416,11 @@ impl World {
         if response == Response::Accept || may_have_arrived {
             self.arrive(&endpoint, delivery, may_have_arrived);
         }
+
         self.model.endpoints.entry(endpoint).and_modify(|endpoint| endpoint.is_in_doubt |= may_have_arrived);
         let attempts = delivery.attempts + 1;
         let next_at = 0;
+
         let error = format!("{response:?}");
         match response {
             Response::Accept => self.owner.delivered(&mut self.member, id, now),
@@ -415,6 +432,7 @@ impl World {
             Response::Refuse => self.apply(Command::GiveUp { id, reason: DropReason::Refused, error }),
             _ => self.apply(Command::DeliveryFailed { id, attempts, next_at, error }),
         }
+
         response == Response::Accept
     }
 
@@ -440,11 +458,13 @@ impl World {
                 ["alertname", "host"].map(|label| alert.labels.get(label).unwrap().parse().unwrap());
             ((rule, host), if alert.ends.is_some() { 0 } else { alert.level as u8 })
         };
+
         let alerts: Vec<(AlertId, u8)> = match &delivery.group {
             Some(group) => group.alerts.iter().map(routed).collect(),
             None if endpoint == "summarized" => summarized(&state.message, state.level),
             None => vec![((0, state.id.parse().unwrap()), state.level as u8)],
         };
+
         let notification = Notification {
             key: delivery.key(),
             time: state.time / SECOND,

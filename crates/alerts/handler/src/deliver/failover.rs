@@ -118,6 +118,7 @@ pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
     if shared.gate.withholds_delivery(&delivery) {
         return (Ok(()), retry);
     }
+
     let available = shared.peers.get().map(|peers| peers.available()).unwrap_or_default();
     let (via, connect_timeout) = route.lock().choose(&available);
     let started = Instant::now();
@@ -135,6 +136,7 @@ pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
         }
         (unreachable.is_some(), (result, retry))
     };
+
     let mut route = route.lock();
     // Of concurrent attempts, only the first failure passes the turn on.
     if route.via == via && is_unreachable {

@@ -36,11 +36,13 @@ impl Lane {
         if shared.unreported.lock().contains_key(&delivery.id) {
             return false;
         }
+
         state.retired = false;
         if state.index.contains_key(&delivery.id) {
             state.cancelled.remove(&delivery.id);
             return false;
         }
+
         let spec = delivery.handler.clone();
         state.redefine(&spec, &shared.handlers.load());
         match state.handler.as_ref().map_err(ToString::to_string) {
@@ -50,6 +52,7 @@ impl Lane {
             }
             Err(error) => state.drop_report(delivery.id, DropReason::Disabled, error),
         }
+
         let start = !state.running;
         state.running = true;
         drop(state);
@@ -155,6 +158,7 @@ impl Lane {
             }
             return state.succeeded(id, shared);
         };
+
         if !error.reached.is_empty() {
             // Recipients that keep failing must not hold back the alert's later events from the others.
             if state.has_successor(id) {
@@ -165,10 +169,12 @@ impl Lane {
             }
             retry.reached.clone_from(&error.reached);
         }
+
         // After a refusal, the whole notification is tried again.
         state.remember(id, if error.retryable { retry } else { Retry { refusal: None, ..retry } });
         let attempts = state.failed(id, &error, &shared.settings);
         state.retry_unusable(&shared.handlers.load());
+
         // A dead receiver must not fill the log as well.
         if attempts.is_some_and(u32::is_power_of_two) && state.failures.is_power_of_two() {
             let kind = state.spec.kind.clone();

@@ -17,8 +17,10 @@ impl Deliverer {
         if let Some(unusable) = handler.unusable() {
             return Err(unusable.why.clone());
         }
+
         let sample = service_test::sample();
         let now = wall_clock();
+
         // The time gives each test its own idempotency key.
         let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
         let group = topic.strip_prefix(RECEIVER_PREFIX).map(|receiver| {
@@ -30,6 +32,7 @@ impl Deliverer {
                 starts: now,
                 ends: None,
             };
+
             let key = ID.to_owned();
             let alerts = vec![(AlertKey::default(), alert)];
             Arc::new(Notification {
@@ -41,6 +44,7 @@ impl Deliverer {
                 ..Notification::default()
             })
         });
+
         let event = match &group {
             Some(group) => group.summary(identity, Level::Ok),
             None => Event {
@@ -56,9 +60,11 @@ impl Deliverer {
             },
         };
         let event = Arc::new(event);
+
         let topic = topic.clone();
         let delivery = Delivery { event, topic, handler: spec.clone(), created: now, group, ..sample };
         self.shared.gate.require_open()?;
+
         // Without the fallback, which would hide a refusal.
         runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.to_string())
     }

@@ -150,9 +150,11 @@ impl State {
             // An outage outlasts a restart or a change of owner, and its end must still release the backlog.
             self.failures = self.failures.max(attempts);
         }
+
         let event: Arc<str> = delivery.event.state.id.as_str().into();
         self.bytes += delivery.bytes();
         self.index.insert(id, event.clone());
+
         let queue = self.events.entry(event).or_default();
         queue.push_back(delivery);
         let first = queue[0].id;
@@ -254,6 +256,7 @@ impl State {
             err = error,
             "an alert was dropped: it was not delivered to its handler"
         );
+
         if !error.is_empty() {
             self.counts.last_error = error.to_owned();
         }
@@ -266,13 +269,16 @@ impl State {
         self.in_flight.remove(&id);
         self.cancelled.remove(&id);
         self.retries.remove(&id);
+
         if let Some(due) = self.due.remove(&id) {
             self.waiting.remove(&(due, id));
         }
+
         let queue = self.events.get_mut(&event)?;
         let place = queue.iter().position(|delivery| delivery.id == id)?;
         let delivery = queue.remove(place)?;
         self.bytes = self.bytes.saturating_sub(delivery.bytes());
+
         match queue.front().map(|first| first.id) {
             None => {
                 self.events.remove(&event);
@@ -287,11 +293,13 @@ impl State {
         if !self.reports.is_empty() {
             return Step::Report(std::mem::take(&mut self.reports));
         }
+
         while let Some((_, id)) = self.waiting.first().copied().filter(|(due, _)| *due <= now) {
             self.waiting.pop_first();
             self.due.remove(&id);
             self.ready.insert(id);
         }
+
         let mut turn_at = None;
         match &self.handler {
             Ok(handler) => {
@@ -319,6 +327,7 @@ impl State {
                 }
             }
         }
+
         // Shutdown does not wait for a rate limit, or for a receiver that keeps failing. The outbox keeps the deliveries.
         let is_limited = turn_at.as_ref().is_some_and(|destination| destination.is_limited(now));
         let is_held = closing && (is_limited || self.paused.is_some());
@@ -327,6 +336,7 @@ impl State {
             self.running = false;
             return Step::Stop { retired: self.retired };
         }
+
         let due = self.waiting.first().map(|(due, _)| *due);
         Step::Wait { until: due.into_iter().chain(self.paused).min(), turn_at }
     }
@@ -366,12 +376,14 @@ impl State {
         self.counts.delivered += 1;
         self.counts.last_error.clear();
         let delivery = self.remove(id);
+
         // Once for each outage, because the receiver may refuse some alerts permanently.
         let ends_refusals = id.is_planned()
             && delivery.as_ref().is_some_and(|one| one.attempts > 0 && one.created > self.recovered_at);
         shared.unreported.lock().extend(delivery.filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));
         self.paused = None;
         self.reports.push_back(Report::Delivered { id });
+
         if std::mem::take(&mut self.failures) >= FAILURES_MAX || ends_refusals {
             self.recovered_at = wall_clock();
             // The receiver is back, so what waits is tried at once.
@@ -390,15 +402,18 @@ impl State {
         // A receiver that refuses one alert, or accepts some recipients, is not down.
         self.failures =
             if error.retryable && error.reached.is_empty() { self.failures.saturating_add(1) } else { 1 };
+
         let message = alert_types::clip(&error.to_string(), ERROR_BYTES_MAX).to_owned();
         self.counts.last_error.clone_from(&message);
         if self.cancelled.contains(&id) {
             self.remove(id);
             return None;
         }
+
         let event = self.index.get(&id)?;
         let delivery = self.events.get_mut(event)?.front_mut().filter(|first| first.id == id)?;
         delivery.attempts = delivery.attempts.saturating_add(1);
+
         let attempts = delivery.attempts;
         let created = delivery.created;
         if let Some(reason) = self.last_straw(id, error, attempts, created, settings) {
@@ -406,11 +421,13 @@ impl State {
             self.drop_report(id, reason, message);
             return Some(attempts);
         }
+
         if let Some(more) = self.failures.checked_sub(FAILURES_MAX) {
             let pause = Backoff::new(settings.backoff_min, settings.backoff_max.min(PAUSE_MAX))
                 .jittered(more + 1, id.0);
             self.paused = Some(Instant::now() + pause);
         }
+
         let backoff = if error.retryable {
             Backoff::new(settings.backoff_min, settings.backoff_max)
         } else {
@@ -418,6 +435,7 @@ impl State {
         };
         let wait = backoff.jittered(attempts, id.0);
         let wait = wait.max(error.retry_after.unwrap_or_default());
+
         self.in_flight.remove(&id);
         self.wait(id, wait);
         let next_at = wall_clock().saturating_add(i64::try_from(wait.as_nanos()).unwrap_or(i64::MAX));
@@ -448,6 +466,7 @@ impl State {
         if most.is_some_and(|most| attempts >= most) {
             return Some(DropReason::Attempts);
         }
+
         // The planner withdraws it when it is no longer true.
         if id.is_planned() {
             return None;
@@ -455,6 +474,7 @@ impl State {
         if !error.retryable {
             return Some(DropReason::Refused);
         }
+
         (span(created, wall_clock()) > settings.age_max).then_some(DropReason::Age)
     }
 }

@@ -124,6 +124,7 @@ impl RemoteAttempt {
             Ok(handler) => handler,
             Err(error) => return RemoteResult::not_attempted(error),
         };
+
         if let Some(unusable) = handler.unusable() {
             return RemoteResult::not_attempted(&unusable.why);
         }
@@ -133,10 +134,12 @@ impl RemoteAttempt {
         if handler.destination().is_some_and(|one| one.paused_until(Instant::now()).is_some()) {
             return RemoteResult::not_attempted("the receiver has asked for a pause");
         }
+
         let (result, unreachable) =
             runner::observed_attempt(&delivery, &*handler, &mut retry, connect_timeout).await;
         let Err(failure) = result else { return RemoteResult::Delivered(retry) };
         let error = failure.to_string();
+
         let DeliveryError { retryable, retry_after, cause, reached, .. } = failure;
         if unreachable.is_some() {
             return RemoteResult::Unreachable { error, cause };

@@ -85,6 +85,7 @@ pub(super) async fn attempt(
             result => return result,
         }
     }
+
     let result = send(&fallback::minimal(delivery), handler, retry).await;
     result.map_err(|error| refusal.filter(|_| !error.retryable).unwrap_or(error))
 }
@@ -164,11 +165,13 @@ async fn wait(
         sleep_until(until?).await;
         Some(())
     };
+
     let granted = async {
         let turn = place.as_mut()?.turn.as_mut().await;
         *place = None;
         Some(turn)
     };
+
     tokio::select! {
         Some((id, outcome)) = attempts.next() => lane.finish(id, outcome, shared),
         Some(turn) = granted => return Some(turn),

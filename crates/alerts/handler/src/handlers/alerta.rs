@@ -72,6 +72,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let value = template("value", "")?;
     let measurement = ["{{ .Name }}".to_owned()];
     let affected = Text::parse_all("service", &options.texts_or("service", &measurement)?)?;
+
     let correlate = Text::parse_all("correlate", &options.texts_or("correlate", &measurement)?)?;
     let attributes = Values::parse(options.values("attributes")?)?;
     let origin = options.text_or("origin", &table.origin)?;
@@ -81,6 +82,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let token = options.text_or("token", &table.token)?;
     let prefix = options.text_or("token-prefix", &table.token_prefix)?;
     let prefix = if prefix.is_empty() { "Bearer".to_owned() } else { prefix };
+
     let links = services.links();
     Web {
         table: "alerta",
@@ -94,11 +96,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 texts.iter().map(|text| text.render(&about)).collect()
             };
             let resource = resource.render(&about)?;
+
             let event = event.render(&about)?;
             if resource.is_empty() || event.is_empty() {
                 let why = "Resource and Event are required to send an alert";
                 return Err(DeliveryError::lasting(FAILED, why));
             }
+
             let tags = delivery.event.tags.iter().map(|(name, value)| format!("{name}={value}"));
             let mut body = json!({
                 "resource": resource,
@@ -115,15 +119,18 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "timeout": timeout,
                 "tags": tags.collect::<Vec<_>>(),
             });
+
             let mut attributes = if retry.is_plain() { Map::new() } else { attributes.render(&about)? };
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 // Alerta shows attributes as HTML.
                 let href = Markup::Html.escape_value(&url, usize::MAX);
                 attributes.entry("moreInfo").or_insert(format!("<a href=\"{href}\">{LABEL}</a>").into());
             }
+
             if !attributes.is_empty() {
                 body["attributes"] = Value::Object(attributes);
             }
+
             let request = Request::json(below(&table.url, &["alert"])?, &body);
             Ok(Some(request.header("Authorization", format!("{prefix} {token}"))))
         }),

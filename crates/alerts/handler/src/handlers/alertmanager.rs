@@ -37,6 +37,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let url = options.text_or("url", &table.url)?;
     let routes = services.routes.clone();
     let links = services.links();
+
     Web {
         table: "alertmanager",
         enabled: table.enabled,
@@ -48,12 +49,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let severities = routes.load().as_ref().map_or_else(Severities::default, |routes| routes.severities.clone());
             let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
             let firing = (state.level != Level::Ok).then(|| alert(state.level));
+
             // Another severity is another alert there, so the previous one must end.
             let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));
             let previous = previous.filter(|previous| firing.as_ref().is_none_or(|one| one.labels != previous.labels));
             let repeat = alert_types::repeat_interval(&delivery.handler).ok().flatten();
             let lifetime = repeat.map_or(LIFETIME, |repeat| repeat.saturating_mul(RENEWALS).min(LIFETIME));
             let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
+
             let alerts = ends.into_iter().filter_map(|(alert, ends)| {
                 let Alert { labels, annotations, starts, .. } = alert?;
                 let mut json = json!({ "labels": pairs(&labels), "annotations": pairs(&annotations), "startsAt": time(starts), "endsAt": time(ends) });

@@ -80,6 +80,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let attributes = Values::parse(options.values("attributes")?)?;
     let automatic = table.auto_attributes.to_lowercase();
     let sends_tags = automatic.contains("tags");
+
     let sends_fields = automatic.contains("fields");
     let links = services.links();
     Web {
@@ -103,11 +104,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "app_key": app_key,
                 FIELD: links.page(delivery),
             }));
+
             if sends_tags {
                 for (name, value) in event.tags.iter() {
                     body[property("tag", name)] = value.into();
                 }
             }
+
             if sends_fields {
                 // A field may be part of the alert's identity, which the fallback must keep.
                 let is_wanted = |name: &str| !retry.is_plain() || [&*primary, &*secondary].contains(&name);
@@ -119,13 +122,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     body[property("field", name)] = plain(serde_json::from_slice(&json).unwrap_or_default());
                 }
             }
+
             let host = host.render(&about)?;
             if !host.is_empty() {
                 body["host"] = host.into();
             }
+
             for (name, value) in attributes.render(&about)? {
                 body[name] = plain(value);
             }
+
             let request = Request::json(&url, &body);
             Ok(Some(request.header("Authorization", format!("Bearer {}", table.token))))
         }),

@@ -58,11 +58,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             services.config.discord.iter().any(|table| table.enabled),
         );
     };
+
     let title = Text::parse("embedTitle", &options.text_or("embed-title", &table.embed_title)?)?;
     let username = options.text_or("username", &table.username)?;
     let avatar = options.text_or("avatar-url", &table.avatar_url)?;
     let messages = services.messages.clone();
     let links = services.links();
+
     Web {
         table: "discord",
         enabled: table.enabled,
@@ -83,10 +85,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             if retry.is_plain() {
                 return Ok(Some(Message { embeds: vec![embed], ..Message::default() }.request(&table.url)));
             }
+
             let origins = messages.origins(&delivery.event);
             let title = title.marked_with(&TemplateData::new(&delivery.event), &origins.given)?;
             embed.title = escaped(&title, TITLE_CHARS_MAX);
             embed.timestamp = if table.timestamp { time(state.time) } else { Value::Null };
+
             let message = Message {
                 content: String::new(),
                 username: username.clone(),

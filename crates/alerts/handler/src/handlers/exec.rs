@@ -82,6 +82,7 @@ impl Exec {
         })?;
         let group = Group::of(&child);
         let (status, output) = run(&mut child, input).await.map_err(|error| failed(&os_text(&error), &[]))?;
+
         // The program has ended. What it left in the background may go on, and its process id may soon
         // belong to another program.
         group.release();
@@ -130,6 +131,7 @@ async fn run(child: &mut Child, input: Vec<u8>) -> std::io::Result<(ExitStatus, 
             let _ = stdin.write_all(&input).await;
         }
     };
+
     let mut out = Vec::new();
     let mut err = Vec::new();
     let status = {
@@ -142,12 +144,14 @@ async fn run(child: &mut Child, input: Vec<u8>) -> std::io::Result<(ExitStatus, 
                 _ = &mut talk, if talking => talking = false,
             }
         };
+
         if talking {
             // A timeout is expected, see OUTPUT_GRACE.
             let _ = tokio::time::timeout(OUTPUT_GRACE, talk).await;
         }
         status
     };
+
     out.append(&mut err);
     Ok((status, out))
 }

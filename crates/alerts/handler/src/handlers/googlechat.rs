@@ -35,6 +35,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let url = format!("{webhook}{separator}messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
     let messages = services.messages.clone();
     let links = services.links();
+
     Web {
         table: "googlechat",
         enabled: table.enabled,
@@ -43,6 +44,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         request: Box::new(move |delivery, retry| {
             let event = &delivery.event;
             let state = &delivery.event.state;
+
             // Only cards can escape text. In a plain message, a tag could mention everybody.
             let text = Markup::Html.escape(&messages.for_attempt(event, retry), TEXT_CHARS_MAX);
             let mut widgets = vec![json!({ "textParagraph": { "text": text.replace('\n', "<br>") } })];
@@ -51,6 +53,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             if !buttons.is_empty() && !retry.is_plain() {
                 widgets.push(json!({ "buttonList": { "buttons": buttons } }));
             }
+
             let header = json!({ "title": clip(&state.id, TITLE_CHARS_MAX), "subtitle": state.level.name() });
             let body = json!({
                 "fallbackText": summary(state, TITLE_CHARS_MAX),

@@ -34,6 +34,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let room = options.text_or("room", &table.room)?;
     let token = options.text_or("token", &table.token)?;
     let messages = services.messages.clone();
+
     Web {
         table: "hipchat",
         enabled: table.enabled,
@@ -46,6 +47,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 Level::Warning => "yellow",
                 _ => "green",
             };
+
             let message = Markup::Html.escape(&messages.for_attempt(&delivery.event, retry), CHARS_MAX);
             let body = json!({ "from": "kapacitor", "color": color, "message": message, "notify": true });
             let request = Request::json(below(&table.url, &[&room, "notification"])?, &body);

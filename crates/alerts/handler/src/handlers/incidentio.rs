@@ -35,6 +35,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let url = options.text_or("url", &table.url)?;
     let token = options.text_or("token", &table.token)?;
     let links = services.links();
+
     Web {
         table: "incidentio",
         enabled: table.enabled,
@@ -46,6 +47,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let annotations = event.annotations().filter(|_| !retry.is_plain());
             let metadata: Value =
                 event.tags.iter().chain(annotations).chain([("level", state.level.name())]).collect();
+
             let body = json!({
                 "title": summary(state, TITLE_CHARS_MAX).trim_start().lines().next(),
                 "description": summary(state, DESCRIPTION_CHARS_MAX),

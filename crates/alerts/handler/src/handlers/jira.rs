@@ -43,6 +43,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let labels = options.texts("labels")?;
     let custom = options.values("fields")?;
     let messages = services.messages.clone();
+
     let links = services.links();
     Web {
         table: "jira",
@@ -58,6 +59,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 .append(delivery, (Markup::Jira, TEXT_CHARS_MAX), |max| Markup::Jira.escape(&message, max));
             let api = below(&table.url, &["rest", "api", "2"])?;
             let resolves = state.level == Level::Ok && !transition.is_empty();
+
             let mut issue = Issue {
                 search_url: format!("{api}/{}", if is_cloud(&api) { "search/jql" } else { "search" }),
                 api,
@@ -80,9 +82,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 resolve_transition: transition.clone(),
                 reopen_transition: String::new(),
             };
+
             if !retry.is_plain() {
                 (issue.fields.priority, issue.fields.custom) = (priority.clone(), custom.clone());
             }
+
             Ok(Some(if table.username.is_empty() {
                 issue.request().bearer(&table.token)
             } else {

@@ -69,13 +69,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let algorithm = options.text("partitionAlgorithm")?;
     let algorithm = Algorithm::parse(&algorithm)
         .ok_or_else(|| Error::Invalid(format!("invalid partition algorithm: {}", tick::quote(&algorithm))))?;
+
     let Some(table) = chosen(&services.config.kafka, &id, |table| (table.id.as_str(), false)) else {
         let why = format!("unknown cluster {}: the configuration has no such [[kafka]]", tick::quote(&id));
         return Err(Error::Invalid(why));
     };
+
     if !table.enabled {
         return disabled("kafka");
     }
+
     let topic = options.needed_text("topic")?;
     let cluster = match services.kafka.get(table, &services.clients) {
         Ok(cluster) => cluster,
@@ -123,6 +126,7 @@ impl Handler for Messages {
                 headers: [("idempotency-key".to_owned(), key.into_bytes())].into(),
                 timestamp: DateTime::from_timestamp_nanos(crate::deliver::wall_clock()),
             };
+
             let partition = |count| match self.algorithm {
                 Some(algorithm) => algorithm.partition(id, count),
                 // Each attempt goes to the same one.
@@ -140,6 +144,7 @@ impl Messages {
             body.push(b'\n');
             return Ok(body);
         };
+
         let view = EventView::new(&delivery.event, delivery.previous_level);
         let mut body = String::new();
         template

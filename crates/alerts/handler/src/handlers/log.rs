@@ -44,10 +44,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     if mode & OWNER_WRITES == 0 {
         return Err(Error::Invalid(format!("invalid file mode {}, must be user writable", mode_text(mode))));
     }
+
     let path = PathBuf::from(options.text("path")?);
     if !path.is_absolute() {
         return Err(Error::Invalid(format!("log path must be absolute: {} is not absolute", path.display())));
     }
+
     let own_paths = services.own_paths.as_slice().into();
     refuse_own(&path, &own_paths).map_err(Error::Invalid)?;
     Ok(Arc::new(Log { path, mode, own_paths, writing: Arc::default() }))
@@ -98,6 +100,7 @@ impl Handler for Log {
             };
             let mut line = delivery.payload();
             line.push(b'\n');
+
             let path = self.path.clone();
             let mode = self.mode;
             let own_paths = self.own_paths.clone();
@@ -105,9 +108,11 @@ impl Handler for Log {
                 let _guard = guard;
                 refuse_own(&real_path(&path), &own_paths)
                     .map_err(|why| DeliveryError::lasting(WRITE_FAILED, why))?;
+
                 let mut options = OpenOptions::new();
                 // Not blocking: opening a pipe that nobody reads would wait for ever.
                 options.append(true).create(true).mode(mode).custom_flags(libc::O_NONBLOCK);
+
                 let mut file = options.open(&path).map_err(|error| {
                     let error = format!("open {}: {}", path.display(), os_text(&error));
                     DeliveryError::retryable("failed to open file for alert logging", error)
@@ -115,6 +120,7 @@ impl Handler for Log {
                 append(&mut file, &line)
                     .map_err(|error| DeliveryError::retryable(WRITE_FAILED, os_text(&error)))
             });
+
             let result =
                 written.await.unwrap_or_else(|error| Err(DeliveryError::retryable(WRITE_FAILED, error)));
             result.map_err(|error| error.with("file", file))

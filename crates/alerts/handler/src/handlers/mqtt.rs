@@ -62,6 +62,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         _ => QoS::ExactlyOnce,
     };
     let publish = PublishOptions::new(qos).retain(options.flag("retained")?);
+
     let Some(table) = chosen(&services.config.mqtt, &name, |table| (table.name.as_str(), table.default))
     else {
         return unusable(format!(
@@ -69,9 +70,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             tick::quote(&name)
         ));
     };
+
     if !table.enabled {
         return disabled("mqtt");
     }
+
     match services.mqtt.get(table, &services.config) {
         Ok(broker) => Ok(Arc::new(Message { broker, topic, publish })),
         Err(why) => unusable(why),
@@ -101,10 +104,12 @@ impl Handler for Message {
             if topic.is_empty() {
                 return Err(DeliveryError::lasting(FAILED, "missing MQTT topic"));
             }
+
             if topic.contains(char::is_control) {
                 let why = format!("the topic {topic:?} has a control character, which brokers reject");
                 return Err(DeliveryError::lasting(FAILED, why));
             }
+
             let topic = ValidatedTopic::new(topic).map_err(|error| DeliveryError::lasting(FAILED, error))?;
             self.broker.publish(topic, &delivery.event.state.message, self.publish).await
         })

@@ -53,6 +53,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 Level::Warning => (4, "warning"),
                 Level::Critical => (5, "rotating_light"),
             };
+
             let mut body = json!({
                 "topic": topic,
                 "title": clip(&format!("{}: {}", state.level, state.id), TITLE_CHARS_MAX),
@@ -60,11 +61,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "priority": priority,
                 "tags": [icon],
             });
+
             let buttons = links.buttons(delivery);
             if !buttons.is_empty() && !retry.is_plain() {
                 let action = |(label, url)| json!({ "action": "view", "label": label, "url": url });
                 body["actions"] = buttons.into_iter().map(action).collect();
             }
+
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 body["click"] = url.into();
             }
@@ -81,6 +84,7 @@ fn upload(url: &str, mut body: Value, png: &[u8]) -> Option<Request> {
     if body["message"].as_str()?.contains(r"\n") {
         return None;
     }
+
     body["tags"] = body["tags"][0].take();
     body["filename"] = FILE_NAME.into();
     let fields = body.as_object_mut()?;

@@ -36,6 +36,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let teams = options.texts_or("teams-list", &table.teams)?;
     let recipients = options.texts_or("recipients-list", &table.recipients)?;
     let links = services.links();
+
     Web {
         table: "opsgenie",
         enabled: table.enabled,
@@ -46,6 +47,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let recovered = state.level == Level::Ok;
             let url = if recovered { &table.recovery_url } else { &table.url };
             let alias = short_id(&state.id, ALIAS_CHARS_MAX);
+
             let mut body = json!({
                 "apiKey": table.api_key,
                 "entity": alias,
@@ -61,6 +63,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "teams": teams,
                 "recipients": recipients,
             });
+
             if let Some(page) = links.page(delivery) {
                 body["details"][FIELD] = page.into();
             }

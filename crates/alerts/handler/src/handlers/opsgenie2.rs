@@ -56,6 +56,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let describes = options.flag("details")? || table.details;
     let teams =
         teams.into_iter().map(|name| Responder { name, r#type: "team".to_owned(), ..Responder::default() });
+
     let people = recipients.into_iter().map(|username| Responder {
         username,
         r#type: "user".to_owned(),
@@ -63,6 +64,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     });
     let responders: Vec<Responder> = teams.chain(people).collect();
     let links = services.links();
+
     Web {
         table: "opsgenie2",
         enabled: table.enabled,
@@ -76,6 +78,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 let remark = Remark { note: summary(state, NOTE_CHARS_MAX), ..Remark::default() };
                 return api.act(&alias, &action, &remark).map(Some);
             }
+
             let mut alert = Alert {
                 entity: bounded(&state.id),
                 alias,
@@ -84,12 +87,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 responders: responders.clone(),
                 ..Alert::default()
             };
+
             if !retry.is_plain() {
                 let details = describes && !state.details.is_empty();
                 let description = if details { state.details.clone() } else { data(delivery).to_string() };
                 alert.description = clip(&description, DESCRIPTION_CHARS_MAX);
                 alert.details = details_of(&delivery.event, links.page(delivery));
             }
+
             let mut requests = vec![api.create(&alert)];
             if delivery.previous_level != Level::Ok && delivery.previous_level < state.level {
                 requests.push(api.update(&alert.alias, "priority", &alert.priority)?);
@@ -107,6 +112,7 @@ fn details_of(event: &Event, page: Option<String>) -> Map<String, Value> {
     details.insert("Monitoring Tool".into(), "Kapacitor".into());
     details.insert("Level".into(), event.state.level.name().into());
     details.extend(page.map(|url| (FIELD.to_owned(), url.into())));
+
     if let Some(row) = event.data.first() {
         details.insert("Kapacitor Task Name".into(), Value::from(&*row.name));
         // Counting JSON's punctuation too keeps a margin.

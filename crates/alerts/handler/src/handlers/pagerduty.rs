@@ -33,6 +33,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let service_key = options.text_or("service-key", &table.service_key)?;
     let member_url = services.url.clone();
     let links = services.links();
+
     Web {
         table: "pagerduty",
         enabled: table.enabled,
@@ -45,6 +46,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 Level::Info => return Ok(None),
                 Level::Warning | Level::Critical => Action::Trigger,
             };
+
             let event = Event {
                 routing_key: service_key.clone(),
                 action,

@@ -79,6 +79,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         Ok((Text::parse("href", &href)?, Text::parse("text", text)?))
     });
     let links: Vec<(Text, Text)> = links.collect::<Result<_, Error>>()?;
+
     Web {
         table: "pagerduty2",
         enabled: table.enabled,
@@ -104,6 +105,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 client_url: console.page(delivery).unwrap_or_else(|| member_url.clone()),
                 ..Event::default()
             };
+
             if !retry.is_plain() {
                 let about = TemplateData::new(event);
                 let links = links.iter().map(|(href, text)| {
@@ -114,10 +116,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     .into_iter()
                     .map(|(text, href)| Ok(Link { href, text: text.to_owned() }));
                 sent.links = Some(links.chain(own).collect::<Result<_, DeliveryError>>()?);
+
                 if state.level != Level::Ok {
                     sent.payload.custom_details = details(delivery);
                 }
             }
+
             Ok(Some(sent.request(Version::Two, &table.url)))
         }),
         refusal: by_status,

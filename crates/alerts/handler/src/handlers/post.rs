@@ -72,6 +72,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         Some(endpoint) => endpoint.clone(),
         None => Endpoint { url: options.text("url")?, ..Endpoint::default() },
     };
+
     if endpoint.url.is_empty() {
         let hint = if name.is_empty() {
             String::new()
@@ -82,14 +83,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             "An appropriately formatted url must be specified if an endpoint is not specified{hint}"
         )));
     }
+
     let mut headers = HeaderMap::new();
     put_headers(&mut headers, &endpoint.headers)?;
     put_headers(&mut headers, &options.map("headers")?)?;
+
     let authentication = (!endpoint.username.is_empty() && !endpoint.password.is_empty())
         .then(|| (endpoint.username.clone(), endpoint.password.clone()));
     let credentials = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let destination =
         services.destinations.get(&["post", &endpoint.url, &endpoint.username, credentials], false);
+
     Ok(Arc::new(Post {
         destination,
         client: services.clients.get(options.flag("skip-ssl-verification")?)?,
@@ -145,10 +149,12 @@ impl Handler for Post {
             if let Ok(key) = HeaderValue::from_str(&delivery.key()) {
                 headers.insert(KEY, key);
             }
+
             let mut request = self.client.post(url);
             if let Some((username, password)) = &self.authentication {
                 request = request.basic_auth(username, Some(password));
             }
+
             let answer = http_client::send(request.headers(headers).body(body)).await;
             http::check(answer.map_err(http::no_answer)?, self.capture).await
         })
@@ -168,12 +174,14 @@ impl Post {
             .render_marked(&view)
             .map(|url| url.to_url())
             .map_err(|error| DeliveryError::lasting("failed to execute url template", error))?;
+
         let Some(template) = &self.body else {
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
             let mut body = delivery.payload();
             body.push(b'\n');
             return Ok((url, body));
         };
+
         let mut body = String::new();
         template
             .render(&view, &mut body)

@@ -51,6 +51,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         sound: options.text("sound")?,
         ..Message::default()
     };
+
     let links = services.links();
     Web {
         table: "pushover",
@@ -64,12 +65,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let runbook = delivery.event.runbook();
             let page = links.page(delivery);
             let link = runbook.map(|url| (url, "Runbook")).or(page.as_deref().map(|url| (url, LABEL)));
+
             let message = if has_url || runbook.is_some() || retry.is_plain() {
                 links.append(delivery, (Markup::Plain, MESSAGE_CHARS_MAX), |max| summary(state, max))
             } else {
                 summary(state, MESSAGE_CHARS_MAX)
             };
             let mut sent = Message { message, priority: priority(state.level).to_owned(), ..given.clone() };
+
             if retry.is_plain() {
                 [&mut sent.title, &mut sent.url, &mut sent.url_title, &mut sent.sound]
                     .into_iter()
@@ -77,6 +80,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             } else if let Some((url, title)) = link.filter(|_| !has_url) {
                 (sent.url, sent.url_title) = (url.to_owned(), title.to_owned());
             }
+
             Ok(Some(sent.request(&table.url)))
         }),
         refusal: by_status,

@@ -47,13 +47,16 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let source = Text::parse("source", &options.text_or("source", &table.source)?)?;
     let handlers = options.texts_or("handlers", &table.handlers)?;
     let metadata = options.values("metadata")?;
+
     if !table.enabled {
         return disabled("sensu");
     }
+
     let sensu = Sensu { address: table.addr.clone(), source, handlers, metadata, links: services.links() };
     if !sensu.address.contains("://") {
         return Ok(Arc::new(sensu));
     }
+
     Web {
         table: "sensu",
         enabled: true,
@@ -87,6 +90,7 @@ impl Handler for Sensu {
             let answer = self.exchange(result.as_bytes()).await.map_err(|error| {
                 DeliveryError::retryable(FAILED, os_text(&error)).with("address", &self.address)
             })?;
+
             match answer.trim() {
                 "ok" => Ok(()),
                 // The result may have been accepted, so neither a retry nor the fallback follows.
@@ -114,6 +118,7 @@ impl Sensu {
             Level::Warning => 1,
             Level::Critical => 2,
         };
+
         let mut result = json!({
             "name": name(&state.id),
             "source": self.source.render(&TemplateData::new(&delivery.event))?,
@@ -121,6 +126,7 @@ impl Sensu {
             "status": status,
             "handlers": self.handlers,
         });
+
         for (name, value) in &self.metadata(delivery) {
             if result.get(name).is_none() {
                 result[name] = value.clone();
@@ -135,6 +141,7 @@ impl Sensu {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let annotations: Map<String, Value> =
             self.metadata(delivery).iter().map(|(name, value)| (name.clone(), text(value).into())).collect();
+
         let check = json!({
             "metadata": { "name": result["name"], "annotations": annotations },
             "proxy_entity_name": name(&text(&result["source"])),

@@ -61,12 +61,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let password = options.text_or("password", &table.password)?;
     let source = options.text_or("source", &table.source)?;
     let template = |option| Text::parse(option, &options.text(option)?);
+
     let texts = [
         ("node", template("node")?),
         ("type", template("type")?),
         ("resource", template("resource")?),
         ("metric_name", template("metric_name")?),
     ];
+
     let key = Text::parse("message_key", &options.text_or("message_key", "{{ .ID }}")?)?;
     let information = Values::parse(options.values("additional_info")?)?;
     let links = services.links();
@@ -82,6 +84,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 information.entry(FIELD).or_insert(url.into());
             }
+
             let mut record = json!({
                 "source": cut(&source, CHARS_MAX),
                 "message_key": short_id(&key.render(&about)?, KEY_CHARS_MAX),
@@ -89,9 +92,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "description": cut(&state.message, DESCRIPTION_CHARS_MAX),
                 "additional_info": plain(information),
             });
+
             for (name, text) in &texts {
                 record[*name] = cut(&text.render(&about)?, CHARS_MAX).into();
             }
+
             let request = Request::json(&url, &json!({ "records": [without_empty(record)] }));
             Ok(Some(request.basic(&username, &password)))
         }),
@@ -109,6 +114,7 @@ fn plain(information: Map<String, Value>) -> String {
     if information.is_empty() {
         return String::new();
     }
+
     let text = |value: Value| match value {
         Value::String(text) => text,
         other => other.to_string(),

@@ -45,6 +45,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     else {
         return no_workspace("slack", &workspace, services.config.slack.iter().any(|table| table.enabled));
     };
+
     let option = |name, setting: &str| {
         options.text_or(name, setting).map(|source| Varying::new(name, source, setting))
     };
@@ -53,6 +54,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let icon_emoji = option("icon-emoji", &table.icon_emoji)?;
     let channel_varies = channel.template.is_some();
     let messages = services.messages.clone();
+
     let links = services.links();
     Web {
         table: "slack",
@@ -76,12 +78,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let channel = channel
                 .render(&about, is_unknown)
                 .or_else(|error| if plain { Ok(channel.default.clone()) } else { Err(error) })?;
+
             let message = Markup::Slack.escape(&messages.for_attempt(&delivery.event, retry), CHARS_MAX);
             let color = match state.level {
                 Level::Critical => "danger",
                 Level::Warning => "warning",
                 _ => "good",
             };
+
             let mut attachment = Attachment {
                 fallback: Some(message.clone()),
                 color: color.to_owned(),
@@ -89,14 +93,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 mrkdwn_in: Some(if plain { Vec::new() } else { vec!["text".to_owned()] }),
                 ..Attachment::default()
             };
+
             for (name, text) in delivery.event.annotations().filter(|_| !plain) {
                 let value = Some(Markup::Slack.escape_value(text, CHARS_MAX));
                 attachment.fields.push(Field { title: name.to_owned(), value, short: None });
             }
+
             if let Some(url) = links.page(delivery).filter(|_| !plain) {
                 attachment.title = Markup::Slack.escape_value(&state.id, TITLE_CHARS_MAX);
                 attachment.title_link = url;
             }
+
             let message = Message {
                 channel: Some(channel),
                 text: Some(String::new()),
@@ -131,6 +138,7 @@ impl Varying {
             }
             None => {}
         }
+
         Varying { template: None, default: source }
     }
 

@@ -43,9 +43,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let to = options.texts("to")?;
     let templates = Text::parse_all("to", &options.texts("to-field")?)?;
     let default_templates = Text::parse_all("to", &table.to_templates)?;
+
     if !table.enabled {
         return disabled("smtp");
     }
+
     let pool = services.mailer.pool(&services.config, &services.clients)?;
     let links = services.links();
     let compose = move |delivery: &Delivery, retry: &Retry| {
@@ -69,6 +71,7 @@ fn content(event: &Event, is_plain: bool, page: Option<String>) -> Mail {
             ..Mail::default()
         };
     }
+
     Mail { subject, html: Some(html(event)), page, ..Mail::default() }
 }
 
@@ -130,6 +133,7 @@ mod tests {
             (event.node, event.via, event.state.details) = (node.into(), via, details.into());
             event.tags = TagSet::new([("pod", "<p>")]);
             event.fields = vec![("runbook".into(), Value::Str("r".into()))];
+
             let mail = content(&delivery.event, false, None)
                 .message("key", &mailbox, vec![mailbox.clone()], None)
                 .expect("a message")

@@ -68,6 +68,7 @@ fn validate(options: &Map<String, Json>) -> Result<(), String> {
     if trap.is_empty() {
         return invalid("you must supply a trap Oid".into());
     }
+
     for data in options.get("data-list").and_then(Json::as_array).into_iter().flatten() {
         let oid = text(data, "oid");
         let kind = text(data, "type");
@@ -85,6 +86,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     if !table.enabled {
         return disabled("snmptrap");
     }
+
     let oid = |text: &str| {
         Oid::parse(text).ok_or_else(|| Error::Invalid(format!("invalid Oid {}", tick::quote(text))))
     };
@@ -130,6 +132,7 @@ impl Trap {
             })?;
             values.push((oid, value));
         }
+
         // The receiver needs no number, but the same trap has the same.
         let request = i64::from(xxhash_rust::xxh3::xxh3_64(delivery.key().as_bytes()) as i32 & i32::MAX);
         Ok(ber::trap(&self.community, request, &self.trap, &values))
@@ -145,6 +148,7 @@ impl Trap {
                 Err(failed) => error = Some(failed),
             }
         }
+
         Err(error.unwrap_or_else(|| std::io::ErrorKind::AddrNotAvailable.into()))
     }
 }

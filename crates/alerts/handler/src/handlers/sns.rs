@@ -41,9 +41,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let target = options.text_or("target", &table.target)?;
     let subject = options.text("subject")?;
     let attributes = options.map("attributes")?;
+
     if !table.enabled {
         return disabled("sns");
     }
+
     let settings = Settings {
         region: sns::region(&table.region, &target)?,
         access_key: table.access_key,
@@ -74,6 +76,7 @@ impl Handler for Sns {
         let (_, chars_max) = sns::kind_of(&self.target);
         let mut attributes = self.attributes.clone();
         attributes.entry("level".to_owned()).or_insert_with(|| state.level.name().to_owned());
+
         let publication = Publication {
             target: self.target.clone(),
             message: self

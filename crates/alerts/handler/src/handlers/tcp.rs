@@ -49,6 +49,7 @@ impl Handler for Tcp {
                 failed("tcp handler failed to connect", &error)
             })?;
             let mut line = delivery.payload();
+
             // Kapacitor ends the event with two newlines, and receivers may count on it.
             line.extend_from_slice(b"\n\n");
             let written = async {

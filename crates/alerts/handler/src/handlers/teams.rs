@@ -49,6 +49,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             )));
         }
     };
+
     let messages = services.messages.clone();
     let links = services.links();
     Web {
@@ -60,10 +61,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let message = messages.with_runbook(&delivery.event, retry);
             let page = links.page(delivery).filter(|_| !retry.is_plain());
             let title = title(delivery.event.state.level, &messages.id(&delivery.event));
+
             let state = &delivery.event.state;
             if !is_adaptive {
                 return Ok(Some(Request::json(&url, &message_card(state, &title, &message, page))));
             }
+
             let [title, text] = [title, message].map(|text| escaped(Markup::AdaptiveCard, &text));
             let card =
                 Card { title, text: paragraphs(&text), level: state.level, summary: String::new(), page };
@@ -91,6 +94,7 @@ fn message_card(state: &EventState, title: &Marked, message: &Marked, page: Opti
         Level::Warning => "FFA533",
         _ => "34CC25",
     };
+
     let mut card = json!({
         "@type": "MessageCard",
         "@context": "http://schema.org/extensions",
@@ -99,6 +103,7 @@ fn message_card(state: &EventState, title: &Marked, message: &Marked, page: Opti
         "summary": summary.chars().take(SUMMARY_CHARS_MAX).collect::<String>() + "...",
         "themeColor": color,
     });
+
     if let Some(url) = page {
         let targets = json!([{ "os": "default", "uri": url }]);
         card["potentialAction"] = json!([{ "@type": "OpenUri", "name": LABEL, "targets": targets }]);

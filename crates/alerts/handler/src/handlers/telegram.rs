@@ -49,6 +49,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         Error::Invalid(format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'"))
     })?;
     let messages = services.messages.clone();
+
     let links = services.links();
     let no_preview = options.flag("disable-web-page-preview")? || table.disable_web_page_preview;
     let silent = options.flag("disable-notification")? || table.disable_notification;

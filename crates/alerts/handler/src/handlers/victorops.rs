@@ -40,10 +40,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let mut custom_fields = Map::new();
             custom_fields
                 .insert("data".to_owned(), if table.json_data { data } else { data.to_string().into() });
+
             for (name, text) in delivery.event.annotations() {
                 let kind = if Some(text) == delivery.event.runbook() { 'u' } else { 's' };
                 custom_fields.insert(format!("vo_annotate.{kind}.{name}"), text.into());
             }
+
             custom_fields
                 .extend(links.page(delivery).map(|url| (format!("vo_annotate.u.{FIELD}"), url.into())));
             let message = Message {

@@ -27,6 +27,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let room = options.text_or("room-id", &table.room_id)?;
     let messages = services.messages.clone();
     let links = services.links();
+
     Web {
         table: "webex",
         enabled: table.enabled,

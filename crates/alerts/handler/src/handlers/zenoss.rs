@@ -70,8 +70,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let method = options.text_or("method", &table.method)?;
     let kind = options.text_or("type", &table.kind)?;
     let tid = Some(options.int("tid")?).filter(|tid| *tid != 0).unwrap_or(table.tid);
+
     let template = |option, default: &str| Text::parse(option, &options.text_or(option, default)?);
     let summary = template("summary", "{{ .Message }}")?;
+
     // Zenoss wants them all, empty or not.
     let needed = [
         ("device", template("device", "")?),
@@ -79,10 +81,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         ("evclasskey", template("eventclasskey", "")?),
         ("evclass", template("eventclass", "")?),
     ];
+
     let collector = template("collector", &table.collector)?;
     let message = template("message", "")?;
     let custom = Values::parse(options.values("customField")?)?;
     let links = services.links();
+
     Web {
         table: "zenoss",
         enabled: table.enabled,
@@ -95,9 +99,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "summary": cut(summary.render(&about)?, SUMMARY_CHARS_MAX),
                 "severity": severity(&table.severity_map, delivery.event.state.level),
             });
+
             for (name, text) in &needed {
                 data[*name] = text.render(&about)?.into();
             }
+
             let collector = collector.render(&about)?;
             let message = cut(message.render(&about)?, MESSAGE_CHARS_MAX);
             for (name, text) in [("collector", collector), ("message", message)] {
@@ -105,12 +111,15 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                     data[name] = text.into();
                 }
             }
+
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 data[FIELD] = url.into();
             }
+
             for (name, value) in custom.render(&about)? {
                 data[name] = unpacked(value);
             }
+
             let body =
                 json!({ "action": action, "method": method, "data": [data], "type": kind, "tid": tid });
             Ok(Some(Request::json(&url, &body).basic(&username, &password)))
@@ -127,6 +136,7 @@ fn severity(map: &SeverityMap, level: Level) -> Value {
         Level::Warning => &map.warning,
         Level::Critical => &map.critical,
     };
+
     match severity {
         Severity::Word(word) => word.as_str().into(),
         Severity::Number(number) => (*number).into(),

@@ -18,8 +18,10 @@ pub(crate) fn split(list: &str) -> Vec<String> {
             (None, '(') => closer = Some(')'),
             _ => {}
         }
+
         closer.is_none() && SEPARATORS.contains(&c)
     });
+
     let is_bare = |word: &str| word.contains('@') && !word.contains(['<', '"']);
     let addresses = entries.flat_map(|entry| {
         if entry.split_whitespace().all(is_bare) {

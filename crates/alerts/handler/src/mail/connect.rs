@@ -50,11 +50,13 @@ impl Connector {
         let connected = http_client::reachability::connect(&address, connecting).await;
         let mut connection =
             connected.map_err(|timeout| DeliveryError::retryable(FAILED, timeout))?.map_err(failed)?;
+
         if self.server.security == Security::StartTls
             || (self.server.security == Security::StartTlsIfOffered && connection.can_starttls())
         {
             connection.starttls(self.tls()?, &self.hello).await.map_err(failed)?;
         }
+
         if !self.server.username.is_empty() {
             let token = match &self.tokens {
                 Some(tokens) => {
@@ -62,6 +64,7 @@ impl Connector {
                 }
                 None => None,
             };
+
             self.log_in(&mut connection, token).await.map_err(|error| DeliveryError {
                 retry_after: error.is_permanent().then_some(LOGIN_RETRY),
                 ..failed(error)
@@ -85,15 +88,18 @@ impl Connector {
             let response = STANDARD.encode(format!("{identity}\0{username}\0{password}"));
             return connection.command(format!("AUTH PLAIN {response}\r\n")).await.map(drop);
         }
+
         let (mechanisms, secret) = match token {
             Some(token) => (&[Mechanism::Xoauth2][..], token),
             None => (&[Mechanism::Plain, Mechanism::Login][..], password.clone()),
         };
         let has_only_cram = password.is_empty() && !cram_secret.is_empty();
+
         let is_offered = connection.server_info().get_auth_mechanism(mechanisms).is_some();
         if self.tokens.is_some() || is_offered && !has_only_cram {
             return connection.auth(mechanisms, &Credentials::new(username.clone(), secret)).await.map(drop);
         }
+
         // lettre neither implements CRAM-MD5 nor reports whether the server offers it.
         let challenge = match connection.command("AUTH CRAM-MD5\r\n").await {
             Err(_) if is_offered => {
@@ -104,10 +110,12 @@ impl Connector {
             Err(error) if matches!(code(&error), Some(500 | 502 | 503)) => return Ok(()),
             challenge => challenge?,
         };
+
         let key = if cram_secret.is_empty() { password } else { cram_secret };
         let challenge = STANDARD.decode(challenge.first_word().unwrap_or_default()).unwrap_or_default();
         let mut mac = Hmac::<Md5>::new_from_slice(key.as_bytes()).expect("HMAC accepts any key");
         mac.update(&challenge);
+
         let response = STANDARD.encode(format!("{username} {:x}", mac.finalize().into_bytes()));
         connection.command(response + "\r\n").await.map(drop)
     }
@@ -119,16 +127,19 @@ fn tls_parameters(server: &Server) -> Result<TlsParameters, Box<dyn std::error::
         TlsParameters::builder(if server_name.is_empty() { &server.host } else { server_name }.clone())
             .dangerous_accept_invalid_certs(*insecure_skip_verify)
             .dangerous_accept_invalid_hostnames(*insecure_skip_verify);
+
     if !ca.is_empty() {
         let authorities = Certificate::from_pem(&read_pem(ca)?)?;
         builder = builder.certificate_store(CertificateStore::None).add_root_certificate(authorities);
     }
+
     if !cert.is_empty() {
         builder = builder.identify_with(Identity::from_pem(&read_pem(cert)?, &read_pem(key)?)?);
     }
     if server.versions == Versions::Only13 {
         builder = builder.set_min_tls_version(TlsVersion::Tlsv13);
     }
+
     Ok(builder.build_rustls()?)
 }
 

@@ -45,6 +45,7 @@ impl Server {
         let port = u16::try_from(settings.port)
             .map_err(|_| Error::Invalid(format!("invalid port {} in [smtp]", settings.port)))?;
         let is_local = ["localhost", "127.0.0.1", "::1"].contains(&settings.host.as_str());
+
         let security = match settings.tls.as_str() {
             "implicit" => Security::Implicit,
             "starttls" => Security::StartTls,
@@ -54,6 +55,7 @@ impl Server {
             _ if !settings.username.is_empty() && !is_local => Security::StartTls,
             _ => Security::StartTlsIfOffered,
         };
+
         Ok(Server {
             host: settings.host,
             port,

@@ -8,6 +8,7 @@ pub(super) fn write(page: &mut String, table: &str) -> Result {
     let config = Config::default();
     let mut settings = config.fields().iter().zip(config.settings());
     let Some((_, setting)) = settings.find(|(field, _)| field.key == table) else { return Ok(()) };
+
     let variable = format!("KAPACITOR_{}", part(table));
     match setting.shape() {
         Shape::Table(settings) => section(page, &format!("[{table}]"), &variable, settings),

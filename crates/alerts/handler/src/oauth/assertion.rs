@@ -33,17 +33,21 @@ impl Assertion {
         if let Some(id) = &self.key_id {
             header["kid"] = id.as_str().into();
         }
+
         let now = wall_clock();
         let mut claims = json!({
             "iss": grant.id, "sub": grant.id, "aud": grant.url,
             "iat": seconds(now), "exp": seconds(now) + LIFETIME_SECONDS, "jti": now.to_string(),
         });
+
         if !grant.scopes.is_empty() {
             claims["scope"] = grant.scopes.join(" ").into();
         }
+
         for (name, value) in self.claims.iter() {
             claims[name] = value.clone();
         }
+
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature =
             self.signature(&signed).ok_or("client_certificate_key is not an RSA key in PEM form")?;
@@ -55,11 +59,13 @@ impl Assertion {
             PrivateKeyDer::Pkcs1(key) => RsaKeyPair::from_der(key.secret_pkcs1_der()).ok()?,
             other => RsaKeyPair::from_pkcs8(other.secret_der()).ok()?,
         };
+
         let encoding: &'static dyn RsaEncoding = match self.algorithm.as_str() {
             "RS384" => &RSA_PKCS1_SHA384,
             "RS512" => &RSA_PKCS1_SHA512,
             _ => &RSA_PKCS1_SHA256,
         };
+
         let mut signature = vec![0; key.public().modulus_len()];
         key.sign(encoding, &SystemRandom::new(), text.as_bytes(), &mut signature).ok()?;
         Some(signature)

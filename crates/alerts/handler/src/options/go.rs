@@ -52,6 +52,7 @@ fn unfit_object(name: &str, members: &[&str], value: &Value) -> Vec<String> {
     let wrong = known.into_iter().filter(|(_, value)| !value.is_string() && !value.is_null());
     let mut problems: Vec<String> =
         wrong.map(|(key, value)| unconvertible(&format!("{name}.{key}"), "string", value)).collect();
+
     if !unknown.is_empty() {
         let mut keys: Vec<&str> = unknown.into_iter().map(|(key, _)| key.as_str()).collect();
         keys.sort_unstable();

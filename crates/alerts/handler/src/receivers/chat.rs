@@ -32,6 +32,7 @@ pub(super) fn discord(s: &Settings<'_>) -> Sender {
             .body("message", "discord.default.message")
             .map(|text| discord::escaped(&text, DESCRIPTION_CHARS_MAX)),
     });
+
     let content =
         s.optional("content", "discord.default.content").escaped(Markup::Chat, DISCORD_CONTENT_CHARS_MAX);
     let message = setting!(Message {
@@ -61,6 +62,7 @@ pub(super) fn teams(s: &Settings<'_>, list: &str) -> Sender {
             Setting::fixed(String::new())
         },
     });
+
     Service::new("teams", &url, &[&url]).sender(s, move |group| {
         let card = card.get(group);
         let text = if group.is_plain() { teams::paragraphs(&card.text) } else { card.text.clone() };
@@ -77,6 +79,7 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
         s.own.report(&["parse_mode"], "expected HTML, Markdown, MarkdownV2 or nothing");
         Markup::Plain
     });
+
     let fixed = telegram::Message {
         chat_id: s.own.required("chat_id"),
         message_thread_id: s.own.integer("message_thread_id").filter(|id| *id != 0),
@@ -85,9 +88,11 @@ pub(super) fn telegram(s: &Settings<'_>) -> Sender {
         ..telegram::Message::default()
     };
     let chat = &fixed.chat_id;
+
     if !["", HIDDEN].contains(&chat.as_str()) && !chat.starts_with('@') && chat.parse::<i64>().is_err() {
         s.own.warn(&["chat_id"], format_args!("{chat:?} is neither a number nor a channel such as @ops"));
     }
+
     let body = s.body("message", "telegram.default.message");
     Service::new("telegram", &api, &[&token]).sender(s, move |group| {
         let (markup, parse_mode) =
@@ -101,10 +106,12 @@ pub(super) fn webex(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "webex_api_url", &tables::Webex::default().url);
     let room = s.rendered("room_id", &s.own.required("room_id"));
     let body = s.body("message", "webex.default.message");
+
     let transport = s.transport();
     if transport.oauth.is_none() && transport.secrets().next().is_none() {
         s.own.warn(&[], "Webex needs a token in http_config.authorization.credentials");
     }
+
     Service::new("webex", &url, &[]).sender(s, move |group| {
         let markup = webex::markup(group.is_plain());
         let text = webex::escaped(markup, &body.get(group), webex::MESSAGE_BYTES_MAX);

@@ -22,10 +22,12 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let title = headers.own.keys().find(|name| name.eq_ignore_ascii_case("subject")).unwrap_or("Subject");
     let has_text = s.own.filled("text").is_some();
     let has_html = s.own.text("html").is_none_or(|html| !html.is_empty());
+
     let from = s.required("from", "smtp_from");
     if !from.is_empty() && !from.contains(['@', '{']) {
         s.own.warn(&["from"], format_args!("{from:?} is not an e-mail address"));
     }
+
     let body = s.body("text", "");
     let page = s.html("html", "email.default.html");
     let mail = setting!(Mail {
@@ -39,6 +41,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         ),
         html: Setting::new(move |group| (has_html && !group.is_plain()).then(|| page.get(group))),
     });
+
     Sender {
         kind: KIND,
         connect: Box::new(move |services, surroundings| {
@@ -57,9 +60,11 @@ fn server(s: &Settings<'_>) -> Server {
     let address = smarthost
         .rsplit_once(':')
         .and_then(|(host, port)| Some((host.trim_matches(['[', ']']), port.parse::<u16>().ok()?)));
+
     if address.is_none() && !smarthost.is_empty() {
         s.own.report(&["smarthost"], "expected HOST:PORT");
     }
+
     let (host, port) = address.unwrap_or_default();
     let requires_tls = flag("require_tls").unwrap_or(true);
     let security = match flag("force_implicit_tls").unwrap_or(port == Server::IMPLICIT_TLS_PORT) {
@@ -67,15 +72,18 @@ fn server(s: &Settings<'_>) -> Server {
         false if requires_tls => Security::StartTls,
         false => Security::None,
     };
+
     let section = if s.own.value("tls_config").is_some() {
         s.own.section("tls_config")
     } else {
         s.global.section("smtp_tls_config")
     };
     let (tls, versions) = http::tls(&section);
+
     if versions == Versions::Only12 {
         section.warn(&["max_version"], "ignored: TLS 1.3 is used if the mail server offers it");
     }
+
     let username = inherited("auth_username");
     Server {
         host: host.to_owned(),
@@ -118,6 +126,7 @@ fn thread(s: &Settings<'_>) -> Vec<Setting<(String, String)>> {
         "" | "daily" | "none" => Ok(text != "none"),
         _ => Err("expected daily or none".to_owned()),
     });
+
     let header = |name: &'static str| {
         Setting::new(move |group| {
             let day = template::Time::from_unix_nanos(group.notification.time).format("2006-01-02");
@@ -125,6 +134,7 @@ fn thread(s: &Settings<'_>) -> Vec<Setting<(String, String)>> {
             (name.to_owned(), format!("<alert-{}-{day}@alertmanager>", &group.hash()[..16]))
         })
     };
+
     if threading.flag("enabled") == Some(true) {
         ["References", "In-Reply-To"].map(header).into()
     } else {

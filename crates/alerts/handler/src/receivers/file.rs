@@ -22,9 +22,11 @@ pub fn read_with(
     let mut problems = Vec::new();
     let directory = path.parent().unwrap_or(Path::new(""));
     inline_secrets(&mut document, &mut Vec::new(), secrets, &mut problems);
+
     if let Some(Value::Array(entries)) = document.get_mut("templates") {
         *entries = inline_templates(entries, directory, &mut problems, warnings);
     }
+
     let (routes, mut found) = Routes::read(document);
     // The message names the template's own file and line.
     found
@@ -32,6 +34,7 @@ pub fn read_with(
         .iter_mut()
         .filter(|one| one.path.first().is_some_and(|top| top == "templates"))
         .for_each(|one| one.path.truncate(1));
+
     let findings = super::check(&routes, found);
     problems.extend(findings.errors);
     warnings.extend(located(text, &findings.warnings));
@@ -86,6 +89,7 @@ fn inline_secrets(
         }
         _ => return,
     };
+
     for (key, child) in children {
         path.push(key);
         inline_secrets(child, path, secrets, problems);
@@ -108,10 +112,12 @@ fn resolve_references(
             routing::secrets::HIDDEN.to_owned()
         }))
     };
+
     for key in members.keys().cloned().collect::<Vec<_>>() {
         let Some(setting) = key.strip_suffix("_file").or(key.strip_suffix("_env")) else { continue };
         let is_plain =
             READ_FROM_FILES.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
+
         // Members read the files of TLS themselves, so that certificates can be renewed.
         if is_plain || is_secret(list, setting) && !list.ends_with("tls_config") {
             let reference = members.shift_remove(&key).unwrap_or_default();
@@ -120,6 +126,7 @@ fn resolve_references(
             }
         }
     }
+
     if path.iter().rev().nth(1).is_some_and(|key| key == "http_headers")
         && let Some(Value::Array(files)) = members.shift_remove("files")
         && let Value::Array(values) = members.entry("secrets").or_insert(json!([]))
@@ -145,6 +152,7 @@ fn inline_templates(
             |message| problems.push(Problem { path: vec!["templates".to_owned(), at.to_string()], message });
         let whole = Path::new(&glob::Pattern::escape(&directory.to_string_lossy())).join(pattern);
         let found = glob::glob(&whole.to_string_lossy()).map_err(|error| report(error.to_string()));
+
         let before = inlined.len();
         for file in found.into_iter().flatten().flatten().filter(|file| file.is_file()) {
             match files::read_text(&file, files::BYTES_MAX) {
@@ -154,6 +162,7 @@ fn inline_templates(
                 Err(error) => report(format!("cannot read {}: {error}", file.display())),
             }
         }
+
         if inlined.len() == before {
             warnings.push(format!("templates: no file matches {pattern}"));
         }

@@ -39,6 +39,7 @@ pub(super) fn sample() -> Delivery {
         starts: 0,
         ends: None,
     };
+
     let key = "{}:{}".to_owned();
     let alerts = vec![(AlertKey::default(), alert)];
     let group = Notification { receiver: "sample".into(), key, labels, alerts, ..Notification::default() };

@@ -58,6 +58,7 @@ impl Settings<'_> {
     pub fn transport(&self) -> TransportSettings {
         let http = if self.own.value("http_config").is_some() { &self.own } else { self.global }
             .section("http_config");
+
         // It only permits a protocol.
         http.flag("enable_http2");
         let connection = Connection {
@@ -75,10 +76,12 @@ fn headers(http: &Section<'_>) -> Vec<(String, String)> {
     let user = login.text("username");
     let password = login.text("password").unwrap_or_default();
     let scheme = authorization.filled("type").unwrap_or_else(|| "Bearer".to_owned());
+
     let token = authorization.filled("credentials").or(http.filled("bearer_token"));
     if user.is_some() && token.is_some() {
         http.warn(&[], "it has both basic_auth and a token; the token is ignored");
     }
+
     let credentials =
         user.map(|user| basic(&user, &password)).or(token.map(|token| format!("{scheme} {token}")));
     let mut headers = Vec::from_iter(credentials.map(|value| ("Authorization".to_owned(), value)));
@@ -88,6 +91,7 @@ fn headers(http: &Section<'_>) -> Vec<(String, String)> {
         let values = ["values", "secrets"].into_iter().filter_map(|key| header.texts(key)).flatten();
         headers.extend(values.map(|value| (name.to_owned(), value)));
     }
+
     check_headers(http, &headers);
     headers
 }
@@ -111,6 +115,7 @@ fn proxy(section: &Section<'_>) -> Proxy {
     let values = |name| named.texts(name).into_iter().flatten().map(move |value| (name.to_owned(), value));
     let headers: Vec<_> = named.keys().flat_map(values).collect();
     check_headers(section, &headers);
+
     let uses_environment = section.flag("proxy_from_environment");
     let Some(url) = section.filled("proxy_url") else {
         if !exceptions.is_empty() || !headers.is_empty() {
@@ -118,6 +123,7 @@ fn proxy(section: &Section<'_>) -> Proxy {
         }
         return if uses_environment == Some(false) { Proxy::None } else { Proxy::FromEnvironment };
     };
+
     if url != HIDDEN
         && !Url::parse(&url).is_ok_and(|url| ["http", "https", "socks5", "socks5h"].contains(&url.scheme()))
     {
@@ -135,12 +141,14 @@ pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
         }
         inline.or(path).unwrap_or_default()
     });
+
     let minor = |key| {
         section.parsed(key, |text| {
             let minor = ["TLS10", "TLS11", "TLS12", "TLS13"].iter().position(|name| *name == text);
             minor.ok_or_else(|| "expected TLS10, TLS11, TLS12 or TLS13".to_owned())
         })
     };
+
     let versions = match (minor("min_version").unwrap_or(2), minor("max_version").unwrap_or(3)) {
         (..=2, 3) => Versions::All,
         (..=2, 2) => Versions::Only12,
@@ -150,6 +158,7 @@ pub(super) fn tls(section: &Section<'_>) -> (Tls, Versions) {
             Versions::All
         }
     };
+
     let server_name = section.text("server_name").unwrap_or_default();
     (
         Tls {
@@ -188,10 +197,12 @@ fn assertion(section: &Section<'_>) -> Option<Assertion> {
     if !Assertion::ALGORITHMS.contains(&algorithm.as_str()) {
         section.report(&["signature_algorithm"], "expected RS256, RS384 or RS512");
     }
+
     let mut claims = section.value("claims").and_then(Value::as_object).cloned().unwrap_or_default();
     for (key, claim) in [("iss", "iss"), ("audience", "aud")] {
         claims.extend(section.filled(key).map(|text| (claim.to_owned(), text.into())));
     }
+
     let key_id = section.filled("client_certificate_key_id");
     section.value("client_certificate_key");
     match section.filled("grant_type").as_deref() {

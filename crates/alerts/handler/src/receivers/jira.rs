@@ -29,11 +29,13 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             false
         }
     };
+
     let [resolve_transition, reopen_transition] =
         ["resolve_transition", "reopen_transition"].map(|key| s.own.text(key).unwrap_or_default());
     let reopen_within = s.duration("reopen_duration").filter(|_| !reopen_transition.is_empty());
     let search = Search { reopen_within, wont_fix: s.own.filled("wont_fix_resolution") };
     let (fields, kept) = fields(s, url.trim_end_matches('/').ends_with("/3"));
+
     Service::new("jira", &url, &[]).sender(s, move |group| {
         let mut fields = without_refused(fields.get(group), group);
         let label = group.first_key(jira::label);
@@ -41,6 +43,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             if group.notification.incident.has_version_3_key { label } else { format!("ALERT{{{label}}}") };
         let api = format!("{site}/rest/api/{}", if fields.description.is_object() { 3 } else { 2 });
         let jql = search.jql(&fields.project, &label, !group.is_resolved());
+
         fields.labels.push(label);
         fields.labels.sort();
         let issue = Issue {
@@ -78,12 +81,14 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
         kept.extend((nested.own.flag("enable_update") == Some(false)).then_some(key));
         (Some(nested), "template")
     });
+
     let summary = of_summary.as_ref().unwrap_or(s).summary(
         summary,
         "jira.default.summary",
         Markup::Plain,
         SUMMARY_CHARS_MAX,
     );
+
     let description = of_description.as_ref().unwrap_or(s).body(description, "jira.default.description");
     let labels = s.own.texts("labels").into_iter().flatten().map(|label| s.rendered("labels", &label));
     let fields = setting!(Fields {
@@ -118,6 +123,7 @@ impl Search {
         if let Some(resolution) = &self.wont_fix {
             jql += &format!("(resolution is EMPTY or resolution != {}) and ", json!(resolution));
         }
+
         jql += &match self
             .reopen_within
             .map(|duration| duration.as_secs() / 60)
@@ -126,6 +132,7 @@ impl Search {
             Some(minutes) => format!("(resolutiondate is EMPTY OR resolutiondate >= -{minutes}m)"),
             None => "statusCategory != Done".to_owned(),
         };
+
         jql + &format!(
             " and project={} and labels={} order by status ASC,resolutiondate DESC",
             json!(project),

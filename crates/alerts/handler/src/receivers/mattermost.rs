@@ -39,6 +39,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let body = s.body("text", "mattermost.default.text").escaped(Markup::Chat, CHARS_MAX);
     let own = attachment(s, true);
     let listed = s.own.sections("attachments");
+
     // The integration's keys describe one attachment, unless it lists some.
     let (text, attachments) = if listed.is_empty() {
         let with_text =
@@ -51,6 +52,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
                 .unless_plain(),
         )
     };
+
     let card = s.with(s.own.section("props")).optional("card", "").escaped(Markup::Chat, CHARS_MAX);
     let message = setting!(Message {
         text: text,
@@ -63,6 +65,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         props: card.if_filled().map(|card| card.map(|card| json!({ "card": card }))),
         priority: priority(&s.with(s.own.section("priority"))),
     });
+
     Service::new("slack", &url, &[&url])
         .sender(s, move |group| Ok(Some(Request::json(&url, &json!(message.get(group))))))
 }

@@ -21,6 +21,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let key = s.rendered("api_key", &secret);
     let updates = s.switch("update_alerts");
     let chosen = s.choice("priority", &["P1", "P2", "P3", "P4", "P5"]);
+
     let given = s.pairs("details").unless_plain();
     let alert = setting!(Alert {
         entity: s.kept("entity", ""),
@@ -44,11 +45,13 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         note: s.optional("note", "").escaped(Markup::Plain, NOTE_CHARS_MAX),
         actions: s.text("actions", "").map(|list| split(&list)),
     });
+
     Service::new("opsgenie2", &url, &[&secret]).sender(s, move |group| {
         let alert = alert.get(group);
         let key = key.get(group);
         let mut requests = Vec::new();
         let api = Api { url: &url, key: &key };
+
         let remark = Remark { source: alert.source.clone(), ..Remark::default() };
         for alias in group.incident_keys(opsgenie::alias) {
             if group.is_resolved() || group.is_acknowledgement() {
@@ -59,12 +62,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
                 )?);
                 continue;
             }
+
             requests.push(api.create(&Alert { alias: alias.clone(), ..alert.clone() }));
             if updates {
                 requests.push(api.update(&alias, "message", &alert.message)?);
                 requests.push(api.update(&alias, "description", &alert.description)?);
             }
         }
+
         Ok(Request::sequence(requests))
     })
 }
@@ -75,6 +80,7 @@ fn responders(s: &Settings<'_>) -> Setting<Vec<Responder>> {
     if ["id", "name", "username"].iter().all(|key| s.own.filled(key).is_none()) {
         s.own.report(&[], "id, name or username is missing");
     }
+
     let responder = setting!(Responder {
         id: s.kept("id", ""),
         name: s.kept("name", ""),
@@ -83,6 +89,7 @@ fn responders(s: &Settings<'_>) -> Setting<Vec<Responder>> {
             .choice("type", &["team", "teams", "user", "escalation", "schedule"])
             .map(|kind| kind.unwrap_or_default().to_owned()),
     });
+
     let all = responder.map(|one| match one.r#type.as_str() {
         "teams" => split(&one.name)
             .into_iter()
@@ -90,6 +97,7 @@ fn responders(s: &Settings<'_>) -> Setting<Vec<Responder>> {
             .collect(),
         _ => vec![one],
     });
+
     all.filter(|one| {
         !one.r#type.is_empty() && [&one.id, &one.name, &one.username].iter().any(|name| !name.is_empty())
     })

@@ -21,6 +21,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         None => (Version::Two, "pagerduty2", url, "routing_key"),
     };
     let secret = s.own.required(key);
+
     let event = setting!(Event {
         routing_key: s.rendered(key, &secret),
         payload: payload(s),
@@ -32,6 +33,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             .map(|links| (!links.is_empty()).then_some(links)),
         images: s.each("images", image).filter(|image| !image.src.is_empty()),
     });
+
     Service { rules: rules(version), ..Service::new(kind, &url, &[&secret]) }.sender(s, move |group| {
         let action = match group.is_acknowledgement() {
             true => Action::Acknowledge,
@@ -53,6 +55,7 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
         let given = [own_source.get(group), client.get(group)].into_iter().find(|text| !text.is_empty());
         clip(given.as_deref().unwrap_or("unknown"), TEXT_CHARS_MAX)
     });
+
     setting!(Payload {
         summary: s.summary("description", "pagerduty.default.description", Markup::Plain, TEXT_CHARS_MAX),
         source: source,
@@ -86,9 +89,11 @@ fn details(s: &Settings<'_>) -> Setting<Value> {
             .filter(|(name, _)| written.get(name).is_none())
             .map(|(name, value)| (name.to_owned(), value));
         let details: Value = defaults.chain(given.get(group)).collect();
+
         if details.to_string().len() <= DETAILS_BYTES_MAX {
             return details;
         }
+
         counts
             .into_iter()
             .chain([("error", json!("The details were removed, because an event may have only 512 KB"))])

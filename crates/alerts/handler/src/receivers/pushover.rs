@@ -16,21 +16,25 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let secret = s.own.required("token");
     let user_key = s.own.required("user_key");
     let is_html = s.switch("html");
+
     let is_monospace = s.switch("monospace");
     if is_html && is_monospace {
         s.own.report(&["monospace"], "it cannot be combined with html");
     }
+
     let seconds = |key, default: Option<u64>| {
         let seconds = s.duration(key).map(|duration| duration.as_secs()).or(default);
         Setting::fixed(seconds.map(|seconds| seconds.to_string()).unwrap_or_default())
     };
     let flag = |is_on: bool| Setting::fixed(if is_on { "1" } else { "" }.to_owned());
+
     let text = s.summary(
         "message",
         "pushover.default.message",
         if is_html { Markup::Html } else { Markup::Plain },
         MESSAGE_CHARS_MAX,
     );
+
     let message = setting!(Message {
         token: s.rendered("token", &secret).map(Some),
         user: s.rendered("user_key", &user_key).map(Some),
@@ -47,6 +51,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         html: flag(is_html),
         monospace: flag(is_monospace),
     });
+
     let url = tables::Pushover::default().url;
     let service = Service { rules: rules(), ..Service::new("pushover", &url, &[&secret, &user_key]) };
     service.sender(s, move |group| Ok(Some(message.get(group).request(&url))))

@@ -27,6 +27,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let url = s.url("api_url", "rocketchat_api_url", "https://open.rocket.chat/");
     let token = s.required("token", "rocketchat_token");
     let user = s.required("token_id", "rocketchat_token_id");
+
     let attachment = setting!(Attachment {
         color: s.kept("color", "farad.rocketchat.color"),
         text: s.body("text", "rocketchat.default.text").escaped(Markup::Chat, CHARS_MAX).if_filled(),
@@ -37,12 +38,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         image_url: s.text("image_url", ""),
         thumb_url: s.text("thumb_url", ""),
     });
+
     let message = setting!(Message {
         channel: s.kept("channel", ""),
         emoji: s.text("emoji", "rocketchat.default.emoji"),
         avatar: s.text("icon_url", "rocketchat.default.iconurl"),
         attachments: Setting::all(vec![attachment]),
     });
+
     Service { refusal, ..Service::new("slack", &url, &[&token]) }.sender(s, move |group| {
         let request =
             Request::json(below(&url, &["api", "v1", "chat.postMessage"])?, &json!(message.get(group)));
@@ -55,6 +58,7 @@ fn button(s: &Settings<'_>) -> Setting<Action> {
     for key in ["imageurl", "iswebview", "webviewheightratio", "msginchatwindow", "msgprocessingtype"] {
         s.own.ignore(key, "Alertmanager does not send it either");
     }
+
     setting!(Action {
         r#type: Setting::fixed("button".to_owned()),
         text: s.text("text", ""),

@@ -46,6 +46,7 @@ impl<'a> Settings<'a> {
             "" => self.required(key, global),
             _ => self.inherited(key, global).unwrap_or_else(|| default.to_owned()),
         };
+
         if !url.is_empty() && url != HIDDEN && (!is_http_url(&url) || url.contains("{{")) {
             let (section, key) =
                 if self.own.filled(key).is_some() { (&self.own, key) } else { (self.global, global) };
@@ -91,6 +92,7 @@ impl<'a> Settings<'a> {
         {
             self.own.warn(&[key], error);
         }
+
         Setting::new(move |group| {
             let receiver = &*group.notification.receiver;
             let log = |error: &Error| tracing::warn!(receiver, err = %error, "a template has failed; sending the notification without its text");

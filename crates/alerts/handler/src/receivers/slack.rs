@@ -24,6 +24,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let escaped = |key, default| s.optional(key, default).escaped(Markup::Slack, CHARS_MAX);
     let marked = s.own.texts("mrkdwn_in").filter(|names| !names.is_empty());
     let marked = marked.unwrap_or_else(|| ["fallback", "pretext", "text"].map(str::to_owned).into());
+
     let attachment = setting!(Attachment {
         fallback: s.body("fallback", "slack.default.fallback").escaped(Markup::Slack, CHARS_MAX).if_filled(),
         color: s.kept("color", "slack.default.color"),
@@ -41,6 +42,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         thumb_url: s.text("thumb_url", ""),
         footer: escaped("footer", "slack.default.footer"),
     });
+
     let message = setting!(Message {
         channel: s.kept("channel", "").if_filled(),
         text: escaped("message_text", "").if_filled(),
@@ -50,10 +52,12 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         icon_url: s.text("icon_url", "slack.default.iconurl"),
         link_names: Setting::fixed(s.switch("link_names")).unless_plain(),
     });
+
     let posted = s.switch("update_message").then(Posted::default);
     if posted.is_some() && !url.ends_with("/chat.postMessage") && url != crate::secrets::HIDDEN {
         s.own.report(&["update_message"], "it needs an app token, or chat.postMessage as api_url");
     }
+
     let service = Service { refusal, rules: rules(false), ..Service::new("slack", &url, &[&url, &token]) };
     service.sender(s, move |group| {
         Ok(Some(match &posted {
@@ -96,6 +100,7 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
         ok_text: question.text("ok_text", ""),
         dismiss_text: question.text("dismiss_text", ""),
     });
+
     // A link is no interactive button.
     let is_link = s.own.filled("url").is_some();
     let interactive = |key| s.text(key, "").map(move |text| if is_link { String::new() } else { text });
@@ -122,11 +127,13 @@ impl Posted {
         let is_open = !group.is_resolved();
         let posted = self.clone();
         let earlier = self.0.lock().remove(&key).filter(|_| group.notification.occasion != Occasion::First);
+
         let mut url = url.to_owned();
         if let Some((channel, ts)) = earlier {
             (message.channel, message.ts) = (Some(channel), ts);
             url = url.replace("/chat.postMessage", "/chat.update");
         }
+
         message.request(&url, token).then(move |response| {
             if let Some((channel, ts)) =
                 response["channel"].as_str().zip(response["ts"].as_str()).filter(|_| is_open)

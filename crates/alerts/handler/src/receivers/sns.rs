@@ -22,14 +22,17 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         .into_iter()
         .filter(|key| s.own.filled(key).is_some())
         .collect();
+
     if keys.len() > 1 {
         s.own.warn(&[], format_args!("it has several targets, of which only {} is used", keys[0]));
     }
+
     let key = keys.first().unwrap_or(&"topic_arn");
     let target = s.rendered(key, &s.own.required(key));
     let body = s.body("message", "sns.default.message");
     let subject = s.text("subject", "sns.default.subject");
     let attributes = s.pairs("attributes");
+
     let publication = Setting::new(move |group| {
         let target = target.get(group);
         let level = ("level".to_owned(), group.level().name().to_owned());
@@ -42,15 +45,18 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             deduplication_id: sns::hash(&group.delivery.key()),
         }
     });
+
     let url = s
         .template("api_url", &s.own.text("api_url").unwrap_or_default())
         .map(|url| url.unwrap_or_default().to_url());
     let account = Account::read(s);
+
     let mut connection = s.transport().connection;
     // The certificates in `global` are for the team's own receivers, and would not be valid for AWS.
     if s.own.value("http_config").is_none() {
         connection.tls = Tls::default();
     }
+
     Sender {
         kind: "sns",
         connect: Box::new(move |services, surroundings| {
@@ -97,6 +103,7 @@ impl Sns {
         if let Some((_, api)) = last.as_ref().filter(|(known, _)| *known == key) {
             return Ok(api.clone());
         }
+
         let [region, url] = key.clone();
         let sts_url = if self.account.uses_fips {
             format!("https://sts-fips.{region}.amazonaws.com/")

@@ -23,6 +23,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         s.own
             .warn(&["custom_fields", name], "it replaces the field by which incidents are opened and closed");
     }
+
     let chosen = s.choice("message_type", &["CRITICAL", "WARNING", "INFO"]);
     let message = setting!(Message {
         message_type: Setting::new(move |group| {
@@ -45,6 +46,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
             .pairs("custom_fields")
             .map(|pairs| pairs.into_iter().map(|(name, value)| (name, value.into())).collect()),
     });
+
     Service { refusal, ..Service::new("victorops", &url, &[&key]) }.sender(s, move |group| {
         let message = message.get(group);
         let routing_key = routing_key.get(group);

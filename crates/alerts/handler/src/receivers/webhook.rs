@@ -17,6 +17,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let alerts_max = alerts_max(s);
     let payload =
         s.own.value("payload").map(|payload| s.structured("payload", payload, |text, _| typed(text)));
+
     Service::new("post", &source, &secrets(&source)).sender(s, move |group| {
         let url = url
             .get(group)
@@ -26,6 +27,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         if let Some(payload) = &payload {
             return Ok(Some(request(group, &url, &payload.get(shown))));
         }
+
         let mut body = shown.notification.json(group.external_url(), alerts_max);
         if group.delivery.provisional {
             body["provisional"] = true.into();

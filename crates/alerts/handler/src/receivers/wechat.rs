@@ -40,12 +40,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         }
     };
     let content = s.summary("message", "wechat.default.message", markup, CONTENT_BYTES_MAX);
+
     let recipients = setting!(Recipients {
         touser: s.kept("to_user", "wechat.default.to_user"),
         toparty: s.kept("to_party", "wechat.default.to_party"),
         totag: s.kept("to_tag", "wechat.default.to_tag"),
         agentid: s.kept("agent_id", "wechat.default.agent_id"),
     });
+
     // It is used until the service refuses it.
     let token: Arc<Mutex<Option<String>>> = Arc::default();
     let service = Service { refusal, rules: rules(token.clone()), ..Service::new("post", &url, &[&secret]) };
@@ -53,12 +55,14 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         let mut body = json!(recipients.get(group));
         (body["msgtype"], body["safe"]) = (kind.into(), "0".into());
         body[kind] = json!({ "content": alert_types::clip(&content.get(group), CONTENT_BYTES_MAX) });
+
         let target = below(&url, &["message", "send"])?;
         let send =
             move |token: &str| Request::json(format!("{target}?{}", form(&[("access_token", token)])), &body);
         if let Some(known) = &*token.lock() {
             return Ok(Some(send(known)));
         }
+
         let login = form(&[("corpid", &corporation), ("corpsecret", &secret)]);
         let token = token.clone();
         Ok(Some(Request::get(format!("{}?{login}", below(&url, &["gettoken"])?)).then(move |response| {
@@ -77,6 +81,7 @@ fn refusal(response: &Value) -> Option<DeliveryError> {
         format!("{code}: {}", response["errmsg"].as_str().unwrap_or_default()),
     );
     let cause = if RATE_LIMITS.contains(&code) { Cause::RateLimit } else { Cause::Other };
+
     Some(DeliveryError {
         retryable: code == BUSY || TOKEN_ERRORS.contains(&code) || cause == Cause::RateLimit,
         cause,

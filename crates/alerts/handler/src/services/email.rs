@@ -42,6 +42,7 @@ pub(crate) fn handler(pool: Arc<Pool>, services: &Services, compose: Compose) ->
     // Corrected credentials are another destination, so they need not wait for the pause after a failed login.
     let key = [KIND, &server.address(), &server.username, &server.password, &server.oauth.secret];
     let destination = services.destinations.get(&key, false);
+
     Ok(Arc::new(Email {
         compose,
         pool,
@@ -79,6 +80,7 @@ impl Handler for Email {
                 let message = |to| mail.message(&delivery.key(), &from, to, chart.as_deref());
                 self.send(&from, to.clone(), retry, message).await
             };
+
             let has_chart = chart.is_some();
             let sent = match send(chart).await {
                 Err(error) if has_chart && error.cause == Cause::Content => {
@@ -108,17 +110,20 @@ impl Email {
         let mut refused: Refused = unsupported.into_iter().map(|one| (one.email, no_utf8.clone())).collect();
         let mut reached = retry.reached.to_vec();
         let mut pending: Vec<Address> = Vec::new();
+
         for Mailbox { email, .. } in &to {
             if !pending.contains(email) && !reached.contains(&email.to_string()) {
                 pending.push(email.clone());
             }
         }
+
         if !pending.is_empty() {
             let message = message(to)?.formatted();
             refused.extend(session.send(&from.email, &pending, &message).await?);
             pending.retain(|address| refused.iter().all(|(other, _)| other != address));
             reached.extend(pending.iter().map(Address::to_string));
         }
+
         outcome(reached, refused)
     }
 }
@@ -156,6 +161,7 @@ impl Mail {
                 Err(error) => wrong.push(format!("{address:?}: {error}")),
             }
         }
+
         let wrong = wrong.join(", ");
         match (receivers.is_empty(), wrong.is_empty()) {
             (true, true) => {
@@ -179,6 +185,7 @@ impl Mail {
     ) -> Result<Message, DeliveryError> {
         // `:` may not stand in an id. Mail servers recognise a repeated message by it.
         let id = format!("<{}@{}>", key.replace(':', "="), from.email.domain());
+
         // Clients may cache inline images by their ID, so each notification has its own.
         let image_id = format!("{:016x}@farad", xxhash_rust::xxh3::xxh3_64(id.as_bytes()));
         let builder =
@@ -186,6 +193,7 @@ impl Mail {
         let builder = to.into_iter().fold(builder.header(MIME_VERSION_1_0), MessageBuilder::to);
         let html =
             self.html.clone().map(|html| with_extras(html, self.page.as_deref(), chart.map(|_| &*image_id)));
+
         let illustrated = |html: String, png: &[u8]| {
             let media_type = ContentType::parse(MEDIA_TYPE).expect("a valid media type");
             let image = Attachment::new_inline_with_name(image_id.clone(), FILE_NAME.to_owned());
@@ -193,6 +201,7 @@ impl Mail {
                 .singlepart(SinglePart::html(html))
                 .singlepart(image.body(png.to_vec(), media_type))
         };
+
         let alternative =
             |text: &String| MultiPart::alternative().singlepart(SinglePart::plain(text.clone()));
         let message = match (&self.text, html, chart) {
@@ -207,6 +216,7 @@ impl Mail {
             }
         };
         let mut message = message.map_err(|error| DeliveryError::lasting(FAILED, error))?;
+
         for (name, value) in &self.headers {
             let name = HeaderName::new_from_ascii(name.clone())
                 .map_err(|error| DeliveryError::lasting(FAILED, error))?;
@@ -230,6 +240,7 @@ fn with_extras(mut html: String, page: Option<&str>, image_id: Option<&str>) -> 
         format!("<p><img src=\"cid:{image_id}\" alt=\"Chart of the alert\" style=\"max-width:100%\"></p>\n")
     });
     let top: String = link.into_iter().chain(image).collect();
+
     if !top.is_empty() {
         let body =
             html.to_ascii_lowercase().find("<body").and_then(|at| Some(at + html[at..].find('>')? + 1));

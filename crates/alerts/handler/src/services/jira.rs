@@ -89,11 +89,13 @@ impl Issue {
             }
             Change::Update { kept } => Some(Request::update(url("")?, &self.fields.json(kept))),
         };
+
         let name = match (self.is_firing, is_done) {
             (true, true) => self.reopen_transition.as_str(),
             (false, false) => &self.resolve_transition,
             _ => "",
         };
+
         let transition =
             if name.is_empty() { None } else { Some(transition(url("transitions")?, name.to_owned())) };
         Ok(Request::sequence(change.into_iter().chain(transition)))

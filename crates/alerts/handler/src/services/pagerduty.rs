@@ -94,6 +94,7 @@ impl Event {
                 "images": (!self.images.is_empty()).then_some(&self.images),
             }),
         };
+
         if let Some(members) = body.as_object_mut() {
             members.retain(|_, value| !value.is_null());
         }

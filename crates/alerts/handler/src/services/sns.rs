@@ -66,12 +66,14 @@ impl Publication {
             self.subject.trim().chars().filter(|c| !c.is_control()).take(SUBJECT_CHARS_MAX).collect();
         let mut all = vec![(kind_of(&self.target).0, self.target), ("Message", self.message)];
         all.extend((!subject.is_empty()).then_some(("Subject", subject)));
+
         if is_fifo {
             all.extend([
                 ("MessageGroupId", self.group_id),
                 ("MessageDeduplicationId", self.deduplication_id),
             ]);
         }
+
         let mut all: Vec<(String, String)> =
             all.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         for (number, (name, value)) in

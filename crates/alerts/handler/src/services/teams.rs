@@ -29,10 +29,12 @@ impl Card {
             Level::Warning => "Warning",
             _ => "Good",
         };
+
         let title = json!({
             "type": "TextBlock", "text": self.title, "weight": "Bolder", "size": "Medium", "style": "heading",
             "color": color, "wrap": true,
         });
+
         let mut content = json!({
             "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
             "type": "AdaptiveCard",
@@ -40,15 +42,18 @@ impl Card {
             "body": [title, { "type": "TextBlock", "text": self.text, "wrap": true }],
             "msteams": { "width": "full" },
         });
+
         if let Some(url) = &self.page {
             content["actions"] = json!([{ "type": "Action.OpenUrl", "title": LABEL, "url": url }]);
         }
+
         let attachment =
             json!({ "contentType": "application/vnd.microsoft.card.adaptive", "content": content });
         let mut body = json!({ "type": "message", "attachments": [attachment] });
         if !self.summary.is_empty() {
             body["summary"] = self.summary.as_str().into();
         }
+
         Request::json(url, &body)
     }
 }

@@ -59,6 +59,7 @@ pub fn delivery(number: u64, event: &str, level: Level, spec: &Arc<HandlerSpec>)
         inhibits: None,
         via: vec![],
     };
+
     Delivery {
         id: DeliveryId(number),
         event: Arc::new(event),

@@ -26,6 +26,7 @@ pub fn displayed(request: &Request) -> Result<String, &'static str> {
         _ => Some(text.to_owned()),
     };
     let text = parsed.ok_or("can't parse entities")?;
+
     match text.trim().chars().count() {
         0 => Err("message text is empty"),
         4097.. => Err("message is too long"),
@@ -47,6 +48,7 @@ fn markdown(text: &str) -> Option<String> {
             _ => out.push(c),
         }
     }
+
     open.is_none().then_some(out)
 }
 
@@ -64,6 +66,7 @@ fn markdown_v2(text: &str) -> Option<String> {
             _ => out.push(c),
         }
     }
+
     open.is_empty().then_some(out)
 }
 
@@ -80,5 +83,6 @@ fn html(text: &str) -> Option<String> {
         }
         out.push_str(rest);
     }
+
     open.is_empty().then(|| out.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&"))
 }

@@ -48,20 +48,24 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
         };
         return vec![timed_step(Stage::Condition, Some(Stop::Pending), since, text)];
     }
+
     if let Some(reset) = longest_reset(case, readings) {
         let held = duration(reset.end - reset.start);
         let text = |time: &str| format!("It was pending for {held} of {needed}, and was reset at {time}.");
         return vec![timed_step(Stage::Condition, Some(Stop::PendingReset), reset.end, text)];
     }
+
     let worst = hours_around(readings, case.at).map(|hour| hour.worst).max().unwrap_or_default();
     if worst != Level::Ok {
         return unpublished(case, group, worst);
     }
+
     let title = node.definition.traced().unwrap_or_default();
     let condition = of_node(node);
     let peaks = hours_around(readings, case.at).filter_map(|hour| hour.peak);
     let rank = |peak: &Peak| excess(readings, peak.value, peak.threshold);
     let peak = peaks.max_by(|a, b| rank(a).total_cmp(&rank(b)));
+
     let mut steps = Vec::new();
     if lacks_value(case, readings) {
         steps.push(step(
@@ -70,6 +74,7 @@ pub(super) fn steps(case: &Case<'_>, group: &GroupSummary) -> Vec<Step> {
             format!("{title} is missing, or is not a number."),
         ));
     }
+
     match peak {
         Some(peak) if case.task.graph.is_never(&title, peak.value) => {
             let text = "The forecast has shown no trend toward the threshold.";
@@ -95,6 +100,7 @@ fn below_threshold(readings: &Readings, title: &str, condition: &str, peak: Peak
     let verb = if readings.is_falling { "fell to" } else { "peaked at" };
     let current = readings.threshold().filter(|now| Some(*now) != peak.threshold);
     let current = current.map(|now| format!(" The threshold is now {}.", number(now))).unwrap_or_default();
+
     let text = |time: &str| match peak.threshold {
         Some(threshold) if excess(readings, peak.value, peak.threshold) <= 0.0 => {
             let threshold = number(threshold);
@@ -133,6 +139,7 @@ fn unpublished(case: &Case<'_>, group: &GroupSummary, level: Level) -> Vec<Step>
         let text = format!("Its group reached {}, but no alert has these tags.", level.name());
         return vec![step(Stage::Condition, Some(Stop::Unknown), text)];
     }
+
     let topics = case.task.alerts.iter().find(|alert| *alert.node == *case.task.names[group.node]);
     let delivery = if topics.is_some_and(|alert| alert.anonymous.is_some() || alert.named.is_some()) {
         step(

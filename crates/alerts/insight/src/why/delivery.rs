@@ -60,6 +60,7 @@ impl<'a> Records<'a> {
                 case.matchers.iter().filter(|(name, _)| case.group().is_none() || tags.get(name).is_some());
             case.group().is_none_or(is_of_group) && matchers.all(|(name, one)| one.matches_value(value(name)))
         };
+
         let node = case.group().map(|one| &case.task.names[one.node]);
         let nodes = case.task.alerts.iter().filter(|alert| node.is_none_or(|node| *alert.node == **node));
         let topics: Vec<&str> =
@@ -69,12 +70,14 @@ impl<'a> Records<'a> {
         let own = firing
             .map(|(_, alert)| alert)
             .filter(|alert| alert.source.task == case.task.id && is_own(&alert.tags));
+
         let changes =
             alerting.history.iter().map(|(number, change)| (number, &**change)).filter(|(_, change)| {
                 change.task == case.task.id
                     && change.topics.iter().any(|topic| topics.contains(&&**topic))
                     && is_own(&change.tags)
             });
+
         Records {
             case,
             alerting,
@@ -89,6 +92,7 @@ impl<'a> Records<'a> {
         if self.case.is_now {
             return self.current.map(Firing::Current);
         }
+
         let mut seen = BTreeSet::new();
         let earlier = self.changes.iter().filter(|(_, change)| change.time <= self.case.at);
         let past = earlier
@@ -152,14 +156,17 @@ impl<'a> Records<'a> {
         } else if !change.silence.is_empty() {
             steps.push(self.silenced(&change.silence, "It was held"));
         }
+
         let was_held = !steps.is_empty();
         let lost = history.lost(number);
         steps.extend(lost.iter().map(|lost| self.lost(lost)));
+
         let explained = self.alerting.explain(&change.id, self.now);
         for (topic, handler) in history.cause(number).iter().flat_map(|cause| &cause.notified) {
             if lost.iter().any(|lost| (&lost.topic, &lost.handler) == (topic, handler)) {
                 continue;
             }
+
             let name = names::receiver(self.alerting, topic, handler);
             let mut receivers = explained.iter().flat_map(|one| &one.receivers);
             let receiver = receivers.find(|one| (&one.topic, &one.handler.spec.id) == (topic, handler));
@@ -172,10 +179,12 @@ impl<'a> Records<'a> {
             });
             steps.extend(receiver.and_then(|one| self.summary_step(one)));
         }
+
         if !was_held && change.topics.iter().any(|topic| names::is_routed(self.alerting, topic)) {
             let text = "Its topic goes to the routing tree, which sends alerts that outlast group_wait, unless they are muted or inhibited.";
             steps.push(step(Stage::Delivery, None, text));
         }
+
         if steps.is_empty() {
             steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), "No receiver got it."));
         }
@@ -189,11 +198,13 @@ impl<'a> Records<'a> {
             .filter(|one| one.alert.source.task == alert.source.task && one.alert.is_firing());
         let mut steps = Vec::<Step>::new();
         let mut has_receiver = false;
+
         for topic in own {
             let receivers = topic
                 .receivers
                 .iter()
                 .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
+
             for receiver in receivers {
                 let is_wanted = receiver.reason != Reason::Unwanted;
                 has_receiver |= is_wanted;
@@ -205,16 +216,20 @@ impl<'a> Records<'a> {
                 }
             }
         }
+
         if !has_receiver {
             steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), self.no_receiver(alert)));
         }
+
         let silence = explained.iter().find_map(|one| match &one.hold {
             Some(Hold::Silenced(id)) if one.alert.source.task == alert.source.task => Some(id),
             _ => None,
         });
+
         if let Some(id) = silence.filter(|_| steps.iter().all(|step| step.stop.is_none())) {
             steps.push(Step { stop: None, ..self.silenced(id, "Further notifications are held") });
         }
+
         if let Some(ack) = &alert.ack {
             let author = if ack.author.is_empty() { String::new() } else { format!(" by {}", ack.author) };
             let text = |time: &str| format!("It was acknowledged{author} at {time}.");
@@ -247,6 +262,7 @@ impl<'a> Records<'a> {
         let health = self.alerting.health(self.now);
         let mut own = health.iter().filter(|((of, _), _)| *of == topic);
         let failing = own.find_map(|((_, handler), health)| Some((*handler, health.error()?)));
+
         let (stop, rest) = match failing {
             Some((handler, error)) => {
                 (Some(Stop::Refused), format!(", whose handler {handler} is failing: {error}"))
@@ -264,12 +280,14 @@ impl<'a> Records<'a> {
         let alert = topic.alert;
         let name = names::receiver(self.alerting, &receiver.topic, &spec.id);
         let stopped = |stop: Stop, text: String| step(Stage::Delivery, Some(stop), text);
+
         let has_it = |sent: &alerting::log::Sent| sent.level == alert.level() && !receiver.is_behind;
         if let Some(sent) = receiver.sent.filter(has_it) {
             return timed_step(Stage::Delivery, None, sent.at, |time| {
                 format!("It was delivered to {name} at {time}.")
             });
         }
+
         if receiver.reason == Reason::Unwanted {
             let only = if spec.matching.is_empty() {
                 "other alerts".to_owned()
@@ -278,13 +296,16 @@ impl<'a> Records<'a> {
             };
             return step(Stage::Delivery, None, format!("{name} accepts only {only}."));
         }
+
         if let Some(pending) = receiver.pending.as_ref().filter(|pending| !pending.error.is_empty()) {
             return retried(&name, &pending.error);
         }
+
         let mut lost = self.alerting.lost(topic.topic, &alert.state.id);
         if let Some(lost) = lost.find(|lost| lost.topic == receiver.topic && lost.handler == spec.id) {
             return self.lost(lost);
         }
+
         match receiver.hold.as_ref().or(topic.hold.as_ref()) {
             Some(Hold::Silenced(id)) => return self.silenced(id, "It is held"),
             Some(hold) => {
@@ -295,6 +316,7 @@ impl<'a> Records<'a> {
             }
             None => {}
         }
+
         // An escalation is meant to wait.
         let stop = Some(Stop::Queued).filter(|_| !matches!(receiver.handler.role, Role::Escalate(_)));
         match (receiver.due.filter(|_| receiver.reason.is_change()), &receiver.pending) {

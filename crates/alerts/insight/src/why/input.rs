@@ -84,6 +84,7 @@ impl<'a> Walk<'a> {
                 && self.case.task.sources.iter().any(|other| self.is_by_matched_tag(other.node));
             return has_arrived || is_other_side;
         }
+
         let mut parents = self.node(node).parents.iter().map(|parent| self.emits[*parent]);
         if self.node(node).kind.name == "union" {
             parents.any(|emits| emits)
@@ -103,6 +104,7 @@ impl<'a> Walk<'a> {
             };
             node = *silent;
         }
+
         // Other series hide a stop in the nodes directly above.
         let hidden = |node: &usize| match self.node(*node).parents[..] {
             [parent] if parent > 0 && !self.is_by_matched_tag(parent) => Some(parent),
@@ -120,6 +122,7 @@ impl<'a> Walk<'a> {
             .as_ref()
             .map_or_else(|| "such points".to_owned(), |name| format!("such points of {name}"));
         let case = self.case;
+
         let stop = Some(Stop::NoPoints);
         match last_point(&self.arrived(source.node), case.at) {
             Some(last) => {
@@ -156,6 +159,7 @@ impl<'a> Walk<'a> {
             let text = format!("Its points stop at |eval(), because a field is missing in: {expressions}");
             return Some(step(Stage::Input, Some(stop), text));
         }
+
         let filter = self.node(node).definition.filter().map(|filter| format!(" Its filter is {filter}."));
         let text = format!(
             "Its points stop at {}, which fails: {why}.{}",

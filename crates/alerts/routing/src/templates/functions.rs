@@ -205,6 +205,7 @@ fn replaced(pattern: &str, replacement: &str, input: &Marked) -> Option<Marked> 
         let whole = groups.get(0)?;
         marked.push_part(input, end..whole.start());
         end = whole.end();
+
         let mut literal_start = 0;
         for found in reference.find_iter(replacement) {
             marked.push(Origin::Author, &replacement[literal_start..found.start()]);
@@ -218,8 +219,10 @@ fn replaced(pattern: &str, replacement: &str, input: &Marked) -> Option<Marked> 
                 marked.push_part(input, group.range());
             }
         }
+
         marked.push(Origin::Author, &replacement[literal_start..]);
     }
+
     marked.push_part(input, end..input.text().len());
     Some(marked)
 }
@@ -290,6 +293,7 @@ fn humanized(seconds: f64) -> String {
             parts.iter().skip_while(|(count, _)| *count == 0).map(|(count, unit)| format!("{count}{unit}"));
         return format!("{sign}{}", parts.collect::<Vec<_>>().join(" "));
     }
+
     let units = [(1.0, "s"), (1e3, "ms"), (1e6, "us"), (1e9, "ns")];
     let (factor, unit) =
         units.into_iter().find(|(factor, _)| seconds.abs() * factor >= 1.0).unwrap_or(units[0]);

@@ -10,6 +10,7 @@ pub(super) fn bind(address: &str) -> Result<(), String> {
             host.matches(bad).next().unwrap_or("")
         ));
     }
+
     if port.is_empty() {
         return Err(format!("invalid bind address {address:?}: no port specified"));
     }
@@ -31,6 +32,7 @@ fn split(address: &str) -> Result<(&str, &str), String> {
             .split_once("]:")
             .ok_or_else(|| format!("invalid address {address:?}: write [host]:port"));
     }
+
     match address.rsplit_once(':') {
         None => Err(format!("invalid address {address:?}: missing port; write host:port")),
         Some((host, _)) if host.contains(':') => {
@@ -57,23 +59,28 @@ pub(super) fn url(text: &str) -> Result<(), String> {
     if text.chars().any(char::is_control) {
         return invalid("it holds control characters");
     }
+
     // Only the path counts. Go checks the escapes of a query when it parses the query.
     if !gofmt::url::has_valid_escapes(text.split(['?', '#']).next().unwrap_or_default()) {
         return invalid("a % must be followed by two hexadecimal digits");
     }
+
     let Some((scheme, rest)) = text.split_once("://") else {
         return if text.starts_with(':') { invalid("it lacks a scheme such as http://") } else { Ok(()) };
     };
     let good_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
+
     if !good_scheme {
         return invalid("the part before :// is not a scheme");
     }
+
     let authority = rest.split(['/', '?', '#']).next().unwrap_or("");
     let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     if host.contains(' ') {
         return invalid("the host holds a space");
     }
+
     let after = host.rsplit_once(']').map_or(host, |(_, after)| after);
     match after.split_once(':') {
         Some((_, port)) if !port.bytes().all(|b| b.is_ascii_digit()) => invalid("the port is not a number"),
@@ -87,6 +94,7 @@ pub(super) fn mail(text: &str) -> Result<(), String> {
         Some(inner) => inner.rsplit_once('<').map_or("", |(_, address)| address),
         None => text.trim(),
     };
+
     let good = address.rsplit_once('@').is_some_and(|(local, domain)| {
         !local.is_empty()
             && !domain.is_empty()
@@ -134,9 +142,11 @@ mod tests {
             let result = url(good);
             assert_eq!(result.is_ok(), good != "http://{{ .Name }}.x/", "{good}: {result:?}");
         }
+
         for bad in [":foo", "http://h:port", "http://a b/", "1http://h", "http://h/%zz", "http://h/\n"] {
             assert!(url(bad).is_err(), "{bad}");
         }
+
         let error = url("http://ann:secret/1@h").expect_err("a slash ends the host");
         assert!(error.contains("write %2F") && !error.contains("secret"), "{error}");
     }

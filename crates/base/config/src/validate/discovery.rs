@@ -18,12 +18,14 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
         let port = dns.kind.eq_ignore_ascii_case("SRV") || dns.port > 0;
         checks.require(port, &key("port"), format!("must be set for type {}", dns.kind));
     }
+
     for (index, consul) in config.consul.iter().enumerate().filter(|(_, consul)| consul.enabled) {
         checks.one_of(&format!("consul[{index}].scheme"), &consul.scheme, &SCHEMES);
     }
     for (index, ec2) in config.ec2.iter().enumerate() {
         checks.filled(&format!("ec2[{index}].region"), &ec2.region);
     }
+
     for (index, files) in config.file_discovery.iter().enumerate() {
         for path in &files.files {
             let key = format!("file-discovery[{index}].files");
@@ -34,11 +36,13 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
             );
         }
     }
+
     let nerve = config.nerve.iter().flat_map(|nerve| &nerve.paths).map(|path| ("nerve.paths", path));
     let serverset = config.serverset.iter().flat_map(|set| &set.paths).map(|path| ("serverset.paths", path));
     for (key, path) in nerve.chain(serverset) {
         checks.require(path.starts_with('/'), key, format!("{path:?} must begin with /"));
     }
+
     kubernetes(&config.kubernetes, checks);
     for (index, swarm) in config.swarm.iter().enumerate().filter(|(_, swarm)| swarm.enabled) {
         checks.require(
@@ -63,11 +67,13 @@ fn names(config: &Config, checks: &mut Checks) {
             checks.distinct($section, "id", enabled.map(|table| table.id.as_str()));
         };
     }
+
     check!(
         "azure" azure, "consul" consul, "dns" dns, "ec2" ec2, "file-discovery" file_discovery, "gce" gce,
         "marathon" marathon, "nerve" nerve, "serverset" serverset, "static-discovery" static_discovery,
         "triton" triton
     );
+
     check!(distinct "kubernetes" kubernetes);
     check!(distinct "swarm" swarm);
 }
@@ -79,9 +85,11 @@ fn scrapers(config: &Config, checks: &mut Checks) {
         checks.filled(&key("db"), &scraper.db);
         checks.filled(&key("rp"), &scraper.rp);
         checks.one_of(&key("type"), &scraper.kind, &["prometheus"]);
+
         if scraper.enabled {
             checks.one_of(&key("scheme"), &scraper.scheme, &SCHEMES);
         }
+
         checks.accept(&key("proxy-url"), url(&scraper.proxy_url));
         checks.require(scraper.target_limit >= 0, &key("target-limit"), "must not be negative");
     }
@@ -95,6 +103,7 @@ fn kubernetes(clusters: &[Kubernetes], checks: &mut Checks) {
         if !cluster.enabled {
             continue;
         }
+
         if cluster.in_cluster {
             let alone =
                 cluster.api_servers.is_empty() && cluster.token.is_empty() && cluster.ca_path.is_empty();
@@ -110,6 +119,7 @@ fn kubernetes(clusters: &[Kubernetes], checks: &mut Checks) {
                 "must hold at least one URL",
             );
         }
+
         for server in &cluster.api_servers {
             checks.accept(&key("api-servers"), url(server));
         }

@@ -39,9 +39,11 @@ fn needed(config: &Config, checks: &mut Checks) {
         (c.telegram.enabled, "telegram.token", &c.telegram.token),
         (c.zenoss.enabled, "zenoss.url", &c.zenoss.url),
     ];
+
     for (enabled, key, value) in needs {
         checks.require(!enabled || !value.is_empty(), key, "must be set when the handler is enabled");
     }
+
     // A file that a program wrote holds disabled tables with empty values, which Kapacitor refuses
     // for these; here they matter only once the handler is enabled.
     let defaults: [(bool, &str, &str); 9] = [
@@ -55,6 +57,7 @@ fn needed(config: &Config, checks: &mut Checks) {
         (c.telegram.enabled, "telegram.url", &c.telegram.url),
         (c.victorops.enabled, "victorops.url", &c.victorops.url),
     ];
+
     for (enabled, key, value) in defaults {
         checks.require(
             !enabled || !value.is_empty(),
@@ -62,6 +65,7 @@ fn needed(config: &Config, checks: &mut Checks) {
             "cannot be empty; leave the key out for the default",
         );
     }
+
     if c.opsgenie2.enabled {
         checks.one_of("opsgenie2.recovery_action", &c.opsgenie2.recovery_action, &["notes", "close"]);
     }
@@ -86,6 +90,7 @@ fn urls(config: &Config, checks: &mut Checks) {
         ("victorops.url", &c.victorops.url),
         ("zenoss.url", &c.zenoss.url),
     ];
+
     for (key, text) in all {
         checks.accept(key, url(text));
     }
@@ -111,6 +116,7 @@ fn workspaces(config: &Config, checks: &mut Checks) {
         changes_only: c.state_changes_only,
     });
     check_workspaces("slack", &slack.collect::<Vec<_>>(), checks);
+
     let discord = config.discord.iter().map(|c| Workspace {
         enabled: c.enabled,
         default: c.default,
@@ -131,6 +137,7 @@ fn check_workspaces(section: &str, list: &[Workspace<'_>], checks: &mut Checks) 
             &key("url"),
             "must be set when the handler is enabled",
         );
+
         checks.accept(&key("url"), url(workspace.url));
         // A lone workspace is the default without saying so.
         let default = workspace.default || !several;
@@ -139,11 +146,13 @@ fn check_workspaces(section: &str, list: &[Workspace<'_>], checks: &mut Checks) 
             &key("workspace"),
             "must be set, except for the default one",
         );
+
         checks.require(
             !workspace.global || default,
             &key("global"),
             "only the default workspace can be global",
         );
+
         let changes = !workspace.changes_only || (default && workspace.global);
         checks.require(
             changes,
@@ -151,6 +160,7 @@ fn check_workspaces(section: &str, list: &[Workspace<'_>], checks: &mut Checks) 
             "needs a workspace that is both default and global",
         );
     }
+
     let default = !several || list.iter().any(|workspace| workspace.default);
     checks.require(default, section, "one workspace must be marked as default");
 }
@@ -178,6 +188,7 @@ fn oauth(cluster: &Kafka, index: usize, checks: &mut Checks) {
         );
         return;
     }
+
     checks.filled(&key("sasl-oauth-client-id"), &cluster.sasl_oauth_client_id);
     checks.filled(&key("sasl-oauth-client-secret"), &cluster.sasl_oauth_client_secret);
     let service = cluster.sasl_oauth_service.to_lowercase();
@@ -216,10 +227,12 @@ fn httppost(endpoints: &[Httppost], checks: &mut Checks) {
         let key = |name: &str| format!("httppost[{index}].{name}");
         checks.filled(&key("endpoint"), &endpoint.endpoint);
         checks.filled(&key("url"), &endpoint.url);
+
         // A template is a URL only once it is filled in.
         if !endpoint.url.contains("{{") {
             checks.accept(&key("url"), url(&endpoint.url));
         }
+
         for (name, text, file) in [
             ("alert-template", &endpoint.alert_template, &endpoint.alert_template_file),
             ("row-template", &endpoint.row_template, &endpoint.row_template_file),
@@ -241,9 +254,11 @@ fn smtp(smtp: &Smtp, checks: &mut Checks) {
             checks.one_of("smtp.tls", &smtp.tls, &["implicit", "starttls", "none"]);
         }
     }
+
     if !smtp.from.is_empty() {
         checks.accept("smtp.from", mail(&smtp.from));
     }
+
     for address in &smtp.to {
         let mut listed = address.split([',', ';']).filter(|one| !one.trim().is_empty());
         checks.accept("smtp.to", mail(address).or_else(|_| listed.try_for_each(mail)));

@@ -11,9 +11,11 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     if !config.farad.external_url.is_empty() {
         checks.accept("farad.external-url", external_url(&config.farad.external_url));
     }
+
     for kind in &config.farad.chart_handlers {
         checks.one_of("farad.chart-handlers", kind, &CHART_HANDLERS);
     }
+
     let is_short = config.farad.chart_timeout.as_secs_f64() <= 20.0;
     checks.require(
         is_short,
@@ -35,11 +37,13 @@ fn external_url(text: &str) -> Result<(), String> {
     if let Some(c) = text.chars().find(|c| c.is_whitespace() || "?#\"'<>\\|`".contains(*c)) {
         return Err(format!("must not contain {c:?}: give only the scheme, host, port and path"));
     }
+
     let mut segments = rest.trim_end_matches('/').split('/').skip(1);
     let is_plain = |segment: &str| {
         !matches!(segment, "" | "." | "..")
             && segment.chars().all(|c| c.is_ascii_alphanumeric() || "-._~".contains(c))
     };
+
     if !segments.clone().all(is_plain) {
         return Err("must have only letters, digits and - . _ ~ between the slashes of its path".to_owned());
     }
@@ -66,6 +70,7 @@ mod tests {
         for good in ["", "http://f:9092", "https://f.example/", "http://[::1]:80", "https://f/ops/farad/"] {
             assert_eq!(problems(|farad| farad.external_url = good.into()), "", "{good}");
         }
+
         for (bad, part) in [
             ("farad.example.com", "must start with"),
             ("javascript:alert(1)", "must start with"),

@@ -19,6 +19,7 @@ pub(super) fn strong(secret: &str) -> Result<(), String> {
         _ if pairs.len() < PAIRS_MIN => "repeats itself",
         _ => return Ok(()),
     };
+
     Err(format!(
         "{why}: use {CHARACTERS_MIN} random characters or more, the same on all members; kapacitorctl secret prints some"
     ))
@@ -39,6 +40,7 @@ mod tests {
         ] {
             assert!(strong(secret).is_err_and(|error| error.starts_with(why)), "{secret}");
         }
+
         for secret in [
             "89415083270127460519273984561027",
             "1f6a0c4e9b7d23581f6a0c4e9b7d2358",

@@ -22,12 +22,14 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     checks.filled("data_dir", &config.data_dir);
     checks.filled("replay.dir", &config.replay.dir);
     checks.filled("storage.boltdb", &config.storage.boltdb);
+
     let cost = config.auth.bcrypt_cost;
     checks.require(
         !(config.auth.enabled || config.http.auth_enabled) || (4..=31).contains(&cost),
         "auth.bcrypt-cost",
         format!("must be from 4 to 31, got {cost}"),
     );
+
     let fits = config.auth.admin_password.len() <= 72;
     checks.require(fits, "auth.admin-password", "must not be longer than 72 bytes");
     checks.accept("http.bind-address", bind(&config.http.bind_address));
@@ -37,21 +39,25 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     ] {
         checks.require(limit >= 0, key, "must not be negative; 0 is no limit");
     }
+
     checks.require(
         config.alert.topic_buffer_length >= 0,
         "alert.topic-buffer-length",
         "must not be negative",
     );
+
     checks.one_of("logging.level", &config.logging.level, &LEVELS);
     checks.filled("logging.file", &config.logging.file);
     checks.one_of("tls.min-version", &config.tls.min_version, &TLS_VERSIONS);
     checks.one_of("tls.max-version", &config.tls.max_version, &TLS_VERSIONS);
+
     let orgs = !config.fluxtask.task_run_org.is_empty() && !config.fluxtask.task_run_orgid.is_empty();
     checks.require(
         !(config.fluxtask.enabled && orgs),
         "fluxtask",
         "only one of task-run-org and task-run-orgid should be set",
     );
+
     let absolute = Path::new(&config.load.dir).is_absolute();
     checks.require(!config.load.enabled || absolute, "load.dir", "must be an absolute path");
     influxdb(&config.influxdb, checks);
@@ -71,6 +77,7 @@ fn influxdb(clusters: &[Influxdb], checks: &mut Checks) {
         "influxdb",
         format!("more than one default: {}", defaults.join(", ")),
     );
+
     let undecided = enabled.count() > 1 && defaults.is_empty();
     checks.require(!undecided, "influxdb", "one of the enabled clusters must be marked as default");
     for (index, cluster) in clusters.iter().enumerate() {
@@ -80,9 +87,11 @@ fn influxdb(clusters: &[Influxdb], checks: &mut Checks) {
         checks.filled(&key("name"), &cluster.name);
         checks.require(named, &key("name"), "may hold only letters, digits, '.', '-' and '_'");
         checks.require(!cluster.urls.is_empty(), &key("urls"), "must hold at least one URL");
+
         for address in &cluster.urls {
             checks.accept(&key("urls"), url(address));
         }
+
         let pair = cluster.ssl_cert.is_empty() == cluster.ssl_key.is_empty();
         checks.require(pair, &key("ssl-cert"), "certificate and key must be given together");
         checks.one_of(
@@ -90,6 +99,7 @@ fn influxdb(clusters: &[Influxdb], checks: &mut Checks) {
             &cluster.subscription_protocol,
             &["http", "https", "udp"],
         );
+
         checks.one_of(&key("compression"), &cluster.compression, &["gzip", "none"]);
         checks.require((0..=65_535).contains(&cluster.http_port), &key("http-port"), "must be a port, or 0");
         checks.require(cluster.udp_buffer >= 0, &key("udp-buffer"), "must not be negative");
@@ -101,6 +111,7 @@ fn inputs(config: &Config, checks: &mut Checks) {
         checks.accept(&format!("graphite[{index}].bind-address"), bind(&input.bind_address));
         checks.one_of(&format!("graphite[{index}].protocol"), &input.protocol, &["tcp", "udp"]);
     }
+
     if config.collectd.enabled {
         checks.accept("collectd.bind-address", bind(&config.collectd.bind_address));
         checks.one_of(
@@ -108,15 +119,18 @@ fn inputs(config: &Config, checks: &mut Checks) {
             &config.collectd.security_level,
             &["none", "sign", "encrypt"],
         );
+
         checks.one_of(
             "collectd.parse-multivalue-plugin",
             &config.collectd.parse_multivalue_plugin,
             &["split", "join"],
         );
     }
+
     if config.opentsdb.enabled {
         checks.accept("opentsdb.bind-address", bind(&config.opentsdb.bind_address));
     }
+
     for (index, input) in config.udp.iter().enumerate().filter(|(_, input)| input.enabled) {
         checks.accept(&format!("udp[{index}].bind-address"), bind(&input.bind_address));
     }
@@ -150,9 +164,11 @@ fn functions(config: &Config, checks: &mut Checks) {
             &key,
             "timeout must be more than 1ms, such as \"10s\"",
         );
+
         let process = !function.prog.is_empty() || !function.args.is_empty() || !function.env.is_empty();
         let both = !function.socket.is_empty() && process;
         checks.require(!both, &key, "both socket and process are configured; keep one");
+
         let neither = function.socket.is_empty() && function.prog.is_empty();
         checks.require(!neither, &key, "must set either prog or socket");
     }
@@ -164,9 +180,11 @@ fn cluster(config: &Config, checks: &mut Checks) {
     checks.require(shards, "cluster.shards", format!("must be from 0 to {SHARDS_MAX}"));
     checks.require(cluster.replication_factor >= 1, "cluster.replication-factor", "must be at least 1");
     checks.require(cluster.bootstrap_expect >= 0, "cluster.bootstrap-expect", "must not be negative");
+
     if !cluster.enabled {
         return;
     }
+
     checks.accept("cluster.shared-secret", strong(&cluster.shared_secret));
     checks.accept("cluster.bind-address", bind(&cluster.bind_address));
     checks.accept("rpc.bind-address", bind(&config.rpc.bind_address));
@@ -178,9 +196,11 @@ fn cluster(config: &Config, checks: &mut Checks) {
             checks.accept(key, peer(address));
         }
     }
+
     for address in &cluster.peers {
         checks.accept("cluster.peers", peer(address));
     }
+
     let rpc = &config.rpc;
     let paths = !rpc.ssl_ca.is_empty() && !rpc.ssl_cert.is_empty() && !rpc.ssl_key.is_empty();
     checks.require(!rpc.tls_enabled || paths, "rpc.tls-enabled", "needs ssl-ca, ssl-cert and ssl-key");

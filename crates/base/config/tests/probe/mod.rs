@@ -12,6 +12,7 @@ pub fn probe(config: &Config, path: &str) -> String {
             Some((key, rest)) => (key, rest.trim_end_matches(']').parse::<usize>().ok()),
             None => (part, None),
         };
+
         shape = match shape {
             Shape::Table(table) => {
                 let at = table.fields().iter().position(|field| field.key == key);
@@ -28,6 +29,7 @@ pub fn probe(config: &Config, path: &str) -> String {
             }
             other => panic!("{path}: {part} lies in {other:?}"),
         };
+
         if let Some(index) = index {
             shape = match shape {
                 Shape::Tables(elements) => Shape::Table(elements[index]),
@@ -35,6 +37,7 @@ pub fn probe(config: &Config, path: &str) -> String {
             };
         }
     }
+
     match shape {
         Shape::Plain(value) => value.to_string(),
         Shape::Absent => "absent".to_owned(),

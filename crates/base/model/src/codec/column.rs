@@ -30,6 +30,7 @@ pub(super) fn put(column: &Column, out: &mut Vec<u8>) {
         // Rare: the runs of a write have no sparse columns.
         return put(&column.dense(), out);
     }
+
     match column.mask.words() {
         None => out.push(MASK_FULL),
         Some(words) => {
@@ -37,6 +38,7 @@ pub(super) fn put(column: &Column, out: &mut Vec<u8>) {
             put_mask_words(&words, out);
         }
     }
+
     match &column.data {
         Data::Float(values) => {
             out.push(FLOAT);
@@ -71,6 +73,7 @@ fn put_value(value: &Value, out: &mut Vec<u8>) {
         out.push(tag);
         out.extend_from_slice(bytes);
     };
+
     match value {
         Value::Null => tagged(NULL, &[]),
         Value::Float(v) => tagged(VALUE_FLOAT, &v.to_le_bytes()),
@@ -92,6 +95,7 @@ pub(super) fn read(reader: &mut Reader<'_>, rows: usize) -> Result<Column, Codec
         MASK_WORDS => mask_words(reader, rows)?,
         _ => return Err(CodecError::Invalid("mask")),
     };
+
     let data = match reader.byte()? {
         FLOAT => Data::Float(floats(reader, rows)?),
         INT => Data::Int(ints(reader, rows)?),

@@ -60,9 +60,11 @@ pub(super) fn put_ints(values: &[i64], out: &mut Vec<u8>) {
         0x1_0000..=0xffff_ffff => 4,
         _ => 8,
     };
+
     if repeated_len(values) < values.len() * width {
         return put_repeated(values, out);
     }
+
     let offsets = values.iter().map(|v| v.wrapping_sub(low));
     match width {
         1 => put_offsets(OFFSETS_8, &low.to_le_bytes(), offsets.map(|v| [v as u8]), out),
@@ -83,6 +85,7 @@ pub(super) fn put_numbers(values: &[u32], out: &mut Vec<u8>) {
     if range <= 0xff {
         return put_offsets(OFFSETS_8, &low.to_le_bytes(), offsets.map(|v| [v as u8]), out);
     }
+
     // Steps wrap, so a step down shows as a large one.
     let step = values.windows(2).map(|pair| pair[1].wrapping_sub(pair[0])).max().unwrap_or(0);
     if step <= 0xff {
@@ -91,6 +94,7 @@ pub(super) fn put_numbers(values: &[u32], out: &mut Vec<u8>) {
         let steps = values.iter().map(|&v| [(v.wrapping_sub(std::mem::replace(&mut last, v))) as u8]);
         return put_offsets(STEPS, &first.to_le_bytes(), steps, out);
     }
+
     if range <= 0xffff {
         return put_offsets(OFFSETS_16, &low.to_le_bytes(), offsets.map(|v| (v as u16).to_le_bytes()), out);
     }
@@ -151,6 +155,7 @@ pub(super) fn ints(reader: &mut Reader<'_>, len: usize) -> Result<Vec<i64>, Code
         REPEATED => return repeated(reader, len),
         _ => {}
     }
+
     let low = i64::from_le_bytes(reader.array()?);
     let offset = |v: u32| low.wrapping_add(i64::from(v));
     match mode {
@@ -167,6 +172,7 @@ pub(super) fn numbers(reader: &mut Reader<'_>, len: usize) -> Result<Vec<u32>, C
     if mode == RAW {
         return Ok(arrays(reader, len)?.map(u32::from_le_bytes).collect());
     }
+
     let low = u32::from_le_bytes(reader.array()?);
     match mode {
         OFFSETS_8 => Ok(reader.take(len)?.iter().map(|&v| low.wrapping_add(v.into())).collect()),
@@ -203,6 +209,7 @@ fn repeated<T: Word>(reader: &mut Reader<'_>, len: usize) -> Result<Vec<T>, Code
     if reader.remaining() < len.div_ceil(REPEAT_MAX) * REPEAT_BYTES {
         return Err(CodecError::Truncated);
     }
+
     let mut values = Vec::with_capacity(len);
     while values.len() < len {
         let count = usize::from(reader.byte()?);

@@ -73,6 +73,7 @@ impl Decoder {
         if !matches!(version, VERSION | VERSION_NAMED) {
             return Err(CodecError::Version(version));
         }
+
         let clock = i64::from_le_bytes(reader.array()?);
         let first_series = u32::from_le_bytes(reader.array()?);
         let origins = reader.list(3, |reader| self.origin(reader))?;
@@ -80,10 +81,12 @@ impl Decoder {
         if !new_series.is_empty() && first_series != next_series {
             return Err(CodecError::SeriesGap { expected: next_series, found: first_series });
         }
+
         let added = u32::try_from(new_series.len()).ok();
         if added.and_then(|added| next_series.checked_add(added)).is_none() {
             return Err(CodecError::Invalid("number of series"));
         }
+
         let named = if version == VERSION_NAMED { reader.list(16, named_write)? } else { Vec::new() };
         Ok((Entry { clock, first_series, new_series, named, runs: Vec::new() }, origins))
     }
@@ -114,12 +117,14 @@ impl Decoder {
     ) -> Result<SourceRun, CodecError> {
         let origin = pick(reader, origins)?;
         let rows = reader.len()?;
+
         // Ordinals come first: each takes at least one byte, which bounds `rows`.
         let ordinals = numbers(reader, rows)?;
         let series = numbers(reader, rows)?;
         if series.iter().any(|&series| series >= known) {
             return Err(CodecError::Invalid("series number"));
         }
+
         let times = ints(reader, rows)?;
         let fields = reader.list(3, |reader| {
             let name = self.name(reader.text()?);

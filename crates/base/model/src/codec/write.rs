@@ -16,11 +16,13 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     out.extend_from_slice(&entry.clock.to_le_bytes());
     out.extend_from_slice(&entry.first_series.to_le_bytes());
     put_len(origins.list.len(), out);
+
     for origin in origins.list {
         for text in [&origin.db, &origin.rp, &origin.name] {
             put_text(text, out);
         }
     }
+
     put_len(entry.new_series.len(), out);
     for (series, origin) in entry.new_series.iter().zip(of_series) {
         put_len(origin, out);
@@ -28,14 +30,17 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
         put_len(tags.len(), out);
         out.extend_from_slice(tags);
     }
+
     if !entry.named.is_empty() {
         put_len(entry.named.len(), out);
     }
+
     for write in &entry.named {
         out.extend(write.name.to_le_bytes());
         out.extend(write.ordinals.start.to_le_bytes());
         out.extend(write.ordinals.end.to_le_bytes());
     }
+
     put_len(entry.runs.len(), out);
     for (run, origin) in entry.runs.iter().zip(of_runs) {
         put_len(origin, out);
@@ -57,6 +62,7 @@ impl<'a> Origins<'a> {
         if self.list.get(self.last).is_some_and(|last| Arc::ptr_eq(last, origin)) {
             return self.last;
         }
+
         let next = self.list.len();
         self.last = *self.numbers.entry(&**origin).or_insert(next);
         if self.last == next {
@@ -73,6 +79,7 @@ fn put_run(run: &SourceRun, out: &mut Vec<u8>) {
     put_numbers(&run.series, out);
     put_ints(&run.times, out);
     put_len(run.fields.len(), out);
+
     for (name, values) in &run.fields {
         debug_assert!(values.len() == run.times.len(), "column {name}");
         put_text(name, out);

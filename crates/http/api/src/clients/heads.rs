@@ -51,6 +51,7 @@ impl HeadMemory {
             let bytes = counted(heads.head) + counted(wanted);
             return if resize(&mut heads.reserved, bytes) { wanted } else { wanted.min(FREE_BYTES) };
         }
+
         let wanted = wanted.min(FREE_BYTES);
         let head = heads.head;
         if resize(&mut heads.reserved, counted(head + wanted)) {
@@ -124,6 +125,7 @@ fn resize(reserved: &mut [Reservation; 2], bytes: usize) -> bool {
         }
         return true;
     }
+
     let [of_client, of_all] = reserved;
     let fits = of_client.grow(bytes - before);
     if fits && !of_all.grow(bytes - before) {
@@ -197,6 +199,7 @@ mod tests {
             request.may_stay_open()
         };
         assert_eq!(connections.each_ref().map(answer), [true, true, false]);
+
         let _busy = connections[0].begin();
         assert!(answer(&connections[2]));
     }

@@ -166,6 +166,7 @@ mod tests {
         fn error<T: DeserializeOwned>(body: &Value) -> String {
             parse::<T>(body).err().map(|error| error.to_string()).unwrap_or_default()
         }
+
         for (found, expected) in [
             (error::<NewTask>(&json!([])), "invalid JSON: the body must be an object"),
             (error::<NewTask>(&json!({"template-id": 1})), "invalid JSON: template-id must be a string"),

@@ -24,6 +24,7 @@ pub fn of(parts: &Parts) -> Result<Credentials, String> {
     if let Some(credentials) = header.and_then(in_header) {
         return Ok(credentials);
     }
+
     let query = parts.uri.query().unwrap_or_default();
     let param = |key| query::get(query, key).filter(|value| !value.is_empty());
     let (Some(name), Some(password)) = (param("u"), param("p")) else {

@@ -23,10 +23,12 @@ pub fn pieces<T>(
     let mut items = items.into_iter();
     let mut first = true;
     let mut ended = false;
+
     from_fn(move || {
         if ended {
             return None;
         }
+
         let mut piece = take(&mut begin);
         while piece.len() < PIECE_BYTES && !ended {
             match items.next() {

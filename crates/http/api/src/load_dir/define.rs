@@ -41,6 +41,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
         warnings.append(&mut document.warnings);
         Ok::<Document, String>(document)
     };
+
     let id = file.stem.as_str();
     Ok(match (file.kind, file.format) {
         (Kind::Template, _) => Content::Template { id: id.into(), script: file.text.clone() },
@@ -59,6 +60,7 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
                     "template-id is missing: a task with a script of its own is a .tick file".to_owned()
                 );
             }
+
             task.script.clear();
             if task.id.is_empty() {
                 id.clone_into(&mut task.id);
@@ -70,12 +72,14 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             let path = root.join(&file.path);
             let refers_to_secrets =
                 handler::definition::resolve_secrets(&mut document, Secrets::ReadFor(&path))?;
+
             let handler_request::Asked { spec, topic, .. } = handler_request::read(&document.values.into())?;
             if topic.is_empty() {
                 return Err(
                     "topic is missing: specify the topic whose alerts the handler receives".to_owned()
                 );
             }
+
             handler_request::check_names(&topic, &spec)?;
             Content::Handler { topic: topic.as_str().into(), spec, refers_to_secrets }
         }
@@ -144,6 +148,7 @@ impl Content {
                     let handler = catalog.topic(&topic).and_then(|topic| topic.handler(&spec.id));
                     handler.filter(|handler| handler.defined).map(|handler| handler.spec.clone())
                 };
+
                 match before {
                     None => engine.define_handler(&topic, spec).await,
                     Some(before) if *before == spec => Ok(()),
@@ -174,10 +179,12 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
         engine.delete_task(&new.id).await?;
         return engine.create_task(new).await.map(drop);
     }
+
     let same = before.template_id.as_deref() == new.template_id.as_deref()
         && (new.template_id.is_some() || before.script == new.script)
         && (new.dbrps.is_empty() || before.dbrps == new.dbrps)
         && before.vars == new.vars;
+
     let NewTask { id, kind: _, dbrps, script, template_id, vars, status } = new;
     if !same || !runs {
         let change = TaskChange {
@@ -190,6 +197,7 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
         };
         engine.update_task(&id, change).await?;
     }
+
     if runs && (reload || !same) {
         engine.reload_task(&id, false).await?;
     }

@@ -35,6 +35,7 @@ pub async fn define(jobs: &Jobs, name: &str, script: String) -> Result<(), TaskE
         let text = "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section";
         return Err(TaskError::Invalid(text.to_owned()));
     }
+
     let defined = match find(&jobs.engine, name)? {
         None => {
             jobs.create_flux_task(NewFluxTask { flux: script, active: true, ..NewFluxTask::default() }).await

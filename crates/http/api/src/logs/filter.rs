@@ -68,6 +68,7 @@ mod tests {
             let found: Vec<_> = matching.filter_map(|line| line.value("lvl")).collect();
             assert_eq!(found.join(" "), expected, "{query}");
         }
+
         assert!(tags("task=a&node=b&task=a").is_err());
     }
 }

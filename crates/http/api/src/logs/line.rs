@@ -26,6 +26,7 @@ impl LogLine {
         let millis = i64::try_from(since.as_millis()).unwrap_or(i64::MAX / 1_000_000);
         let mut timestamp = String::new();
         format_time_rfc3339nano(&mut timestamp, millis * 1_000_000);
+
         let name = match level {
             Level::ERROR => "error",
             Level::WARN => "warn",
@@ -66,6 +67,7 @@ impl LogLine {
                 _ => drop(line.insert(key.to_owned(), json!(text))),
             }
         }
+
         Value::Object(line).to_string()
     }
 }

@@ -47,10 +47,12 @@ pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
     let catalog = engine.catalog_in_turn();
     let topic = Name::from(topic);
     let handler = catalog.alerting().handler(&topic, id);
+
     // The others cannot catch up.
     let handler = handler.filter(|handler| matches!(handler.role, Role::Deliver | Role::Route))?;
     let catches_up =
         matches!(handler.role, Role::Route) || matches!(alert_types::catches_up(&handler.spec), Ok(true));
+
     // Another server has sent the imported ones, so the handler misses nothing.
     let matching = catalog.alerting().matching(&topic, handler);
     let alerts = match matching.filter(|(_, alert)| catches_up || alert.origin != Origin::Imported).count() {
@@ -58,6 +60,7 @@ pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
         1 => "1 alert that is already firing".to_owned(),
         count => format!("{count} alerts that are already firing"),
     };
+
     if catches_up {
         return Some(format!("it gets {alerts}"));
     }

@@ -38,6 +38,7 @@ impl Actor {
         let id = spec.id.clone();
         let matchers = spec.matchers.join(" ");
         self.engine().put_silence(spec, self.user.as_deref()).await?;
+
         if let Some(user) = &self.user {
             tracing::info!(
                 service = "audit",
@@ -66,6 +67,7 @@ impl Actor {
         if alerts.is_empty() {
             return Err(no_match());
         }
+
         if request.undo {
             self.unacknowledge_selected(alerts).await?;
         } else {
@@ -98,11 +100,13 @@ impl Actor {
         self.authorize(&Method::POST, RESOLVE)?;
         let Resolution { matchers, author, mut comment, forget, .. } = request;
         let Selection { alerts, response, tags } = self.select(&matchers)?;
+
         // A host can be retired before its deadman fires.
         let retires_host = forget && !tags.is_empty();
         if alerts.is_empty() && !retires_host {
             return Err(no_match());
         }
+
         if forget {
             self.engine().forget_groups(&alerts, tags).await?;
             if let Some(user) = &self.user {
@@ -113,10 +117,12 @@ impl Actor {
                     "forgot groups"
                 );
             }
+
             if comment.is_empty() {
                 "forgotten until it reports again".clone_into(&mut comment);
             }
         }
+
         self.resolve_selected(alerts, author, comment).await?;
         Ok(response)
     }
@@ -137,21 +143,25 @@ impl Actor {
         if texts.is_empty() {
             return Err(ApiError::invalid(r#"must provide matchers, such as ["id=cpu db1"]"#));
         }
+
         let matchers = matchers(texts)?;
         let catalog = self.engine().catalog_in_turn();
         let found = find(&catalog, Level::Info, |labels, _| matchers.iter().all(|one| one.matches(labels)));
         let tags: Option<Vec<_>> = matchers.iter().map(Matcher::required_tag).collect();
         let tags = tags.map(TagSet::new).filter(|tags| tags.len() == matchers.len()).unwrap_or_default();
+
         let alerts = found.iter().flat_map(|alert| &alert.records).map(|&(topic, record)| Selected {
             topic: topic.clone(),
             id: record.state.id.as_str().into(),
             task: Some(record.source.task.clone()),
             level: record.level(),
         });
+
         let shown = found.iter().map(|alert| {
             let state = &alert.first().state;
             json!({"id": state.id, "level": state.level.name(), "topics": alert.topics()})
         });
+
         Ok(Selection {
             alerts: alerts.collect(),
             response: api_types::Selected { alerts: shown.collect() },

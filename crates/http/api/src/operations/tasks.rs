@@ -23,11 +23,13 @@ impl Actor {
         if !exists(id) {
             return Err(ApiError::NotFound("task does not exist, cannot update".to_owned()));
         }
+
         if change.id.as_deref().is_some_and(|new| new != id && exists(new)) {
             return Err(ApiError::invalid(
                 "failed to create new task during ID change: object already exists",
             ));
         }
+
         let actor = self.clone();
         let id = id.to_owned();
         self.detached(async move { actor.engine().update_task(&id, change).await }).await
@@ -68,11 +70,13 @@ impl Actor {
         if !exists(id) {
             return Err(ApiError::NotFound("template does not exist, cannot update".to_owned()));
         }
+
         if change.id != id && exists(&change.id) {
             return Err(ApiError::invalid(
                 "failed to create new template for ID change: template already exists",
             ));
         }
+
         let actor = self.clone();
         let id = id.to_owned();
         let new_id = given(change.id);

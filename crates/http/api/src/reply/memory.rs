@@ -42,6 +42,7 @@ impl AnswerMemory {
         let units = u32::try_from(bytes as u64 / UNIT).unwrap_or(u32::MAX);
         let units =
             units.saturating_mul(MemoryPlan::of_process().weight(limits::Share::Responses)).min(self.max);
+
         match timeout(self.wait_max, self.units.clone().acquire_many_owned(units)).await {
             Ok(Ok(permit)) => Ok(Share { _permit: permit }),
             // The semaphore is never closed.
@@ -92,15 +93,18 @@ mod tests {
         let refused = memory.reserve(units(1)).await.expect_err("no room");
         assert_eq!((refused.status, refused.retry_after), (StatusCode::SERVICE_UNAVAILABLE, Some(5)));
         assert!(!memory.is_scarce());
+
         memory.wait_max = test_support::LIMIT;
         let memory = Arc::new(memory);
         let waiting = tokio::spawn({
             let memory = memory.clone();
             async move { memory.reserve(units(1_000_000)).await.is_ok() }
         });
+
         tokio::task::yield_now().await;
         let sent = one.until_sent(Bytes::from_static(b"x"));
         assert!(sent == "x" && !waiting.is_finished() && memory.is_scarce());
+
         drop((sent, other));
         assert!(waiting.await.expect("no panic"), "an answer larger than the memory gets all of it");
         assert!(memory.reserve(units(10)).await.is_ok());

@@ -37,6 +37,7 @@ fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {
         (true, false) => (StatusCode::OK, "warn"),
         (false, _) => (StatusCode::SERVICE_UNAVAILABLE, "fail"),
     };
+
     let reasons = [failures, warnings].concat();
     let version = &call.server.settings.version;
     let influxdb: Vec<Value> = call.server.engine.influx_views().iter().map(influxdb).collect();
@@ -67,6 +68,7 @@ pub async fn log_level(mut call: Call) -> Result<Reply, Reply> {
         call.read_json().await?.map_err(|error| Reply::bad_request(&format!("invalid json: {error}")))?;
     let request: LogLevel = go_json::parse_verbatim(&given).unwrap_or_default();
     let level = request.level.to_ascii_uppercase();
+
     // Kapacitor knows more levels, but does not let itself be set to them.
     let allowed = ["DEBUG", "INFO", "ERROR"].contains(&level.as_str());
     if allowed && call.server.log.set_level(&level) {

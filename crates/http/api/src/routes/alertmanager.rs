@@ -49,6 +49,7 @@ pub async fn status(call: Call) -> Reply {
     let engine = &call.server.engine;
     let catalog = engine.catalog();
     let members = catalog.members().map(|member| json!({"name": &*member.name, "address": member.gossip}));
+
     // JSON is YAML as well.
     let original = catalog
         .routes()
@@ -56,6 +57,7 @@ pub async fn status(call: Call) -> Reply {
     let original = original.unwrap_or_default();
     let peers = members.collect::<Vec<Value>>();
     let uptime = i64::try_from(engine.stats().uptime.as_nanos()).unwrap_or(0);
+
     Reply::json(&json!({
         "cluster": {"status": if peers.is_empty() { "disabled" } else { "ready" }, "peers": peers},
         "config": {"original": original},
@@ -99,6 +101,7 @@ fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> 
             groups.entry(group.clone()).or_default().push(Arc::clone(&alert));
         }
     }
+
     let end = if groups.is_empty() { "]" } else { "]}]" };
     // Each alert with the text before it.
     let mut last_group = "";
@@ -111,6 +114,7 @@ fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> 
         let alerts = alerts.into_iter().map(move |alert| alert.json(&group.muted_by));
         once(begin).chain(repeat_with(|| ",".to_owned())).zip(alerts)
     });
+
     pieces(Frame { begin: b"[".to_vec(), separator: "", end }, alerts, |out, (before, alert)| {
         out.extend(before.as_bytes());
         out.extend(compact(&alert));
@@ -190,6 +194,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let matchers: Vec<Matcher> = matchers(&filters(call))?;
     let [active, silenced, inhibited] =
         ["active", "silenced", "inhibited"].map(|name| !is_excluded(call, name));
+
     let catalog = call.server.engine.catalog_in_turn();
     let now = engine::clock::wall();
     let found = find(&catalog, Level::Info, |labels, alert| {
@@ -198,16 +203,19 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
             && (is_receiver(labels.topic)
                 || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
     });
+
     let shown = found.iter().map(|alert| {
         let expiry = call.server.engine.expiry_of(&catalog, &alert.first().state.id);
         show(alert, expiry, is_receiver, now)
     });
+
     let shown = shown.filter(|alert| {
         (active || alert.is_suppressed())
             && (silenced || alert.silences.is_empty())
             && (inhibited || !alert.inhibited)
     });
     let shown: Vec<Shown> = shown.collect();
+
     let bytes = |alert: &Shown| {
         alert_bytes(&alert.state, &alert.tags)
             + alert.annotations.as_bytes().len()
@@ -223,10 +231,12 @@ fn show(alert: &Merged<'_>, expiry: Option<Time>, is_receiver: impl Fn(&str) -> 
     let mut groups: Vec<_> =
         alert.groups().into_iter().map(|group| ShownGroup::of_tree(alerting, group, now)).collect();
     let receivers = groups.iter().map(|group| &group.receiver).chain(&topics).cloned().collect();
+
     groups.retain(|group| is_receiver(&group.receiver));
     if groups.is_empty() {
         groups.push(ShownGroup::of_topics(&topics));
     }
+
     Shown {
         state: Arc::clone(state),
         fingerprint: match alert.routed() {
@@ -257,19 +267,23 @@ impl Shown {
         let mut labels: Map<String, Value> =
             tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect();
         labels.entry("alertname").or_insert(json!(state.id));
+
         let mut annotations = json!({"summary": state.message, "level": state.level.name()});
         if !state.details.is_empty() {
             annotations["description"] = json!(state.details);
         }
+
         let mut received: Map<String, Value> =
             received.iter().map(|(name, text)| (name.to_owned(), json!(text))).collect();
         let generator_url = received.remove("generatorURL");
         for (name, value) in received {
             annotations[name] = value;
         }
+
         if let Some(acknowledged) = acknowledged {
             annotations["acknowledged"] = json!(acknowledged);
         }
+
         let mut alert = json!({
             "labels": labels,
             "annotations": annotations,
@@ -285,6 +299,7 @@ impl Shown {
                 "mutedBy": muted_by,
             },
         });
+
         if let Some(url) = generator_url {
             alert["generatorURL"] = url;
         }
@@ -352,6 +367,7 @@ mod tests {
             annotations: TagSet::empty(),
             end: 0,
         };
+
         let alerts =
             vec![shown("a", &["main:t:alert2", "x"]), shown("b", &["main:t:alert2"]), shown("c", &["x"])];
         for (alerts, expected) in

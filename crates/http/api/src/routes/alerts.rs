@@ -66,6 +66,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let offset = usize::try_from(number(call, "offset", 0)?).unwrap_or(0);
     let limit = limit(call)?;
     let now = engine::clock::wall();
+
     let catalog = call.server.engine.catalog_in_turn();
     let found = find(&catalog, min_level, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
     let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert, now));
@@ -105,6 +106,7 @@ fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
         )
         .chain(alert.lost().into_iter().map(show_lost))
         .chain(alert.retries().into_iter().map(show_retry));
+
     Shown {
         state: Arc::clone(state),
         lasts: lasts(state, now),

@@ -18,6 +18,7 @@ pub async fn show(call: Call) -> Reply {
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(10);
     };
     let missing: Vec<String> = backup.missing.iter().map(|shard| format!("shard-{shard}")).collect();
+
     let mut begin = Vec::new();
     while begin.len() < WHOLE_BYTES_MAX {
         match backup.chunks.recv().await {
@@ -29,6 +30,7 @@ pub async fn show(call: Call) -> Reply {
             None => return Reply::new(StatusCode::OK, Content::Bytes, begin).missing(&missing),
         }
     }
+
     // After an error the connection ends in the middle of the body, so that the client knows.
     let rest = stream::poll_fn(move |cx| backup.chunks.poll_recv(cx));
     let chunks = stream::iter([Ok(Bytes::from(begin))]).chain(rest);

@@ -18,6 +18,7 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let mut templates = BTreeMap::new();
     let mut refused = Vec::new();
     let mut warnings = Vec::new();
+
     let mut note = |kind: &str, id: &str, checked: Result<Vec<String>, String>| match checked {
         Ok(found) => {
             let found =
@@ -26,15 +27,18 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         }
         Err(error) => refused.push(Refusal { kind: kind.into(), id: id.into(), error }),
     };
+
     for template in list(&body, "templates")? {
         templates.insert(text(template, "id")?, text(template, "script")?);
     }
+
     let tasks = list(&body, "tasks")?;
     let ids = tasks.iter().map(|task| text(task, "id")).collect::<Result<Vec<_>, _>>()?;
     for (id, script) in &templates {
         let checked = engine.check_template(id, script, &ids).await.map(|()| Vec::new());
         note("template", id, judged(checked)?);
     }
+
     for (task, id) in tasks.iter().zip(&ids) {
         let checked = match go_json::parse(task).and_then(new_task) {
             Ok(task) => judged(engine.check_task(task, &templates).await)?,
@@ -42,6 +46,7 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         };
         note("task", id, checked);
     }
+
     let mut changed_handlers = Vec::new();
     for handler in list(&body, "handlers")? {
         let id = format!("{}/{}", text(handler, "topic")?, text(handler, "id")?);
@@ -49,6 +54,7 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
         changed_handlers.extend(checked.as_ref().is_ok_and(|checked| checked.is_changed).then(|| id.clone()));
         note("handler", &id, checked.map(|checked| checked.warnings));
     }
+
     Ok(Reply::object(Refusals { refused, warnings, changed_handlers }))
 }
 

@@ -28,6 +28,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
     if name.is_empty() {
         return Err(Reply::bad_request("section not specified, do you have an extra trailing '/'?"));
     }
+
     let not_found = |what: String| Reply::error(StatusCode::NOT_FOUND, &what);
     let sections = config.shown();
     let elements = sections.get(name).ok_or_else(|| not_found(format!("unknown section: {name}")))?;

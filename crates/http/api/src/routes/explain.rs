@@ -26,17 +26,20 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
     if id.is_empty() {
         return Reply::bad_request("must provide the alert's ID in the parameter id");
     }
+
     // Without the log, every receiver would appear not to have been notified.
     if catalog.is_outdated() {
         let text = "the notification log is unavailable until the cluster version has risen; see kapacitorctl status";
         return Reply::error(StatusCode::SERVICE_UNAVAILABLE, text);
     }
+
     let alerting = catalog.alerting();
     let now = engine::clock::wall();
     let explained = alerting.explain(id, now);
     if explained.is_empty() {
         return Reply::error(StatusCode::NOT_FOUND, &format!("no topic has the alert {id:?}"));
     }
+
     let topics = explained.iter().map(|one| show_topic(alerting, one, now)).collect();
     Reply::object(Explanation { id: id.into(), topics })
 }
@@ -46,6 +49,7 @@ fn show_topic(alerting: &Alerting, explained: &Explained<'_>, now: Time) -> Expl
     let hold = hold.clone().or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0));
     let shown = receivers.iter().map(|receiver| show_receiver(alerting, explained, receiver, now));
     let (handlers, receivers) = shown.partition(|shown| shown.group.is_empty());
+
     ExplainedTopic {
         topic: topic.to_string(),
         level: alert.level().name().into(),
@@ -119,6 +123,7 @@ fn show_receiver(
         Role::Aggregate(aggregate) => std::slice::from_ref(&aggregate.topic),
         role => role.topics(),
     };
+
     ExplainedHandler {
         id: handler.spec.id.to_string(),
         kind: handler.spec.kind.to_string(),

@@ -76,12 +76,14 @@ fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
     let after = request::id_in(call, "after")?.unwrap_or_default();
     let limit = request::limit(call)?;
     let [user, status, name] = ["user", "status", "name"].map(|key| call.param(key));
+
     let wanted = |task: &FluxTask| {
         task.id > after
             && (user.is_empty() || task.owner == user)
             && (name.is_empty() || task.name == name)
             && !matches!((&*status, task.active), ("active", false) | ("inactive", true))
     };
+
     let catalog = call.server.engine.catalog_in_turn();
     let found = catalog.flux_tasks().filter(|(task, _)| wanted(task)).take(limit);
     let found: Vec<FluxView> = found.map(|(task, runs)| (task.clone(), runs.clone())).collect();
@@ -92,15 +94,18 @@ fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
             ("status", &status),
             ("user", &user),
         ]);
+
         if after > 0 {
             query = format!("after={after:016x}&{query}");
         }
         format!("{BASE}?{query}")
     };
     let mut links = json!({ "self": link(after) });
+
     if let Some((last, _)) = found.last().filter(|_| found.len() >= limit) {
         links["next"] = json!(link(last.id));
     }
+
     let bytes = found.iter().map(|(task, _)| 1000 + task.flux.len() + task.description.len()).sum();
     Ok((bytes, (links, found)))
 }
@@ -180,6 +185,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
     let jobs = call.server.jobs.clone();
     let nowhere = request::no_url(&call);
     let place = Place::of(&call)?;
+
     let filter = runs::filter(&call);
     match place {
         Place::Task(id) => {

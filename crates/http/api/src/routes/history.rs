@@ -64,6 +64,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let history = catalog.history();
     let found: Vec<(u64, &Arc<Change>)> = history.iter().filter(|(_, change)| matches(change)).collect();
     let total = found.len();
+
     let shown = found.into_iter().skip(offset).take(limit);
     let shown = shown.map(|(number, change)| (Arc::clone(change), history.lost(number).to_vec()));
     let shown: Vec<Shown> = shown.collect();

@@ -23,6 +23,7 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
         let form = call.read_body(QUERY_BYTES_MAX).await?;
         text = query::get(&String::from_utf8_lossy(&form), "q").unwrap_or_default().into_owned();
     }
+
     let (status, answer) = match influxql::count_creations(&text) {
         Some(0) => (StatusCode::BAD_REQUEST, json!({"error": "missing required parameter \"q\""})),
         Some(count) => {

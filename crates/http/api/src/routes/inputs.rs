@@ -60,6 +60,7 @@ async fn remote_write(mut call: Call) -> Reply {
     if destination.db.is_empty() {
         return Reply::bad_request("database is required: add ?db=NAME to the URL of remote_write").closing();
     }
+
     let message = remote_write_message(call.header(CONTENT_TYPE)).to_owned();
     let is_v2 = message == REMOTE_WRITE_2;
     let parse = |body: &[u8], lines: &mut Lines<'_>| match &*message {
@@ -70,12 +71,14 @@ async fn remote_write(mut call: Call) -> Reply {
             tick::quote(other)
         ))),
     };
+
     let encoding = encoding(&call);
     let taken = take(&mut call, destination, |body| snappy(body, &encoding), parse);
     let (written, samples) = match taken.await {
         Ok(taken) => taken,
         Err(reply) => return reply,
     };
+
     let reply = match written.rejected {
         0 => Reply::no_content(),
         // Prometheus does not send the samples again (docs/internals/interfaces.md).
@@ -101,12 +104,14 @@ pub async fn otlp(mut call: Call) -> Reply {
         // The URL of an SDK often cannot have parameters.
         (destination.db, destination.rp) = call.server.settings.opentelemetry.clone();
     }
+
     let is_json = call.header(CONTENT_TYPE).starts_with("application/json");
     let encoding = encoding(&call);
     let reader = otlp_reader(&call);
     let parse = |body: &[u8], lines: &mut Lines<'_>| {
         if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
     };
+
     match take(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {
             Reply::new(StatusCode::OK, Content::Json, otlp::json_answer(&written))
@@ -141,6 +146,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
         Err(reply) => return reply,
     };
     let status = if rejected > 0 { StatusCode::BAD_REQUEST } else { StatusCode::OK };
+
     let mut answer = json!({"success": points, "failed": rejected});
     if with_details {
         let error = |failed: &opentsdb::Failed| {
@@ -149,6 +155,7 @@ pub async fn opentsdb(mut call: Call) -> Reply {
         };
         answer["errors"] = failed.iter().map(error).collect();
     }
+
     match (with_details || with_summary, rejected) {
         (true, _) => Reply { status, ..Reply::json(&answer) },
         (false, 0) => Reply::no_content(),
@@ -207,6 +214,7 @@ async fn take<T: Send>(
     let engine: &Engine = &call.server.engine;
     let begun = Instant::now();
     engine.ready().await.map_err(|error| not_taken(&error))?;
+
     let waited = begun.elapsed();
     let mut memory = call.server.body_memory.reserve();
     let mut convert = |is_short: bool| {
@@ -216,9 +224,11 @@ async fn take<T: Send>(
         converted.map(|converted| (write, converted))
     };
     let mut converted = call.server.short_cpu.acquire().await.run(|| convert(true));
+
     if let Err(Error::TooLarge(_)) = converted {
         converted = call.server.cpu.acquire().await.run(|| convert(false));
     }
+
     let (mut write, (mut written, parsed)) = converted.map_err(|error| {
         let reply = match error {
             // The body itself takes memory, too. A request that can never fit must not be told to come again.
@@ -227,6 +237,7 @@ async fn take<T: Send>(
             Error::Unsupported(text) => Reply::error(StatusCode::UNSUPPORTED_MEDIA_TYPE, &text),
             Error::Malformed(text) | Error::Rejected(text) => Reply::bad_request(&text),
         };
+
         // After any other error the sender tries again.
         if reply.status.is_client_error() {
             engine.inputs.lose(input, 1, &reply.error_text());
@@ -234,10 +245,12 @@ async fn take<T: Send>(
         reply
     })?;
     write.set_client(call.writer());
+
     if written.without_time == 0 {
         // Senders repeat a request when they do not hear the answer. Another one with the same points has other times.
         write.name(&format!("{input} {:x}", xxh3_128(&body)));
     }
+
     let accepted = write.finish().await.map_err(|error| match error {
         WriteError::Line(error) => Reply::bad_request(&error.to_string()),
         error => not_taken(&error),
@@ -245,6 +258,7 @@ async fn take<T: Send>(
     engine.inputs.count(input, written.points, 0);
     engine.inputs.lose(input, written.dropped, &written.rejection);
     call.server.health.log_written();
+
     if accepted.refused > 0 {
         written.points = written.points.saturating_sub(accepted.refused);
         (written.rejected, written.rejection) =
@@ -273,9 +287,11 @@ fn convert<T>(
         parse(&body, &mut measured)?;
         measured.finish().bytes
     };
+
     if !memory.grow(points_bytes) {
         return Err(Error::NoMemory(points_bytes));
     }
+
     let mut sink = |chunk: &[u8]| write.feed(chunk);
     let mut lines = Lines::new(points_bytes, &mut sink);
     let parsed = parse(&body, &mut lines)?;

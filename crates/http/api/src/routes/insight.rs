@@ -27,6 +27,7 @@ pub async fn noisy(call: Call) -> Result<Reply, Reply> {
     let stop = selection.stop.unwrap_or(now);
     let period = selection.start.unwrap_or(stop.saturating_sub(insight::NOISE_PERIOD))..stop;
     let permit = call.server.cpu.acquire().await;
+
     permit.run(|| {
         let catalog = call.server.engine.catalog_in_turn();
         let alerting = catalog.alerting();

@@ -9,6 +9,7 @@ pub async fn reload(call: Call) -> Reply {
         let text = "this server has no load directory: set enabled and dir in the [load] section";
         return Reply::error(StatusCode::NOT_FOUND, text);
     };
+
     let jobs = call.server.jobs.clone();
     // It is carried out to its end, even when the client does not wait for it.
     match tokio::spawn(async move { load_dir.load(&jobs, true).await }).await {

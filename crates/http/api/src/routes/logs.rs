@@ -20,6 +20,7 @@ pub async fn follow(call: Call) -> Reply {
         Ok(lines) => lines,
         Err(why) => return Reply::error(StatusCode::SERVICE_UNAVAILABLE, why),
     };
+
     let engine = &call.server.engine;
     if engine.is_clustered() {
         let reader = uuid::Uuid::new_v4().as_u64_pair().0;

@@ -44,6 +44,7 @@ fn process(text: &mut Text) {
         ("process_threads", Kind::Gauge, "Number of threads.", process.threads.map(float)),
         ("process_open_fds", Kind::Gauge, "Open file descriptors.", process.open_files.map(float)),
     ];
+
     for (name, kind, help, value) in figures {
         if let Some(value) = value {
             text.single(name, kind, help, value);
@@ -57,11 +58,13 @@ fn memory_plan(text: &mut Text, plan: &MemoryPlan) {
     for (share, name) in Share::ALL.iter() {
         text.sample(&[("share", name)], float(plan.reserved(*share)));
     }
+
     text.family(
         "farad_memory_share_max_bytes",
         Kind::Gauge,
         "Size to which a share may grow while memory is free.",
     );
+
     for (share, name) in Share::ALL.iter() {
         text.sample(&[("share", name)], float(plan.max(*share)));
     }
@@ -74,33 +77,39 @@ fn whole(text: &mut Text, engine: &Engine) {
     text.single("farad_uptime_seconds", Kind::Gauge, "Time since the server started.", seconds(stats.uptime));
     text.single("farad_tasks", Kind::Gauge, "Number of defined tasks.", float(tasks as u64));
     text.single("farad_tasks_enabled", Kind::Gauge, "Number of enabled tasks.", float(enabled as u64));
+
     text.family(
         "farad_queue_bytes",
         Kind::Gauge,
         "Size of each queue between a write and the alert handlers.",
     );
+
     let engine::Waiting { points, events, deliveries, loopback } = stats.waiting;
     for (what, bytes) in
         [("points", points), ("events", events), ("deliveries", deliveries), ("loopback", loopback)]
     {
         text.sample(&[("what", what)], float(bytes as u64));
     }
+
     let help = "Size of queued points and events at which writers get backpressure.";
     text.single("farad_queue_bytes_max", Kind::Gauge, help, float(stats.queue_bytes_max as u64));
     let help = "Writes rejected because the tasks did not keep up.";
     text.single("farad_writes_refused_total", Kind::Counter, help, float(stats.writes_refused));
+
     let help = "Log entries skipped because they could not be processed.";
     text.single("farad_log_entries_skipped_total", Kind::Counter, help, float(stats.entries_skipped));
     let help = "Failed attempts to write the control state.";
     text.single("farad_control_failures_total", Kind::Counter, help, float(stats.control_failures));
     text.single("farad_series", Kind::Gauge, "Series that tasks read.", float(series));
     text.single("farad_groups", Kind::Gauge, "Groups that tasks keep state for.", float(stats.groups));
+
     let help = "Groups evicted because they were idle.";
     text.single("farad_groups_expired_total", Kind::Counter, help, float(stats.groups_expired));
     text.family("farad_shard_log_next_index", Kind::Gauge, "Next index of the shard's log.");
     for (shard, index) in stats.next_index.iter().enumerate() {
         text.sample(&[("shard", &shard.to_string())], float(*index));
     }
+
     text.deprecated_alias("farad_shard_next_index", Kind::Counter);
 }
 
@@ -134,6 +143,7 @@ fn log(text: &mut Text, engine: &Engine) {
         ),
         ("farad_log_pending_bytes", Kind::Gauge, "Log bytes not yet fsynced.", float(log.pending_bytes)),
     ];
+
     for (name, kind, help, value) in figures {
         text.single(name, kind, help, value);
     }
@@ -161,6 +171,7 @@ fn ingress(text: &mut Text, engine: &Engine) {
         ];
         text.sample(&labels, float(taken.points));
     }
+
     let help = "Points that were accepted but reach no task, by reason.";
     text.family("farad_points_unread_total", Kind::Counter, help);
     for (db, reason, points) in engine.stats().unread {
@@ -174,9 +185,11 @@ fn inputs(text: &mut Text, inputs: &[InputView]) {
         Kind::Counter,
         "Points from inputs other than line protocol over HTTP.",
     );
+
     for input in inputs {
         text.sample(&input_labels(input), float(input.points));
     }
+
     let help = "Datagrams, lines, values and scrapes that an input dropped, by reason.";
     text.family("farad_input_lost_total", Kind::Counter, help);
     for input in inputs {
@@ -196,8 +209,10 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
     for view in views {
         text.sample(&[("task", &view.task.id)], f64::from(u8::from(view.executing())));
     }
+
     // The samples of a family must stand together, so the tasks are walked once per figure.
     type Figure = fn(&pipeline::stats::NodeStats) -> f64;
+
     let figures: [(&str, Kind, &str, Figure); 5] = [
         ("farad_node_collected_total", Kind::Counter, "Points or batches that the node received.", |stats| {
             float(stats.collected.get())
@@ -213,6 +228,7 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             float(stats.avg_exec_ns()) / 1e9
         }),
     ];
+
     for (name, kind, help, figure) in figures {
         text.family(name, kind, help);
         for task in views.iter().filter_map(|view| view.running.as_ref()) {
@@ -221,6 +237,7 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
+
     let help = "Points that caused an error in the node, by reason.";
     text.family("farad_node_error_reasons_total", Kind::Counter, help);
     for view in views {
@@ -231,11 +248,13 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
+
     text.family(
         "farad_node_statistics_total",
         Kind::Counter,
         "Counters specific to a type of node, such as alerts_triggered.",
     );
+
     for task in views.iter().filter_map(|view| view.running.as_ref()) {
         for (number, node) in task.graph.nodes.iter().enumerate() {
             for (counter, value) in node.kind.counters.iter().zip(&task.stats(number).counters) {
@@ -244,12 +263,14 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
             }
         }
     }
+
     text.deprecated_alias("farad_node_counter_total", Kind::Counter);
 }
 
 fn deliveries(text: &mut Text, engine: &Engine) {
     let lanes = engine.stats().lanes;
     type Figure = fn(&handler::LaneStats) -> f64;
+
     let figures: [(&str, Kind, &str, Figure); 9] = [
         ("farad_deliveries_delivered_total", Kind::Counter, "Notifications delivered.", |lane| {
             float(lane.delivered)
@@ -278,6 +299,7 @@ fn deliveries(text: &mut Text, engine: &Engine) {
             lane.oldest.map_or(0.0, seconds)
         }),
     ];
+
     for (name, kind, help, figure) in figures {
         text.family(name, kind, help);
         for lane in &lanes {

@@ -24,6 +24,7 @@ fn document(version: &str) -> Value {
     });
     let mut schemas = settings.into_generator();
     let parameters = api_types::Parameters::json_schema(&mut schemas);
+
     let mut paths: Map<String, Value> = Map::new();
     for route in ROUTES.iter() {
         for operation in &route.operations {
@@ -32,6 +33,7 @@ fn document(version: &str) -> Value {
                 describe(&route.method, operation, &parameters, &mut schemas);
         }
     }
+
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -68,6 +70,7 @@ fn describe(
         let schema = &parameters.as_value()["properties"][name];
         json!({"name": name, "in": "query", "description": schema["description"], "schema": schema})
     });
+
     let below_base = path.strip_prefix(BASE).unwrap_or(path);
     let words = path.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
     let mut described = json!({
@@ -76,9 +79,11 @@ fn describe(
         "tags": [below_base.split('/').nth(1)],
         "parameters": in_path.chain(in_query).collect::<Vec<_>>(),
     });
+
     if let Some(content) = content(request, schemas) {
         described["requestBody"] = json!({ "content": content });
     }
+
     let answers = responses.iter().map(|(status, content)| (status.to_string(), content));
     let answers = answers.chain([("default".to_owned(), error)]).map(|(status, kind)| {
         let mut answer = json!({"description": if status == "default" { "An error" } else { "Done" }});
@@ -115,6 +120,7 @@ mod tests {
                 }
             }
         }
+
         assert!(count > 100, "{count}");
         let text = document.to_string();
         for reference in text.split("\"#/components/schemas/").skip(1) {

@@ -13,6 +13,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
     };
     let (pending, missing) = call.server.engine.pending_alerts().await;
     let total = pending.len();
+
     let alerts = pending.into_iter().take(limit).map(|one| PendingAlert {
         id: one.id,
         task: one.task.to_string(),
@@ -21,6 +22,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
         due: rfc3339(one.due),
         tags: Entries(one.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()),
     });
+
     Ok(Reply::object(PendingAlerts {
         total,
         alerts: alerts.collect(),

@@ -72,6 +72,7 @@ pub async fn profile(call: Call) -> Result<Reply, Reply> {
     if seconds > SECONDS_MAX {
         return Err(Reply::bad_request(&format!("a profile takes at most {SECONDS_MAX} seconds")));
     }
+
     let profile = CpuProfile::start().map_err(failed)?;
     tokio::time::sleep(Duration::from_secs(seconds)).await;
     let permit = call.server.cpu.acquire().await;

@@ -77,6 +77,7 @@ pub async fn stream(mut call: Call) -> Result<Reply, Reply> {
         (None, None) => return Err(missing("stop")),
         _ => return Err(Reply::bad_request("cannot set both stop and past")),
     };
+
     let task = needed(task, "task")?;
     let jobs = call.server.jobs.clone();
     let recorded = async move {
@@ -109,6 +110,7 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
             return Err(Reply::bad_request(&text));
         }
     };
+
     let query = needed(query, "query")?;
     let jobs = call.server.jobs.clone();
     let recorded = async move { jobs.record_query(id, query, cluster, kind).await };

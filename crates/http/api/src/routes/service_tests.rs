@@ -21,6 +21,7 @@ pub async fn list(call: Call) -> Reply {
             Err(_) => return Reply::bad_request("bad pattern: syntax error in pattern"),
         }
     }
+
     Reply::compact(&json!({ "link": link("self", &format!("{BASE}/service-tests")), "services": services }))
 }
 
@@ -42,6 +43,7 @@ pub async fn run(mut call: Call) -> Reply {
         Ok(Err(error)) => return Reply::bad_request(&format!("failed to decode JSON body: {error}")),
         Err(reply) => return reply,
     };
+
     let name = call.rest(PREFIX);
     let Some(result) = call.server.engine.test_service(name, &options).await else { return unknown(name) };
     let message = result.as_ref().err().map(ToString::to_string).unwrap_or_default();

@@ -23,6 +23,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
         let members = json!({"link": link("self", &format!("{BASE}/alerts/silences"))});
         pretty_list(&members, "silences", silences.into_iter().map(move |silence| view(&silence.spec, now)))
     };
+
     let all = move |call: &Call| {
         let mut silences: Vec<Arc<Silence>> =
             call.server.engine.catalog_in_turn().silences().iter().cloned().collect();

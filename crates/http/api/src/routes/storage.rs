@@ -28,6 +28,7 @@ pub async fn act(mut call: Call) -> Result<Reply, Reply> {
     if !STORES.contains(&name) {
         return Err(Reply::error(StatusCode::NOT_FOUND, &format!("unknown storage {}", tick::quote(name))));
     }
+
     let StoreAction { action } = go_json::parse_verbatim(&given).unwrap_or_default();
     if action == "rebuild" {
         return Ok(Reply::no_content());

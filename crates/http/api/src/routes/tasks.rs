@@ -44,6 +44,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
     if let Some((id, endpoint)) = rest.split_once('/') {
         return show_endpoint(call, id, endpoint).await;
     }
+
     let engine = call.server.engine.clone();
     let replay = call.param("replay-id");
     let view = find(&call.server.jobs, &rest, &replay).await?;
@@ -52,6 +53,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
         "true" => engine.diagnose(&view).await,
         _ => engine.diagnose_sources(&view).await,
     };
+
     let permit = call.server.cpu.acquire().await;
     let format = format(&call)?;
     Ok(permit.run(|| Reply::object(whole(&engine, &view, format, diagnoses))).missing(&view.missing))
@@ -76,6 +78,7 @@ async fn show_endpoint(call: Call, id: &str, endpoint: &str) -> Result<Reply, Re
         name.insert(0, '/');
         bytes = engine.endpoint_bytes(id, &name).await;
     }
+
     let share = call.server.answer_memory.reserve(bytes.ok_or(TaskError::NoTask)?).await?;
     let (rows, missing) = engine.endpoint(id, &name).await.ok_or(TaskError::NoTask)?;
     Ok(Reply::pieces(&call.parts.headers, series(rows), share).missing(&missing))

@@ -89,6 +89,7 @@ fn view(server: &Server, template: &Template, raw: bool) -> api_types::Template 
         modified: rfc3339(template.modified),
         ..Default::default()
     };
+
     match compile_template(&template.script, &server.engine.functions()) {
         Ok((_, compiled)) => {
             view.vars = var_json::declared(&compiled.vars);

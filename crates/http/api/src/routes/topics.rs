@@ -34,6 +34,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
             topics.push(show_topic(name, topic));
         }
     }
+
     // An invalid pattern is an error even when there is nothing to compare it with.
     matches(&pattern, "")?;
     Ok(Reply::object(Topics { link: link("self", &own_url(&call)), topics }))
@@ -48,6 +49,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
         let topic = topic.to_owned();
         return list_events(call, topic).await;
     }
+
     let catalog = call.server.engine.catalog();
     match (kind, id) {
         ("events", id) => event(&catalog, topic, id),
@@ -81,9 +83,11 @@ pub async fn delete(call: Call) -> Reply {
             .await
             .map_or_else(Reply::from, |()| Reply::no_content());
     }
+
     if topic.is_empty() || topic.contains('/') {
         return Reply::not_found();
     }
+
     match call.server.engine.delete_topic(topic).await {
         Ok(()) => Reply::no_content(),
         Err(error) => Reply::error(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
@@ -101,6 +105,7 @@ async fn list_events(call: Call, topic: String) -> Result<Reply, Reply> {
     if !id.is_empty() {
         return event(&call.server.engine.catalog(), &topic, &id);
     }
+
     let bytes = select_events(&call, &topic)?.iter().map(|state| event_bytes(state)).sum();
     let share = call.server.answer_memory.reserve(bytes).await?;
     let members = json!({"link": link("self", &format!("{PREFIX}{topic}/events")), "topic": topic});
@@ -119,6 +124,7 @@ fn select_events(call: &Call, name: &str) -> Result<Vec<Arc<EventState>>, Reply>
     })?;
     let events: Vec<_> =
         topic.events(min_level).skip(offset).take(limit.min(EVENTS_MAX + 1)).cloned().collect();
+
     if events.len() > EVENTS_MAX {
         return Err(Reply::bad_request(&format!(
             "the topic has more than {EVENTS_MAX} such events: paginate with limit and offset"
@@ -146,6 +152,7 @@ fn list_handlers(call: &Call, catalog: &Catalog, name: &str) -> Result<Reply, Re
             handlers.push(show_handler(name, spec, Vec::new()));
         }
     }
+
     matches(&pattern, "")?;
     let link = link("self", &own_url(call));
     Ok(Reply::object(Handlers { link, topic: name.into(), handlers: Some(handlers) }))

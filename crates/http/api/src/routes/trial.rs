@@ -17,17 +17,20 @@ pub async fn show(call: Call) -> Reply {
     let mut latest: Vec<_> =
         withheld.iter().flat_map(|(kind, all)| all.latest.iter().map(move |effect| (kind, effect))).collect();
     latest.sort_by_key(|(_, effect)| Reverse(effect.time));
+
     let effects = latest.into_iter().map(|(kind, effect)| WithheldEffect {
         time: rfc3339(effect.time),
         kind: kind.name().to_owned(),
         source: effect.source.clone(),
         what: effect.what.clone(),
     });
+
     let (state, since) = match engine.catalog().trial() {
         Trial::None | Trial::Declined => ("none", None),
         Trial::Running { since } => ("running", Some(rfc3339(since))),
         Trial::Ended { .. } => ("ended", None),
     };
+
     Reply::object(api_types::Trial {
         state: state.to_owned(),
         since,
@@ -72,6 +75,7 @@ pub async fn end(mut call: Call) -> Result<Reply, Reply> {
             shown.push((topic.as_str().into(), event_state(event).map_err(invalid)?));
         }
     }
+
     let ended = call.server.engine.end_trial(shown).await?;
     let engine::Cutover { same, different, foreign, unknown_topics, unconfirmed } = ended;
     Ok(Reply::object(Cutover { same, different, foreign, unknown_topics, unconfirmed }))

@@ -70,18 +70,21 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     if name.is_empty() {
         return Err(Reply::bad_request("username is required"));
     }
+
     // A path cannot name these.
     if matches!(&*name, "." | "..") || name.len() > NAME_BYTES_MAX {
         return Err(Reply::bad_request(&format!(
             "a username has up to {NAME_BYTES_MAX} letters, and not only dots"
         )));
     }
+
     if !name.chars().all(|c| c.is_alphabetic() || c.is_ascii_digit() || "-._@".contains(c)) {
         return Err(Reply::bad_request(&format!(
             "username must contain only letters, numbers, '-', '.', '@' and '_'. {}",
             tick::quote(&name)
         )));
     }
+
     let Some(hash) = hash(&call.server, &request.password).await? else {
         return Err(Reply::bad_request("password is required"));
     };
@@ -98,11 +101,13 @@ pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     if users(&call)?.user(&name).is_none() {
         return Err(no_user());
     }
+
     let request: UserChange = call.read().await?;
     let admin = is_admin(&request.r#type)?;
     if admin == Some(false) {
         keep_one_admin(&call, &name)?;
     }
+
     let hash = hash(&call.server, &request.password).await?;
     let patch = UserPatch { hash, admin, permissions: permissions(request.permissions)? };
     call.server.engine.update_user(&name, patch).await?;

@@ -15,10 +15,12 @@ pub async fn show(call: Call) -> Reply {
     if let Some(cluster) = engine.catalog().cluster() {
         server.cluster_id.clone_from(&cluster.id);
     }
+
     let stats = gather::all(engine, &call.server.listeners.inputs(), &views, ingress)
         .into_iter()
         .map(|stat| (stat.key(), stat.json(&server)));
     let (tasks, enabled) = engine.task_counts();
+
     let vars = BTreeMap::from([
         ("cluster_id", json!(server.cluster_id)),
         (
@@ -38,6 +40,7 @@ pub async fn show(call: Call) -> Reply {
         ("uptime", json!(engine.stats().uptime.as_secs_f64())),
         ("version", json!(crate::KAPACITOR_VERSION)),
     ]);
+
     let mut out = b"{\n".to_vec();
     for (number, (name, value)) in vars.into_iter().enumerate() {
         if number > 0 {
@@ -47,6 +50,7 @@ pub async fn show(call: Call) -> Reply {
         out.extend_from_slice(b": ");
         out.extend_from_slice(&json::compact(&value));
     }
+
     out.extend_from_slice(b"\n}\n");
     Reply::new(StatusCode::OK, Content::Json, out)
 }

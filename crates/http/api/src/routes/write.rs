@@ -120,6 +120,7 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
             Err(refusal) => refusal,
         }
     };
+
     // A client that sends `Expect` waits with its body until we begin to read.
     let sent = !announced || !call.parts.headers.contains_key(EXPECT);
     if sent
@@ -131,19 +132,23 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
         call.memory.release();
         body::drain(&mut call.body).await;
     }
+
     if let Refusal::Write(WriteError::Log(error)) = &refusal {
         call.server.health.log_failed(error);
     }
+
     if let Refusal::Write(WriteError::Line(line::Error::Partial { count, .. })) = &refusal {
         call.server.health.log_written();
         tracing::warn!(%db, client = %call.address(), lines = count, "dropped the invalid lines of a write");
     }
+
     let reply = match (dialect, refusal) {
         (Dialect::InfluxDb3 { .. }, Refusal::Write(WriteError::Line(error))) => v3::invalid_lines(&error),
         (_, refusal) if call.path.starts_with(BASE) => explain(refusal),
         // Telegraf sends a batch again and again if it was refused without JSON, and nothing behind it.
         (_, refusal) => explain(refusal).into_json(),
     };
+
     if call.server.settings.write_tracing {
         tracing::info!(%db, status = reply.status.as_u16(), "rejected a write");
     }
@@ -160,28 +165,34 @@ async fn take(
     let Destination { db, rp, precision } = destination;
     let engine = call.server.engine.clone();
     let begun = Instant::now();
+
     if !db.is_empty() {
         engine.ready().await.map_err(Refusal::Write)?;
     }
+
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
     } else {
         let mut write = engine.write(db, rp, *precision);
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
+
         let name = call.header(IDEMPOTENCY_KEY);
         if !name.is_empty() {
             write.name(name);
         }
+
         let accept_partial = match dialect {
             Dialect::Kapacitor => call.server.settings.partial_writes,
             Dialect::InfluxDb3 { accept_partial } => accept_partial,
         };
+
         if accept_partial {
             write.keep_valid_lines();
         }
         Target::Write(write)
     };
+
     let server = call.server.clone();
     let mut points = server.body_memory.reserve();
     let reader = Reader {
@@ -189,6 +200,7 @@ async fn take(
         cpu: server.cpu.begin(),
         timeout: server.settings.timeouts.request_body,
     };
+
     if gzip {
         reader.gzip(&mut call.body).await?;
     } else {

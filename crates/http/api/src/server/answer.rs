@@ -92,6 +92,7 @@ pub async fn answer(
     if let Some(uri) = prefix.removed(request.uri(), routes::is_route) {
         *request.uri_mut() = uri;
     }
+
     let origins = &server.settings.origins;
     let origin = request.headers().get(ORIGIN).filter(|origin| origins.allow(origin)).cloned();
     let gzip = gzip::is_accepted(request.headers());
@@ -100,6 +101,7 @@ pub async fn answer(
     let is_ping = request.uri().path() == "/kapacitor/v1/ping";
     let client = Client::new(peer);
     request.extensions_mut().insert(client.clone());
+
     let has_session = is_page && server.settings.auth.required && origin::is_same(request.headers());
     let foreign = if has_session { None } else { origins.refuse(request.method(), request.headers()) };
     let reply = match (foreign, refusal) {
@@ -111,19 +113,23 @@ pub async fn answer(
         }
         (None, None) => reply(router, request).await,
     };
+
     let user = client.user_name();
     let reply = if is_page { pages::readable(reply, user) } else { reply };
     let mut response = respond_in_turn(&server, prefix.added_to_reply(reply), gzip).await;
     let status = response.status();
+
     let headers = response.headers_mut();
     if let Some(origin) = origin {
         headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(ACCESS_CONTROL_ALLOW_METHODS, CORS_METHODS);
         headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, CORS_HEADERS);
     }
+
     if server.engine.is_isolated() {
         headers.insert(ALONE, ONE_DISK);
     }
+
     if is_ping {
         let (state, cluster) = server.engine.identity();
         for (name, text) in [(CLUSTER_STATE, Some(state.to_string())), (CLUSTER_ID, cluster)] {
@@ -132,6 +138,7 @@ pub async fn answer(
             }
         }
     }
+
     if let Some(access) = access {
         access.log(status, &id, user);
     }
@@ -147,6 +154,7 @@ async fn respond_in_turn(server: &Server, reply: Reply, gzip: bool) -> Response<
     if reply.body.len() < LARGE_BYTES {
         return respond(reply, None, gzip, &server.version);
     }
+
     match server.answer_memory.reserve(reply.body.len()).await {
         Ok(share) => {
             let permit = server.cpu.acquire().await;
@@ -167,11 +175,13 @@ async fn reply(mut router: Router, mut request: Request<Incoming>) -> Reply {
     if request.method() == Method::OPTIONS {
         return Reply::new(StatusCode::OK, Content::Bare, Bytes::new());
     }
+
     if let Some(path) = routes::rewritten(&decoded)
         && let Ok(uri) = location(&path, request.uri().query()).parse()
     {
         *request.uri_mut() = uri;
     }
+
     let answered = router.call(request).await;
     // The router cannot fail, and all its handlers answer with a `Reply`.
     let reply = answered.ok().and_then(|mut response| response.extensions_mut().remove::<Reply>());
@@ -198,10 +208,12 @@ fn respond(reply: Reply, share: Option<Share>, gzip: bool, version: &HeaderValue
         Some(share) => share.until_sent(body),
         None => body,
     };
+
     // No clone of the reply is left, so that the stream has one owner.
     let stream = stream.and_then(Arc::into_inner).map(Mutex::into_inner);
     let mut response = Response::new(stream.unwrap_or_else(|| body.into()));
     *response.status_mut() = status;
+
     let headers = response.headers_mut();
     headers.reserve(8);
     match content {
@@ -235,6 +247,7 @@ fn respond(reply: Reply, share: Option<Share>, gzip: bool, version: &HeaderValue
         }
         Content::Bare => {}
     }
+
     if matches!(
         content,
         Content::Json | Content::Text | Content::Metrics | Content::Logfmt | Content::InfluxDb
@@ -242,12 +255,14 @@ fn respond(reply: Reply, share: Option<Share>, gzip: bool, version: &HeaderValue
         headers.insert(KAPACITOR_VERSION, HeaderValue::from_static(crate::KAPACITOR_VERSION));
         headers.insert(OWN_VERSION, version.clone());
     }
+
     if compressed {
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     if let Some(seconds) = retry_after {
         headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
     }
+
     headers.extend(more);
     if status == StatusCode::UNAUTHORIZED {
         headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Kapacitor\""));

@@ -72,6 +72,7 @@ impl Incoming {
         stream.set_nodelay(true)?;
         SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE)?;
         SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_MAX)?;
+
         let Some(tls) = tls else { return Ok(Some(Box::new(Watched::new(stream, pulse, heads)))) };
         if tls::refuse_plain(&mut stream).await? {
             return Ok(None);
@@ -93,12 +94,14 @@ pub async fn run(
         () = told(&mut stopped) => return,
         opened = timeout(HANDSHAKE_MAX, incoming.open(pulse.clone(), heads.clone())) => opened,
     };
+
     let io = match opened {
         Ok(Ok(Some(io))) => TokioIo::new(io),
         Ok(Ok(None)) => return,
         Ok(Err(error)) => return tracing::debug!(%peer, %error, "a connection ended before it began"),
         Err(_) => return tracing::debug!(%peer, "a TLS handshake took too long"),
     };
+
     let of_requests = pulse.clone();
     let shared = server.shared.clone();
     let writes = engine::Connection::default();
@@ -108,12 +111,14 @@ pub async fn run(
         let router = router.clone();
         let running = (of_requests.request(), heads.begin());
         let refusal = server.clients.refuse(&client);
+
         async move {
             let answer = answer::answer(server, router, request, peer, refusal);
             let mut response = CLIENT.scope(network(peer.ip()), answer).await;
             if !running.1.may_stay_open() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
+
             // The request runs until its answer is written, which may be a stream without an end.
             let until_written = move |error| {
                 let _ = &running;
@@ -122,6 +127,7 @@ pub async fn run(
             Ok::<_, Infallible>(response.map(|body| body.map_err(until_written)))
         }
     });
+
     let mut builder = http1::Builder::new();
     builder
         .header_read_timeout(None)
@@ -129,12 +135,14 @@ pub async fn run(
         .max_header_size(HEAD_BYTES_MAX)
         // As Go writes them. Some clients compare names with their case.
         .title_case_headers(true);
+
     let mut connection = Repoll::new(builder.serve_connection(io, service));
     let timeouts = shared.settings.timeouts;
     let mut watch = Watch::new(timeouts, Instant::now());
     let mut ticks =
         interval_at(tokio::time::Instant::now() + timeouts.check_interval, timeouts.check_interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut stopping = false;
     loop {
         tokio::select! {
@@ -162,6 +170,7 @@ pub async fn run(
             }
         }
     }
+
     if pulse.is_refused() {
         shared.clients.heads_refused.fetch_add(1, Relaxed);
         let stream = connection.into_inner().into_parts().io.into_inner();

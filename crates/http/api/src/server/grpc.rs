@@ -42,6 +42,7 @@ pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watc
     let router = routes::grpc_router(server.clone());
     let connections = Arc::new(ConnectionLimit::new(CONNECTIONS_MAX as usize));
     let on_stop = stopped.clone();
+
     let mut running = JoinSet::new();
     loop {
         tokio::select! {
@@ -66,6 +67,7 @@ pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watc
             Some(_) = running.join_next() => {}
         }
     }
+
     while running.join_next().await.is_some() {}
 }
 
@@ -82,6 +84,7 @@ impl Connection {
         let idle_max = server.settings.timeouts.idle;
         let calls = Calls::default();
         let begun = calls.clone();
+
         let service = service_fn(move |request: Request<Incoming>| {
             let server = server.clone();
             let router = router.clone();
@@ -92,6 +95,7 @@ impl Connection {
                 let text = "too many concurrent calls: there is no memory for their metadata; try again";
                 Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(1)
             });
+
             async move {
                 let answer = answer::answer(server, router, request, peer, refusal);
                 let answer = CLIENT.scope(network(peer.ip()), answer).await;
@@ -99,6 +103,7 @@ impl Connection {
                 Ok::<_, Infallible>(answer)
             }
         });
+
         let connection = http2::Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
             .initial_connection_window_size(WINDOW_BYTES)
@@ -107,6 +112,7 @@ impl Connection {
             .keep_alive_interval(PING_INTERVAL)
             .serve_connection(TokioIo::new(stream), service);
         let mut connection = pin!(connection);
+
         let ended = tokio::select! {
             ended = &mut connection => ended,
             () = told(&mut stopped) => {
@@ -120,6 +126,7 @@ impl Connection {
                 timeout(CLOSE_MAX, connection).await.unwrap_or(Ok(()))
             }
         };
+
         if let Err(error) = ended {
             tracing::debug!(%peer, %error, "a gRPC connection ended");
         }

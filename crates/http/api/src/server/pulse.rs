@@ -81,6 +81,7 @@ impl Watch {
             (self.waits, self.since) = (waits, now);
             return None;
         }
+
         let (limit, why) = match waits {
             Waits::Served => return None,
             Waits::Unread(_) => (self.timeouts.unread_response, "the client is not reading the response"),
@@ -153,6 +154,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
             // The rest of the request is discarded, which needs no memory.
             return Pin::new(stream.get_mut()).poll_read(cx, buf);
         }
+
         let before = buf.filled().len();
         let wanted = buf.remaining();
         let room = heads.room(wanted);
@@ -161,6 +163,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
             heads.release();
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
+
         stream.set_limit(room as u64);
         let result = Pin::new(stream).poll_read(cx, buf);
         let read = buf.filled().len() - before;
@@ -219,15 +222,18 @@ mod tests {
     #[tokio::test]
     async fn memory_is_free_before_the_client_sees_the_end() {
         const BUDGET: usize = 32 << 10;
+
         for ending in ["refusal", "shutdown", "drop"] {
             let budget = MemoryBudget::new(BUDGET as u64);
             let is_free = || budget.reserve().grow(BUDGET);
+
             // The connection's service holds a clone, which outlives the stream.
             let heads = HeadMemory::new(&budget, &MemoryBudget::new(1 << 20));
             let request = io::Cursor::new(vec![0_u8; 2 * BUDGET]);
             let mut stream = Watched::new(request, Arc::default(), heads.clone());
             stream.read_exact(&mut vec![0; BUDGET]).await.expect("within the budget");
             assert!(!is_free());
+
             match ending {
                 "refusal" => {
                     stream.read_to_end(&mut Vec::new()).await.expect_err("beyond the budget");
@@ -236,6 +242,7 @@ mod tests {
                 "shutdown" => stream.shutdown().await.expect("shut down"),
                 _ => drop(stream),
             }
+
             assert!(is_free(), "after a {ending}");
         }
     }
@@ -260,6 +267,7 @@ mod tests {
         let request = pulse.request();
         assert_eq!(watch.look(&pulse, after(start, 1)), None);
         assert_eq!(watch.look(&pulse, after(start, 10_000)), None);
+
         drop(request);
         assert_eq!(watch.look(&pulse, after(start, 10_001)), None);
         assert_eq!(watch.look(&pulse, after(start, 10_000 + IDLE)), None);
@@ -288,6 +296,7 @@ mod tests {
         assert!(!watch.is_unread(after(start, 1)));
         assert_eq!(watch.look(&pulse, after(start, 2)), None);
         assert!(watch.is_unread(after(start, 2)));
+
         pulse.written.fetch_add(1, Relaxed);
         assert_eq!(watch.look(&pulse, after(start, 50)), None);
         assert!(!watch.is_unread(after(start, 50)));

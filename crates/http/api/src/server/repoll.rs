@@ -67,6 +67,7 @@ impl<F: Future + Unpin> Future for Repoll<F> {
                 return polled;
             }
         }
+
         cx.waker().wake_by_ref();
         Poll::Pending
     }

@@ -34,9 +34,11 @@ async fn an_alert_has_a_chart_and_a_runbook_and_can_be_acknowledged() {
     for part in ["95.14%", "critical 90%", "href=\"https://wiki.example/disk\"", ">&lt;b&gt;db1<"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
+
     let form = [("alert", r#"["web1","CRITICAL",["disk"]]"#), ("do", "acknowledge"), ("comment", "mine")];
     assert_eq!(send_form(&server, "/console/alerts", &[], &form).await.status, 303);
     assert!(server.get(&address).await.text().contains("Acknowledged: mine"));
+
     let unhandled = server.get("/console?handled=hide").await;
     assert!(unhandled.text().contains("db1<") && !unhandled.text().contains("web1<"));
 }
@@ -101,6 +103,7 @@ async fn an_alert_on_batches_has_a_chart() {
         server.post("/write?db=d&rp=r&precision=m", "m v=1 1\nm v=2 2\nm v=12.5 3\nm v=3 4").await.status,
         204
     );
+
     server.settle().await;
     let shown = server.get(&console_pages::alerts::address("t", "a")).await;
     assert!(shown.text().contains("critical 7") && shown.text().contains("<b>12.5</b>"), "{}", shown.text());
@@ -112,6 +115,7 @@ async fn a_selection_of_any_size_can_be_silenced() {
     let points: String =
         (0..300).map(|host| format!("disk,host=web-{host}.eu.example.com used_percent=99\n")).collect();
     assert_eq!(server.post("/write?db=d&rp=r", &points).await.status, 204);
+
     server.settle().await;
     for (selected, matched) in [(2, 2), (100, 100), (300, 302)] {
         let key = |host| json!([format!("web-{host}.eu.example.com"), "CRITICAL", ["disk"]]).to_string();
@@ -141,6 +145,7 @@ async fn an_alert_is_handled_once_all_of_its_topics_are_silenced() {
         server.post("/kapacitor/v1/alerts/topics/disk/handlers", &handler.to_string()).await.status,
         200
     );
+
     fire(&server).await;
     for (topic, is_handled) in [("disk", false), ("ops", true)] {
         let silence = json!({"matchers": [format!("topic={topic}")], "duration": "1h"});
@@ -158,10 +163,12 @@ async fn the_banner_names_a_receiver_that_rejects_notifications() {
         server.post("/kapacitor/v1/alerts/topics/disk/handlers", &handler.to_string()).await.status,
         200
     );
+
     fire(&server).await;
     until("the deliveries to be dropped", || server.engine.catalog().history().with_losses().count() == 2)
         .await;
     assert!(server.get("/console/receivers").await.text().contains("1 failing"));
+
     until_async("the banner", async || {
         server.get("/console/banner").await.text().contains("Failing receivers: pager (post) on disk")
     })
@@ -178,8 +185,10 @@ async fn an_alert_names_the_routed_receiver_that_refused_it() {
         server.send("PUT", "/kapacitor/v1/alerts/routes", &[], tree.to_string().as_bytes()).await.status
             < 300
     );
+
     let handler = r#"{"id": "tree", "kind": "route"}"#;
     assert_eq!(server.post("/kapacitor/v1/alerts/topics/disk/handlers", handler).await.status, 200);
+
     fire(&server).await;
     until("both refusals", || {
         server
@@ -191,10 +200,12 @@ async fn an_alert_names_the_routed_receiver_that_refused_it() {
             .any(|health| health.pending == 2)
     })
     .await;
+
     let shown = server.get(&console_pages::alerts::address("disk", "web1")).await;
     for part in [">ops (webhook)<", "CRITICAL is pending.", "404"] {
         assert!(shown.text().contains(part), "{part} in {}", shown.text());
     }
+
     assert!(server.get("/console").await.text().contains("Delivery failed"));
     assert!(server.get("/console/receivers").await.text().contains("1 failing"));
 }

@@ -42,6 +42,7 @@ impl Form {
         let form = forms.captures(page.text()).unwrap_or_else(|| panic!("no form: {}", page.text()));
         let controls = "(?s)<input[^>]*>|<textarea[^>]*>\n(.*?)</textarea>|<select[^>]*>(.*?)</select>";
         let controls = Regex::new(controls).expect("a pattern");
+
         let fields = controls.captures_iter(&form[2]).filter_map(|control| {
             let value = match (control.get(1), control.get(2)) {
                 (Some(text), _) => unescaped(text.as_str()),
@@ -126,12 +127,14 @@ async fn fire(server: &Fixture) {
 #[tokio::test(flavor = "multi_thread")]
 async fn hostile_text_stays_text() {
     const EVIL: &str = "</textarea></script><script>alert(1)</script>\" onload=\"x' &lt;\u{1b}[31m\u{202e}";
+
     let server = Fixture::start(0).await;
     let matcher = format!("host={EVIL}");
     let silence =
         json!({"id": "s", "matchers": [matcher], "duration": "1h", "author": EVIL, "comment": EVIL});
     call(&server, "POST", "alerts/silences", silence).await;
     call(&server, "PUT", "tables/t", json!({"rows": {EVIL: {EVIL: EVIL}}})).await;
+
     let handler = json!({"id": "h", "kind": "slack", "options": {"channel": EVIL}});
     call(&server, "POST", "alerts/topics/t/handlers", handler).await;
     let tree = json!({
@@ -141,6 +144,7 @@ async fn hostile_text_stays_text() {
         "time_intervals": [{"name": EVIL, "time_intervals": [{}]}],
     });
     call(&server, "PUT", "alerts/routes", json!({ "config": tree })).await;
+
     let mut pages = Vec::new();
     for path in [
         page(&["silences"], &[]),
@@ -161,6 +165,7 @@ async fn hostile_text_stays_text() {
     ] {
         pages.push((server.get(&path).await, path));
     }
+
     for form in [
         Form::new("/console/silence", &[("match", "a=b"), ("duration", EVIL), ("comment", EVIL)]),
         Form::new("/console/tables", &[("name", EVIL)]),
@@ -169,6 +174,7 @@ async fn hostile_text_stays_text() {
     ] {
         pages.push((form.submit(&server).await, form.action));
     }
+
     // What the user may send back stays as it is.
     let editable = Regex::new("(?s)<textarea.*?</textarea>|value=\"[^\"]*\"").expect("a pattern");
     for (page, name) in pages {
@@ -198,6 +204,7 @@ async fn a_reader_sees_no_buttons_and_changes_nothing() {
     ] {
         call(&server, method, &format!("{path}?u=admin&p=secret"), body).await;
     }
+
     let ann = [("Authorization", "Basic YW5uOng=")];
     let handler = "/console/receivers/handler?topic=t&id=h";
     for path in
@@ -207,6 +214,7 @@ async fn a_reader_sees_no_buttons_and_changes_nothing() {
         let main = page.text().split_once("<main").expect("a page").1;
         assert!(page.status == 200 && !main.contains("method=\"post\""), "{path}: {main}");
     }
+
     for form in [
         Form::new("/console/silence", &[("match", "a=b"), ("duration", "1h")]),
         Form::new("/console/end-silence", &[("id", "s")]),
@@ -220,5 +228,6 @@ async fn a_reader_sees_no_buttons_and_changes_nothing() {
     ] {
         assert_eq!(form.submit_as(&server, &ann).await.status, 403, "{}", form.action);
     }
+
     assert!(receiver.requests().is_empty());
 }

@@ -28,6 +28,7 @@ pub fn verify(token: &str, keys: &Keys, expected: &Expected<'_>) -> Result<Value
     validation.set_audience(&[expected.client_id]);
     validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
     validation.validate_nbf = true;
+
     let keys = keys.keys.iter().filter_map(|key| Jwk::deserialize(key).ok());
     let candidates = keys
         .filter(|key| header.kid.is_none() || key.common.key_id == header.kid)
@@ -40,6 +41,7 @@ pub fn verify(token: &str, keys: &Keys, expected: &Expected<'_>) -> Result<Value
         .find(|decoded| !decoded.as_ref().is_err_and(is_other_key))
         .ok_or("it is not signed with a key of the provider")?;
     let claims = decoded.map_err(|error| explain(&error))?.claims;
+
     if claims.get("azp").is_some_and(|party| party.as_str() != Some(expected.client_id)) {
         return Err("it is for another client".to_owned());
     }

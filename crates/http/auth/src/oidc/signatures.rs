@@ -34,6 +34,7 @@ fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerif
     if !key.family().algorithms().contains(algorithm) {
         return Err(ErrorKind::InvalidAlgorithm.into());
     }
+
     let rsa = |parameters: &'static RsaParameters| -> Result<PublicKey> {
         let DecodingKeyKind::RsaModulusExponent { n, e } = key.kind() else {
             return Err(ErrorKind::InvalidKeyFormat.into());
@@ -42,6 +43,7 @@ fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerif
         let n = n.strip_prefix(&[0]).unwrap_or(n).to_vec();
         Ok(PublicKey::Rsa(parameters, RsaPublicKeyComponents { n, e: e.clone() }))
     };
+
     let curve = |curve: &'static dyn VerificationAlgorithm| -> Result<PublicKey> {
         Ok(PublicKey::Curve(UnparsedPublicKey::new(curve, key.try_get_as_bytes()?.to_vec())))
     };

@@ -28,10 +28,12 @@ impl Transport {
         if let Some(token) = bearer {
             request = request.bearer_auth(token);
         }
+
         let response = send(request).await.map_err(|error| error.to_string())?;
         if !response.status().is_success() {
             return Err(format!("the provider returned {} for {}", response.status(), url.path()));
         }
+
         serde_json::from_slice(response.body())
             .map_err(|error| format!("the provider's response for {} is invalid: {error}", url.path()))
     }

@@ -51,6 +51,7 @@ pub fn new(new: &New) -> Markup {
         Sort::Handler => ("handler", ["receivers", "new-handler"]),
         Sort::Service => ("service", ["receivers", "new-service"]),
     };
+
     html! {
         p.meta { a href="/console/receivers" { "Receivers" } }
         h1 { "New " @if let Some(kind) = new.kind { (kind) " " } (sort) }
@@ -112,6 +113,7 @@ pub(crate) fn field(field: &Field) -> Markup {
     let about = format!("about-{}", field.name);
     let list = format!("list-{}", field.name);
     let invalid = field.is_withheld.then_some("true");
+
     html! {
         label { (field.label)
             @match &field.input {

@@ -51,6 +51,7 @@ pub(super) fn form(form: &Form) -> Markup {
     let action = form.id.as_ref().map_or_else(|| page(&["silences"], &[]), |id| page(&["silences", id], &[]));
     let is_scheduled = ["start", "end", "every"].iter().any(|name| !field(name).is_empty());
     let count = form.preview.matches.as_ref().and_then(|matches| Some(matches.as_ref().ok()?.count));
+
     html! {
         div.silence-editor {
             form #silence .box.fields method="post" action=(action) data-mine {
@@ -92,6 +93,7 @@ fn schedule(fields: &Query) -> Markup {
         html! { label { (label) input type="datetime-local" name=(name) value=(fields.get(name)); } }
     };
     let every = fields.get("every");
+
     html! {
         div.inline { (time("Start (empty for now)", "start")) (time("End (instead of a duration)", "end")) }
         div.inline {

@@ -82,6 +82,7 @@ impl Variable {
             GROUPS => return Ok(format!("[{}]", groups(query))),
             _ => {}
         }
+
         let text = self.text(query).ok_or("Enter a value.")?;
         let is_known = measurement.fields.iter().any(|(name, _)| *name == text);
         match self.kind {
@@ -99,6 +100,7 @@ impl Variable {
         let invalid = errors.invalid(&name);
         let about = format!("about-{}", self.name);
         let is_required = self.default.is_none();
+
         // An expression without a default is the value to watch, which is usually one field.
         let suggests = is_required && self.kind == ValueType::Lambda;
         html! {
@@ -154,6 +156,7 @@ impl Template {
                 Err(why) => errors.add(&variable.parameter(), why),
             }
         }
+
         script += &self.script[copied..];
         let id = match query.get("id") {
             "" => measurement.task_id(self.name),
@@ -168,6 +171,7 @@ impl Template {
         if BY_SERIES.contains(&self.name) {
             return Vec::new();
         }
+
         let default =
             self.variables.iter().find(|one| one.name == GROUPS).and_then(|one| one.default.as_ref());
         let Some(ExprKind::List(tags)) = default.map(|default| &default.kind) else { return Vec::new() };
@@ -182,6 +186,7 @@ impl Template {
         let (advanced, basic): (Vec<_>, Vec<_>) = own.partition(|one| ADVANCED.contains(&&*one.name));
         let is_changed = |one: &&Variable| one.text(query) != one.default.as_ref().map(as_typed);
         let usual = self.usual_groups(measurement);
+
         let is_grouped = |tag: &str| {
             if is_sent(query) {
                 query.all("group").any(|one| one == tag)
@@ -189,6 +194,7 @@ impl Template {
                 usual.is_empty() || usual.iter().any(|one| one == tag)
             }
         };
+
         html! {
             input type="hidden" name="rule" value=(self.name);
             input type="hidden" name=(SENT) value="yes";

@@ -33,11 +33,13 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
     let operator = operator(last, query);
     let groups = groups(query);
     let group = if groups.is_empty() { groups } else { format!("\n        .groupBy({groups})") };
+
     let message = format!(
         "{{{{ .ID }}}} is {{{{ .Level }}}}: {} is {{{{ index .Fields {} }}}}",
         field.replace("{{", "{ {"),
         tick::quote(field)
     );
+
     // A rule with a receiver of its own must not notify twice.
     let topic = if query.get("to").is_empty() { crate::setup::TOPIC } else { &id };
     let script = format!(
@@ -60,6 +62,7 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         quote(&message),
         quote(topic),
     );
+
     let tags: String = query.all("group").map(|tag| format!(",{}=test", escape(tag))).collect();
     let series = escape(&measurement.name).replace("\\=", "=") + &tags;
     let point = |value: Value| format!("{series} {}={}", escape(field), limit::in_line(&value));
@@ -75,6 +78,7 @@ fn test_values(limit: &Value, operator: &str) -> [Value; 2] {
         _ if by == 0 => limit.clone(),
         _ => Value::str(""),
     };
+
     match operator {
         "==" => [plus(0), plus(1)],
         "<" => [plus(-1), plus(0)],

@@ -138,6 +138,7 @@ fn is_url(url: &str) -> bool {
     let Some((scheme, rest)) = url.split_once("://") else { return false };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let place = authority.rsplit_once('@').map_or(authority, |(_, place)| place);
+
     // An IPv6 address has colons of its own.
     let port = place.rsplit_once(':').filter(|_| !place.ends_with(']'));
     let (host, port) = port.map_or((place, Ok(0)), |(host, port)| (host, port.parse::<u16>()));

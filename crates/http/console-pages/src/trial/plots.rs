@@ -28,9 +28,11 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
     } else {
         names.retain(|name| name.is_empty() || chosen.iter().any(|one| one == name));
     }
+
     // A group keeps its color when its rank changes.
     names.sort_unstable();
     let series: Vec<&Series> = names.iter().map(|name| &plot.groups[*name]).collect();
+
     let mut thresholds = Vec::new();
     for (&level, &value) in series.iter().flat_map(|series| &series.thresholds) {
         let threshold = Threshold { level, value };
@@ -38,6 +40,7 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
             thresholds.push(threshold);
         }
     }
+
     let line = |(name, series): (&&str, &&Series)| Line { name: (*name).to_owned(), points: series.points() };
     Chart {
         title: plot.title.clone(),
@@ -76,6 +79,7 @@ mod tests {
             let series = plot.add(&format!("host=h{host}"), 5, f64::from(host)).expect("a series");
             series.thresholds.insert(Level::Critical, if host == 10 { 5.0 } else { 90.0 });
         }
+
         plot.set_level("host=h10", 5, Level::Critical);
         let names = |chart: &Chart| chart.lines.iter().map(|line| line.name.clone()).collect::<Vec<_>>();
         let limits = |chart: &Chart| chart.thresholds.iter().map(|one| one.value).collect::<Vec<_>>();
@@ -83,6 +87,7 @@ mod tests {
         assert_eq!(names(&usual), [10, 23, 24, 25, 26, 27, 28, 29].map(|host| format!("host=h{host}")));
         assert_eq!(limits(&usual), [5.0, 90.0]);
         assert_eq!(usual.changes, [Change { time: 5, level: Level::Critical }]);
+
         let chosen = chart_of(&plot, &["host=h11".to_owned()]);
         assert_eq!(names(&chosen), ["host=h11"]);
         assert_eq!((limits(&chosen), chosen.changes), (vec![90.0], Vec::new()));

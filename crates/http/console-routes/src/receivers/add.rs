@@ -56,6 +56,7 @@ fn all_declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
             services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
         return settings.map(|(field, sample)| Declared::of_setting(field, &sample)).collect();
     }
+
     let reminds = "Sends reminders at this interval until the alert is acknowledged.";
     let common = [
         Declared::new(alert_types::REPEAT_INTERVAL, OptionKind::Duration, reminds),
@@ -88,6 +89,7 @@ fn form(
         services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
             && services::of_kind(server, kind).is_none()
     };
+
     let content = console_pages::receivers::new(&New {
         sort,
         kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
@@ -144,6 +146,7 @@ pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
             services::add(sent, kind, settings).await.map(|name| services::address(kind, &name))
         }
     };
+
     match added {
         Ok(address) => Ok(Reply::see_other(&format!("{address}&added=yes"))),
         Err(refusal) => {

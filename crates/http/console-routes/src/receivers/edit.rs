@@ -82,6 +82,7 @@ pub fn show(
         .into_iter()
         .chain(form.declared.iter().map(|one| one.edited_field(typed, &form.saved)))
         .collect();
+
     let address = receiver.address.unwrap_or_default();
     let revision = form.revision();
     let content = console_pages::receivers::edit(&receiver.name, &address, &revision, &all, why.as_deref());
@@ -97,6 +98,7 @@ pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
             show(server, asked, entry, Some((&sent.form, changed_meanwhile("receiver"))))?.reply(asked)
         );
     }
+
     let saved = match (fields::changes(&form.declared, &form.saved, &sent.form), &entry.target) {
         (Err(why), _) => Err(ApiError::Invalid(why)),
         (Ok(changes), Target::Handler { topic, handler }) => {
@@ -105,6 +107,7 @@ pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
         (Ok(changes), Target::Service(service)) => save_service(sent, service, changes).await,
         _ => return Err(not_editable()),
     };
+
     match saved {
         Ok(()) => Ok(Reply::see_other(&format!(
             "{}&saved=yes",
@@ -148,9 +151,11 @@ async fn save_service(sent: &Sent, service: &Service, changes: fields::Changes) 
             // The configuration keeps the secrets of the members that remain.
             members.retain(|key, member| before.get(key) != Some(member));
         }
+
         check_revealed(name, &changed)?;
         set.push((name.to_owned(), value));
     }
+
     let change = Change { set: Some(set.into_iter().collect()), delete: Some(delete), ..Change::default() };
     sent.actor.change_config(service.kind.table, Some(&service.name), change).await.map(drop)
 }

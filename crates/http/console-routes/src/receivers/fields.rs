@@ -37,6 +37,7 @@ impl Declared {
             Value::Object(_) => OptionKind::Map,
             _ => OptionKind::Text,
         };
+
         let about = field.doc.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
         let hide: fn(&Value) -> Value = if field.redacted {
             |_| Value::Null
@@ -68,6 +69,7 @@ impl Declared {
             _ if self.is_secret(&"text".into()) => (Input::Password, ""),
             _ => (Input::Text(Vec::new()), ""),
         };
+
         let typed = form.get(&name).trim();
         let is_withheld =
             !typed.is_empty() && self.is_secret(&self.parse(typed).unwrap_or_else(|_| typed.into()));

@@ -51,6 +51,7 @@ pub fn all(server: &Server) -> Vec<Entry> {
                 queue.error.clone_from(&entry.queue.error);
             }
         }
+
         if let Some(broken) = broken.iter().find(|broken| broken.name == service.kind.table) {
             queue.error.clone_from(&broken.why);
         }
@@ -71,6 +72,7 @@ fn handlers(catalog: &Catalog) -> Vec<Entry> {
         ((topic.clone(), id.clone()), queue)
     });
     let mut queues: BTreeMap<(Name, Name), Queue> = queues.collect();
+
     let mut entries = Vec::new();
     let mut topics: Vec<Name> = catalog.topics().map(|(name, _)| name.clone()).collect();
     for (receiver, integrations) in catalog.routes().into_iter().flat_map(|routes| &routes.receivers) {
@@ -82,6 +84,7 @@ fn handlers(catalog: &Catalog) -> Vec<Entry> {
             });
         }
     }
+
     for name in topics {
         for handler in alerting.handlers(&name) {
             let queue = queues.remove(&(name.clone(), handler.spec.id.clone())).unwrap_or_default();
@@ -91,6 +94,7 @@ fn handlers(catalog: &Catalog) -> Vec<Entry> {
             });
         }
     }
+
     for ((topic, id), queue) in queues.into_iter().filter(|(_, queue)| queue.length > 0) {
         // The handlers of a closed topic remain.
         let target = match alerting.handler(&topic, &id) {
@@ -175,12 +179,14 @@ impl Entry {
             may_test: self.test_path().is_some_and(|path| asked.may(server, &Method::POST, &path)),
             may_change: self.delete_call().is_some_and(|(method, path)| asked.may(server, &method, &path)),
         };
+
         let in_topic =
             |topic: &str, id: &str, is_defined: bool| match (self.tree_receiver(), Task::of_topic(topic)) {
                 (Some(receiver), _) => base(receiver.to_owned(), Source::Tree),
                 (None, Some(task)) if !is_defined => base(task.to_owned(), Source::Task(task.to_owned())),
                 (None, _) => base(id.to_owned(), Source::Topic(topic.to_owned())),
             };
+
         match &self.target {
             Target::Service(service) => Receiver {
                 address: Some(services::address(service.kind, &service.name)),
@@ -201,6 +207,7 @@ impl Entry {
                     Some(receiver) => integration(server, receiver, &spec.id).unwrap_or_default(),
                     None => (spec.kind.to_string(), options(spec)),
                 };
+
                 Receiver {
                     address: Some(handler_address(topic, &spec.id)),
                     kind,

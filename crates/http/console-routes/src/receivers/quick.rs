@@ -40,6 +40,7 @@ fn declared(server: &Server, kind: &'static Kind, one: &Essentials) -> (Sort, Ve
             add::declared(one.sort, kind).into_iter().filter(|field| !field.is_advanced).collect(),
         );
     };
+
     let settings = service.settings(server);
     let is_empty = |value: &Value| value.is_null() || *value == "" || *value == json!([]);
     let mut options = add::declared(Sort::Handler, kind);
@@ -63,16 +64,19 @@ pub async fn add(sent: &Sent, kind: &str, topic: &str) -> Result<(), ApiError> {
         let (kind, essentials) = find(kind).ok_or_else(|| ApiError::invalid("choose a receiver"))?;
         let (sort, declared) = declared(&sent.server, kind, essentials);
         let given = fields::read(&declared, &sent.form).map_err(ApiError::Invalid)?;
+
         let mut required = declared.iter().filter(|one| essentials.required.contains(&one.name));
         if let Some(missing) = required.find(|one| !given.contains_key(one.name)) {
             return Err(ApiError::Invalid(format!("{} is required", missing.name)));
         }
+
         match sort {
             Sort::Service => drop(services::add(sent, kind, given).await?),
             Sort::Handler => options = given,
         }
         options.insert(CATCH_UP.to_owned(), true.into());
     }
+
     let handler = handler_request::Asked {
         spec: HandlerSpec::new(kind, kind, options),
         topic: topic.to_owned(),

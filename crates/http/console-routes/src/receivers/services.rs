@@ -73,16 +73,20 @@ pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> 
             "this service is already configured; delete it first{advice}"
         )));
     }
+
     if template(kind).iter().any(|(field, _)| field.key == ENABLED) {
         settings.insert(ENABLED.to_owned(), true.into());
     }
+
     // Of several elements one must be the default, and it stays the one that handlers use now.
     let is_implied = |service: &Service| {
         service.kind.table == kind.table && service.is_default && service.options.contains(&"default")
     };
+
     if let Some(first) = enabled(&config).into_iter().find(is_implied) {
         sent.actor.change_config(kind.table, Some(&first.name), set("default", true)).await?;
     }
+
     let exists = config.shown().get(kind.table).is_some_and(|all| all.iter().any(|one| one.name == name));
     let (element, change) = match key {
         Some(key) if !exists => {
@@ -106,6 +110,7 @@ pub fn template(kind: &Kind) -> Vec<(&'static config::Field, Value)> {
     let Some((_, section)) = sections.find(|(field, _)| field.overridable && field.key == kind.table) else {
         return Vec::new();
     };
+
     section.add_preset_table();
     let Some(table) = section.tables_mut().pop() else { return Vec::new() };
     let settings = table.fields().iter().zip(table.settings());
@@ -135,6 +140,7 @@ impl Service {
         else {
             return BTreeMap::new();
         };
+
         for (_, value) in options.iter_mut().filter(|(name, _)| redacted.contains(name)) {
             *value = if *value == true { routing::secrets::HIDDEN.into() } else { Value::Null };
         }
@@ -164,10 +170,12 @@ impl Service {
             .map(|option| (option.to_owned(), self.name.as_str().into()))
             .into_iter()
             .collect();
+
         if self.kind.table == "httppost" {
             // Its defaults are examples.
             options.extend([("url".to_owned(), json!("")), ("headers".to_owned(), json!({}))]);
         }
+
         let result = engine.test_service(self.kind.table, &options).await;
         result.ok_or("this service has no test")?.map_err(|failure| failure.to_string())
     }
@@ -183,6 +191,7 @@ impl Service {
                 result => return result.map(drop),
             }
         }
+
         let others = self.options.iter().filter(|option| **option != ENABLED).map(ToString::to_string);
         let change = Change { delete: Some(others.collect()), ..set(ENABLED, false) };
         actor.change_config(section, Some(&self.name), change).await.map(drop)

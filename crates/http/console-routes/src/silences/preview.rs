@@ -36,6 +36,7 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
     if texts.is_empty() {
         return Preview { matches: None, seen: String::new() };
     }
+
     let spec = SilenceSpec {
         id: "preview".into(),
         matchers: texts.iter().map(|text| (*text).to_owned()).collect(),
@@ -47,6 +48,7 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
         author: String::new(),
         comment: String::new(),
     };
+
     let permit = server.cpu.acquire().await;
     let matches: Result<Matches, String> = permit.run(|| {
         let silence = Silence::new(spec).map_err(|error| error.to_string())?;
@@ -104,6 +106,7 @@ fn warning(catalog: &Catalog, matcher: &Matcher, count: usize) -> Option<String>
     if !is_known_label(catalog, &name) {
         return Some(format!("No alert has the label {}.", tick::quote(&name)));
     }
+
     if count > 0 || is_pattern || negated {
         None
     } else if value.contains([',', ' ']) && value.contains('=') {

@@ -48,6 +48,7 @@ pub fn read(form: &Query, stored: Option<&SilenceSpec>) -> Result<NewSilence, St
         if text.is_empty() {
             return Ok(String::new());
         }
+
         // The form has no seconds, and cannot tell apart the two hours that a change of the clocks repeats.
         let unchanged = before.filter(|time| local(*time, &zone) == text);
         let parsed = || {
@@ -58,15 +59,18 @@ pub fn read(form: &Query, stored: Option<&SilenceSpec>) -> Result<NewSilence, St
         unchanged.or_else(parsed).map(rfc3339).ok_or_else(invalid)
     };
     let end = time("end", stored.map(end_of))?;
+
     let duration = form.get("duration").replace(' ', "");
     if end.is_empty() == duration.is_empty() {
         return Err("Enter either a duration or an end time.".to_owned());
     }
+
     let every = form.get("every");
     let until = time("until", stored.map(|spec| spec.until))?;
     if every.is_empty() && !until.is_empty() {
         return Err("Choose how often the silence repeats, or clear \"Stop repeating\".".to_owned());
     }
+
     let is_local = name != UTC && parse_influx(every).is_ok_and(|every| every % DAY == 0);
     Ok(NewSilence {
         start: time("start", stored.map(|spec| spec.start))?,

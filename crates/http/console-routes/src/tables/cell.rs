@@ -19,6 +19,7 @@ pub fn parse(text: &str, model: &Value) -> Result<Value, &'static str> {
     let text = text.trim();
     let float = || text.parse().ok().and_then(Number::from_f64).map(Value::Number);
     let number = || text.parse::<i64>().map(Value::from).ok().or_else(float);
+
     let boolean = || text.parse::<bool>().map(Value::from).ok();
     match model {
         _ if text.is_empty() => Ok(Value::Null),

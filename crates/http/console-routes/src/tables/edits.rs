@@ -75,17 +75,20 @@ impl Edits {
             edits.patch.insert(row.clone(), Value::Null);
             edits.deleted.insert(row);
         }
+
         let parse = |row: &str, key: &str, text: &str| {
             let own = Some(stored(table, row, key)).filter(|value| !value.is_null());
             let model = own.or_else(|| types.get(key).copied()).unwrap_or(&Value::Null);
             cell::parse(text, model)
                 .map_err(|why| format!("{} of {}: {} {why}.", quote(key), quote(row), quote(text)))
         };
+
         for (cell, text) in form.all("cell").zip(form.all("value")) {
             let (row, key, before): (String, String, String) = token(cell)?;
             if text.trim() == before || edits.deleted.contains(&row) {
                 continue;
             }
+
             let now = cell::text(stored(table, &row, &key));
             let value = parse(&row, &key, text).and_then(|value| {
                 if now == before || now == cell::text(&value) {
@@ -102,11 +105,13 @@ impl Edits {
             edits.set(&row, &key, value);
             edits.typed.entry(row).or_default().insert(key, typed);
         }
+
         for ((row, key), text) in form.all("new-row").zip(form.all("new-key")).zip(form.all("new-value")) {
             let line @ [row, key, text] = [row, key, text].map(str::trim);
             if line == [""; 3] {
                 continue;
             }
+
             let value = match stored(table, row, key) {
                 _ if line.contains(&"") => Err("A new value needs a row, a key and a value.".to_owned()),
                 _ if edits.deleted.contains(row) => {

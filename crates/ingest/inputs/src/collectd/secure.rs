@@ -92,11 +92,13 @@ impl Users {
             let (vector, encrypted) = rest.split_first_chunk::<16>()?;
             (encrypted.len() >= digest::SHA1_OUTPUT_LEN).then_some((user, *vector, encrypted))
         };
+
         let (user, mut block, encrypted) =
             split().ok_or_else(|| invalid("an encrypted part is too short"))?;
         let key = digest::digest(&digest::SHA256, self.password(user)?);
         let cipher =
             Aes256::new_from_slice(key.as_ref()).map_err(|_| invalid("the key has a wrong length"))?;
+
         let mut plain = encrypted.to_vec();
         for chunk in plain.chunks_mut(block.len()) {
             cipher.encrypt_block(Block::from_mut_slice(&mut block));
@@ -104,6 +106,7 @@ impl Users {
                 *byte ^= key;
             }
         }
+
         let content = plain.split_off(digest::SHA1_OUTPUT_LEN);
         if digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, &content).as_ref() != plain {
             return Err(invalid("it cannot be decrypted: the passwords differ"));

@@ -20,6 +20,7 @@ impl Types {
                 (parts.count() == 3).then_some(source)
             };
             let sources: Option<Vec<String>> = words.map(source).collect();
+
             if let Some(sources) = sources.filter(|sources| !sources.is_empty()) {
                 self.0.insert(name.to_owned(), sources);
                 count += 1;

@@ -53,17 +53,21 @@ impl Template {
         };
         let parts: Vec<Part> = template.split('.').map(Part::new).collect();
         let has = |part: Part| parts.contains(&part);
+
         if !has(Part::Measurement) && !has(Part::Measurements) {
             return Err(Error::new(format!("the template {template:?} has no part `measurement`")));
         }
+
         if has(Part::Measurements) && has(Part::Fields) {
             return Err(Error::new(format!(
                 "{template:?}: only one of `measurement*` and `field*` can take the rest"
             )));
         }
+
         if parts.iter().filter(|part| matches!(part, Part::Field | Part::Fields)).count() > 1 {
             return Err(Error::new(format!("the template {template:?} has more than one field")));
         }
+
         let tags = tags.iter().flat_map(|tags| tags.split(',')).map(tag).collect::<Result<_, _>>()?;
         Ok((filter, Template { parts, tags }))
     }
@@ -74,6 +78,7 @@ impl Template {
         for (key, value) in &self.tags {
             parts.tags.insert(key, vec![value]);
         }
+
         let mut rest = path.split('.');
         for part in &self.parts {
             match part {
@@ -125,6 +130,7 @@ impl Tree {
             let new = || Tree { children: BTreeMap::new(), template: inherited };
             node = node.children.entry(part.to_owned()).or_insert_with(new);
         }
+
         node.template = Some(Arc::new(template));
         Ok(())
     }

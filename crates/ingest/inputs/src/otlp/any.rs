@@ -55,6 +55,7 @@ fn plain(field: (u64, Wire<'_>), depth: usize) -> Result<Value, Error> {
         }
         Ok::<_, Error>(value)
     };
+
     Ok(match field {
         (1, Wire::Bytes(bytes)) => text(bytes).into(),
         (2, Wire::Varint(flag)) => (flag != 0).into(),
@@ -95,6 +96,7 @@ pub fn from_json(value: Value) -> Value {
         },
         _ => Vec::new(),
     };
+
     match (&*kind, value) {
         // 64-bit integers are written as texts.
         ("intValue", Value::String(text)) => text.parse::<i64>().map_or(Value::Null, Value::from),

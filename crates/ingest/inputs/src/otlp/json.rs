@@ -167,6 +167,7 @@ fn metric(metric: &Metric<'_>, above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
         (Kind::Histogram, &metric.exponential_histogram),
         (Kind::Summary, &metric.summary),
     ];
+
     for (kind, data) in all {
         let points = data.as_ref().and_then(|data| data.data_points);
         each(points, |text| {

@@ -80,6 +80,7 @@ fn write_metric(metric: &[u8], above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
     for field in messages(metric, 1) {
         name = text(field?);
     }
+
     for field in Message(metric) {
         let (number, Wire::Bytes(data)) = field? else { continue };
         let kind = match number {
@@ -89,6 +90,7 @@ fn write_metric(metric: &[u8], above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
             11 => Kind::Summary,
             _ => continue,
         };
+
         let is_exponential = number == 10;
         for point in messages(data, 1) {
             let point = data_point(point?, kind, is_exponential);
@@ -109,6 +111,7 @@ fn kind_of_sum(sum: &[u8]) -> Result<Kind, Error> {
             _ => {}
         }
     }
+
     Ok(Kind::of_sum(aggregation, is_monotonic))
 }
 
@@ -120,6 +123,7 @@ fn data_point(message: &[u8], kind: Kind, is_exponential: bool) -> Result<DataPo
         Kind::Histogram => 9,
         Kind::Gauge | Kind::Counter | Kind::Summary => 7,
     };
+
     for field in Message(message) {
         let float = |bits| Some(f64::from_bits(bits));
         match (kind, field?) {

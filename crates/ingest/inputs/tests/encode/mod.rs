@@ -166,6 +166,7 @@ fn one(out: &mut Vec<u8>, number: u64, kind: Type, value: &Value) {
         PackedFixed64 => list().flat_map(|value| integer(value).to_le_bytes()).collect(),
         PackedDouble => list().flat_map(|value| double(value).to_le_bytes()).collect(),
     };
+
     varint(out, number << 3 | 2);
     varint(out, bytes.len() as u64);
     out.extend(bytes);

@@ -61,6 +61,7 @@ impl Router for Turns {
         if let Some(slot) = self.known.get(&key) {
             return *slot;
         }
+
         let origin = self.origin_of(measurement);
         let lane = self.known.len() as u32 % self.lanes;
         let mut slot = Slot { origin, plan: origin, lane, series: 0, more: MORE_NONE };
@@ -75,6 +76,7 @@ impl Router for Turns {
                 self.lists.push(list);
             }
         }
+
         self.known.insert(key, slot);
         slot
     }
@@ -138,6 +140,7 @@ impl Bench {
         let points = self.feed(chunks, precision)?;
         let counted: u64 = self.builder.counts_by_plan().map(|(_, count)| count).sum();
         assert_eq!(counted, points, "points by plan");
+
         let mut found: BTreeMap<u32, Point> = BTreeMap::new();
         for (lane, runs) in self.builder.take() {
             for run in runs {
@@ -148,6 +151,7 @@ impl Bench {
                 }
             }
         }
+
         assert!(found.keys().all(|&ordinal| u64::from(ordinal) < points));
         Ok(found.into_values().collect())
     }
@@ -158,6 +162,7 @@ impl Turns {
         let (origin, tags) = &self.series[lane as usize][run.series[row] as usize];
         assert_eq!(self.origins[*origin as usize], run.origin);
         assert_eq!((run.series.len(), run.ordinals.len()), (run.times.len(), run.times.len()));
+
         let mut fields = BTreeMap::new();
         for (name, column) in &run.fields {
             assert_eq!(column.len(), run.times.len(), "rows of {name}");
@@ -165,6 +170,7 @@ impl Turns {
                 assert!(fields.insert(name.to_string(), value).is_none(), "{name} twice");
             }
         }
+
         let measurement = run.origin.name.to_string();
         Point { measurement, tags: tags.clone(), fields, time: run.times[row] }
     }

@@ -78,6 +78,7 @@ impl Subscription {
             ("client-secret", client_secret),
         ];
         require("azure", &settings)?;
+
         let client = http_client::client(&Tls::default(), None)?;
         Ok(Subscription { table: table.clone(), client, login: login.into(), management: management.into() })
     }
@@ -197,6 +198,7 @@ mod tests {
                 SET_INTERFACES,
             ),
         ];
+
         let answers = answers.map(|(parts, status, body)| {
             let parts = if parts.starts_with('/') {
                 format!("GET {parts} HTTP … Bearer jwt")
@@ -208,6 +210,7 @@ mod tests {
         let url = fake::serve(answers);
         let found = look(&url, "good&").await.expect("machines");
         assert_eq!(found, ["10.0.0.4:9100", "10.0.1.4:9100"]);
+
         let error = look(&url, "hidden").await.expect_err("no machines");
         let expected = format!(
             "{url}/t/oauth2/v2.0/token returned 401 Unauthorized: AADSTS7000215: Invalid client secret."

@@ -36,6 +36,7 @@ where
         }
         page = next;
     }
+
     Err(format!("the response has more than {PAGES_MAX} pages"))
 }
 

@@ -53,6 +53,7 @@ async fn find(catalog: Arc<Catalog>) -> Result<Vec<String>, String> {
         let List(all) = json(catalog.get("services")).await?;
         add(&mut services, all)?;
     }
+
     let mut found = Vec::new();
     for service in services {
         let List(instances) = json(catalog.get(&format!("service/{service}"))).await?;

@@ -67,6 +67,7 @@ impl Names {
                 Err(error) => tracing::warn!(name, %error, "cannot look up a DNS name; its targets are kept"),
             }
         }
+
         known.values().flatten().cloned().collect()
     }
 }
@@ -151,10 +152,12 @@ async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
     let own: SocketAddr = if server.is_ipv4() { ([0, 0, 0, 0], 0).into() } else { ([0_u16; 8], 0).into() };
     let socket = UdpSocket::bind(own).await?;
     socket.connect(server).await?;
+
     // The system chose the port at random, which is all that protects a query over UDP.
     let id = socket.local_addr()?.port().to_be_bytes();
     let query = query(id, name);
     socket.send(&query).await?;
+
     let mut datagram = [0; 4096];
     let mut answer = loop {
         let bytes = timeout(TIMEOUT, socket.recv(&mut datagram)).await??;
@@ -162,6 +165,7 @@ async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
             break datagram[..bytes].to_vec();
         }
     };
+
     if answer.get(2).is_some_and(|flags| flags & TRUNCATED != 0) {
         answer = timeout(TIMEOUT, ask_over_tcp(server, &query)).await??;
     }
@@ -186,6 +190,7 @@ fn query(id: [u8; 2], name: &str) -> Vec<u8> {
         query.push(label.len() as u8);
         query.extend_from_slice(label);
     }
+
     query.extend_from_slice(&[0, 0, SRV as u8, 0, 1]);
     query.extend_from_slice(&[0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]);
     query
@@ -200,12 +205,14 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
         3 => return Some(Ok(Vec::new())),
         code => return Some(Err(io::Error::other(format!("the name server returned error {code}")))),
     }
+
     let questions = number(4)?;
     let records = number(6)?;
     let mut at = 12;
     for _ in 0..questions {
         at = name(answer, at)?.1 + 4;
     }
+
     let mut targets = Vec::new();
     for _ in 0..records {
         at = name(answer, at)?.1;
@@ -225,6 +232,7 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
 fn name(answer: &[u8], mut at: usize) -> Option<(String, usize)> {
     let mut labels = Vec::new();
     let mut end = None;
+
     // A name has at most 127 labels. More are a circle.
     for _ in 0..256 {
         match usize::from(*answer.get(at)?) {
@@ -254,16 +262,20 @@ mod tests {
     fn answers_are_read() {
         assert_eq!(read(ANSWER).expect("an answer").expect("no error"), ["web01.a:9100"]);
         assert_eq!(&query([0x12, 0x34], "_http._tcp.a.")[12..29], &ANSWER[12..29]);
+
         for end in 0..ANSWER.len() {
             assert!(read(&ANSWER[..end]).is_none(), "{end}");
         }
+
         let mut circle = ANSWER.to_vec();
         circle.truncate(12);
         circle.extend_from_slice(&[0xc0, 0x0c]);
         assert!(read(&circle).is_none());
+
         let mut missing = ANSWER.to_vec();
         missing[3] = 3;
         assert_eq!(read(&missing).expect("an answer").expect("no error"), [""; 0]);
+
         missing[3] = 2;
         assert!(read(&missing).expect("an answer").is_err());
     }
@@ -296,6 +308,7 @@ mod tests {
             Dns { record_names: ["failing", "gone", "moving"].map(str::to_owned).into(), ..Dns::default() };
         let names = Names { table, known: Mutex::default() };
         assert_eq!(names.refresh(|name| async { Ok(vec![name]) }).await, ["failing", "gone", "moving"]);
+
         let later = |name: String| async move {
             match &*name {
                 "failing" => Err(io::Error::other("timed out")),
@@ -314,6 +327,7 @@ mod tests {
         })
         .await;
         let server = udp.local_addr().expect("an address");
+
         tokio::spawn(async move {
             let mut query = [0; 512];
             while let Ok((_, client)) = udp.recv_from(&mut query).await {
@@ -322,6 +336,7 @@ mod tests {
                 udp.send_to(&[&query[..2], &flags[..], &[0; 8]].concat(), client).await.expect("sent");
             }
         });
+
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = tcp.accept().await {
                 let mut query = vec![0; usize::from(stream.read_u16().await.expect("a length"))];

@@ -53,6 +53,7 @@ fn parse(answer: &str, port: i64) -> Result<(Vec<String>, String), String> {
     if !answer.contains("<DescribeInstancesResponse") {
         return Err("EC2 returned an unexpected response".to_owned());
     }
+
     // The first private address is that of the instance, those of its interfaces follow. One that has ended has none.
     let instances = answer.split("<instanceId>").skip(1);
     let ips = instances.filter_map(|instance| element(instance, "privateIpAddress"));
@@ -133,6 +134,7 @@ mod tests {
         ]);
         let found = look(url.clone(), "GOOD").await.expect("instances");
         assert_eq!(found, ["10.0.0.1:9100", "10.0.0.3:9100"]);
+
         for (access_key, expected) in [
             ("BAD", "403 UnauthorizedOperation: You are not authorized to perform this operation."),
             ("ODD", "EC2 returned an unexpected response"),

@@ -57,6 +57,7 @@ fn read_all(patterns: &[String], known: &Known) -> Known {
             let folder = Path::new(pattern).parent();
             known.keys().filter(|path| path.parent() == folder).cloned().collect()
         });
+
         for path in paths {
             let targets = read(&path, &mut room).unwrap_or_else(|error| {
                 tracing::warn!(path = %path.display(), %error, "cannot read a file with targets");
@@ -77,6 +78,7 @@ fn read(path: &Path, room: &mut usize) -> io::Result<Vec<Target>> {
     *room = room.checked_sub(bytes).ok_or_else(|| {
         Error::other(format!("the targets of all files take more than {TARGETS_BYTES_MAX} bytes"))
     })?;
+
     let targets = groups.into_iter().flat_map(|Group { targets, labels }| {
         targets.into_iter().map(move |address| Target { address, labels: labels.clone() })
     });
@@ -105,6 +107,7 @@ fn paths(pattern: &Path) -> io::Result<Vec<PathBuf>> {
     let name = pattern.file_name().unwrap_or_default().to_string_lossy();
     let Some((start, end)) = name.split_once('*') else { return Ok(vec![pattern.to_owned()]) };
     let folder = pattern.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+
     let mut found = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
@@ -113,6 +116,7 @@ fn paths(pattern: &Path) -> io::Result<Vec<PathBuf>> {
             found.push(entry.path());
         }
     }
+
     found.sort();
     Ok(found)
 }
@@ -151,14 +155,17 @@ mod tests {
         write("a2.yml", "- targets: ['db01:9100']\n  labels: {zone: b}\n- targets: [db02]\n");
         symlink("/dev/zero", path("device.json")).expect("a link");
         assert!(Command::new("mkfifo").arg(path("pipe.json")).status().is_ok_and(|status| status.success()));
+
         write("long.json", &" ".repeat(FILE_BYTES_MAX as usize + 1));
         let label = "x".repeat(1 << 20);
         let many = vec!["a"; 100];
         write("many.json", &serde_json::json!([{"targets": many, "labels": {"l": label}}]).to_string());
+
         let patterns = ["none/*.json", "none.json", "*.json", "*.yml"];
         let files = patterns.map(|name| path(name).display().to_string()).into();
         let table = FileDiscovery { files, refresh_interval: Duration::ZERO, ..FileDiscovery::default() };
         let discoverer = discoverer(&table);
+
         let found = async || {
             let found = tokio::time::timeout(Duration::from_secs(30), (discoverer.find)()).await;
             let found = found.expect("nothing blocks").expect("targets").into_iter();
@@ -166,9 +173,11 @@ mod tests {
                 found.map(|target| format!("{}{:?}", target.address, target.labels)).collect();
             shown.join(" ")
         };
+
         let [web, db] =
             [r#"web01:9100{"zone": "a"} web02:9100{"zone": "a"}"#, r#"db01:9100{"zone": "b"} db02{}"#];
         assert_eq!(found().await, format!("{web} {db}"));
+
         // A file that is half written keeps its targets, one that is gone does not.
         write("a1.json", r#"[{"targets": ["web0"#);
         write("b.json", r#"[{"targets": ["new"]}]"#);

@@ -92,6 +92,7 @@ impl Zone {
             });
         };
         let unusable = |why: String| format!("{path} is not a service account key: {why}");
+
         let file = files::read_text(path, files::BYTES_MAX)
             .map_err(|error| format!("cannot read {path}: {error}"))?;
         let account: Account = serde_json::from_str(&file).map_err(|error| unusable(error.to_string()))?;
@@ -115,6 +116,7 @@ impl Account {
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         let text =
             format!("{}.{}", encode(header.to_string().as_bytes()), encode(claims.to_string().as_bytes()));
+
         let mut signature = vec![0; key.public().modulus_len()];
         key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), text.as_bytes(), &mut signature)
             .map_err(|_| "private_key cannot sign")?;
@@ -130,6 +132,7 @@ async fn find(zone: Arc<Zone>) -> Result<Vec<String>, String> {
         if !page.is_empty() {
             url.query_pairs_mut().append_pair("pageToken", &page);
         }
+
         let request = zone.client.get(url).bearer_auth(&token);
         async move {
             let Page { items, next_page_token } = json(request).await?;
@@ -196,6 +199,7 @@ mod tests {
         let key = RsaKeyPair::from_pkcs8(key.secret_pkcs8_der()).expect("a key");
         let public = UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, key.public().as_ref());
         public.verify(text.as_bytes(), &decode(signature)).expect("a valid signature");
+
         let claims = text.split_once('.').map(|(_, claims)| decode(claims)).expect("claims");
         let claims: serde_json::Value = serde_json::from_slice(&claims).expect("JSON");
         let expected = object!({

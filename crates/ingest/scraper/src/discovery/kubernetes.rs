@@ -39,6 +39,7 @@ pub fn discoverer(table: &Kubernetes, detail: Detail) -> Result<Discoverer, Stri
         servers = vec![in_cluster_url(&|name| std::env::var(name).ok())];
         tls.ca = format!("{SERVICE_ACCOUNT}/ca.crt");
     }
+
     let api = Api { table: table.clone(), servers, client: http_client::client(&tls, None)?, detail };
     Ok(Discoverer::new(INTERVAL, api, find))
 }
@@ -51,6 +52,7 @@ async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
     } else {
         api.table.token.clone()
     };
+
     let mut last = "kubernetes.api-servers is empty".to_owned();
     for server in &api.servers {
         match api.targets(server, token.trim()).await {
@@ -70,6 +72,7 @@ impl Api {
             "endpointslice" => Role::EndpointSlice,
             _ => Role::Endpoints,
         };
+
         let mut collector = Collector::new(self.detail);
         if self.detail == Detail::ServiceAnnotations && matches!(role, Role::Endpoints | Role::EndpointSlice)
         {
@@ -77,6 +80,7 @@ impl Api {
                 self.list(server, token, Role::Service, |item| Ok(vec![collector.service(item)?])).await?;
             collector.set_services(services);
         }
+
         self.list(server, token, role, |item| collector.targets(role, item)).await
     }
 
@@ -95,6 +99,7 @@ impl Api {
             Role::Endpoints => ("api/v1", "endpoints"),
             Role::EndpointSlice => ("apis/discovery.k8s.io/v1", "endpointslices"),
         };
+
         let namespace = match &*self.table.namespace {
             namespace if !namespace.is_empty() && role != Role::Node => format!("namespaces/{namespace}/"),
             _ => String::new(),
@@ -102,16 +107,19 @@ impl Api {
         let url = Url::parse(&format!("{}/{group}/{namespace}{resource}", server.trim_end_matches('/')))
             .map_err(|error| format!("kubernetes.api-servers has an entry that is not a URL: {error}"))?;
         let convert = &convert;
+
         let read = |page: String| {
             let mut url = url.clone();
             url.query_pairs_mut().append_pair("limit", PAGE_SIZE);
             if !page.is_empty() {
                 url.query_pairs_mut().append_pair("continue", &page);
             }
+
             let mut request = self.client.get(url);
             if !token.is_empty() {
                 request = request.bearer_auth(token);
             }
+
             async move {
                 let Page { items, metadata } = json(request).await?;
                 let mut found = Vec::new();
@@ -166,6 +174,7 @@ mod tests {
         let url = fake::serve(responses.map(|(path, body)| (format!("GET /{path}?"), 200, body.to_owned())));
         let table = Kubernetes { api_servers: vec![url], resource: resource.into(), ..Kubernetes::default() };
         let targets = (discoverer(&table, detail).expect("a discoverer").find)().await.expect("targets");
+
         let show = |target: &Target| {
             let get =
                 |name| target.labels.get(&format!("__meta_kubernetes_{name}")).map_or("-", String::as_str);
@@ -180,8 +189,10 @@ mod tests {
             found("pod", Detail::Addresses, "pod_name").await,
             ["[fd00::1]:8080 -", "[fd00::1]:15090 -"]
         );
+
         let names = found("pod", Detail::Names, "namespace pod_name pod_ready").await;
         assert_eq!(names, ["[fd00::1]:8080 shop p -", "[fd00::1]:15090 shop p -"]);
+
         let labels = "pod_container_name pod_container_port_name pod_ready pod_node_name \
             pod_label_app_kubernetes_io_name pod_annotation_prometheus_io_scrape";
         assert_eq!(
@@ -206,6 +217,7 @@ mod tests {
                 ["10.0.0.1:80 s p true metrics true", "10.0.0.2:80 s - true metrics false"]
             );
         }
+
         let labels = "service_label_team service_annotation_prometheus_io_scrape";
         assert_eq!(found("endpoints", Detail::Labels, labels).await, ["10.0.0.1:80 a -", "10.0.0.2:80 a -"]);
         assert_eq!(found("service", Detail::Labels, labels).await, ["s.shop.svc:80 - true"]);

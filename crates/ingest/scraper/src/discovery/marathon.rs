@@ -44,6 +44,7 @@ async fn find(servers: Arc<Servers>) -> Result<Vec<String>, String> {
         if !servers.table.bearer_token.is_empty() {
             request = request.bearer_auth(&servers.table.bearer_token);
         }
+
         match json::<Apps>(request).await {
             Ok(Apps { apps }) => {
                 let tasks = apps.0.iter().flat_map(|app| &app.tasks.0);

@@ -85,6 +85,7 @@ impl Tree {
                 continue;
             };
             targets.extend((self.parse)(text(&mut &*data).unwrap_or_default()));
+
             let parent = path.trim_end_matches('/');
             let mut children = children.get(4..).unwrap_or_default();
             while let Some(child) = text(&mut children) {
@@ -98,6 +99,7 @@ impl Tree {
                 }
             }
         }
+
         // Otherwise the server keeps the session for a while, and complains about it.
         let _ = in_time(self.timeout, session.close()).await;
         Ok(targets)
@@ -123,6 +125,7 @@ impl Session {
         };
         let mut session = Session { stream, number: 0, room: ANSWERS_BYTES_MAX };
         let timeout = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
+
         // Version, last change that was seen, time-out, number and password of the session, and whether a server without
         // a majority will do.
         let request = [&[0; 12][..], &timeout.to_be_bytes(), &[0; 8], &with_length(&[0; 16]), &[0]].concat();
@@ -165,6 +168,7 @@ impl Session {
         let Some((head, _)) = answer.split_first_chunk::<16>() else {
             return Err(Error::other("it returned an unexpected response"));
         };
+
         match i32::from_be_bytes([head[12], head[13], head[14], head[15]]) {
             0 => Ok(Some(answer.split_off(16))),
             NO_NODE => Ok(None),
@@ -251,18 +255,21 @@ mod tests {
         let session =
             [&[0; 4][..], &10_000_i32.to_be_bytes(), &[1; 8], &with_length(&[7; 16]), &[0]].concat();
         stream.write_all(&with_length(&session)).await?;
+
         loop {
             let request = receive(&mut stream).await?;
             let operation = i32::from_be_bytes(request[4..8].try_into().expect("four bytes"));
             if operation == CLOSE_SESSION {
                 return Ok(());
             }
+
             // Behind the length of the path, before whether to watch.
             let path = String::from_utf8_lossy(&request[12..request.len() - 1]).into_owned();
             if path == ENDLESS {
                 stream.write_i32(i32::MAX).await?;
                 continue;
             }
+
             let known = NODES.iter().find(|(known, _)| *known == path).and_then(|(_, data)| *data);
             let data = if path.len() > LONG { Some("") } else { known };
             let (error, answer) = match (operation, data) {
@@ -303,6 +310,7 @@ mod tests {
             paths: vec![path.into()],
             ..Nerve::default()
         };
+
         let serverset = Serverset {
             enabled: true,
             id: "s".into(),
@@ -310,6 +318,7 @@ mod tests {
             paths: vec!["/sets".into()],
             ..Serverset::default()
         };
+
         let config = Config {
             nerve: vec![
                 nerve("n", "/nerve"),
@@ -320,6 +329,7 @@ mod tests {
             serverset: vec![serverset],
             ..Config::default()
         };
+
         for (service, id, expected) in [
             ("nerve", "n", &["10.0.0.1:8080", "[fd00::3]:8080"][..]),
             ("serverset", "s", &["10.0.1.1:31001"]),
@@ -329,6 +339,7 @@ mod tests {
             let found: Vec<String> = found.into_iter().map(|target| target.address).collect();
             assert_eq!(found, expected);
         }
+
         for (id, expected) in [
             ("gone", "/gone does not exist"),
             ("endless", "it returned more than 16777216 bytes"),

@@ -39,11 +39,13 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
             ["Group", "Tags", "Fields", "Time", "{{ . }}", "{{.}}"].iter().any(|part| id.contains(part));
         let fixed = fixed_tags(flow, at);
         let tags: Vec<&str> = by.tags.iter().map(|tag| &**tag).filter(|tag| !fixed.contains(*tag)).collect();
+
         let (call, groups) = if by.all {
             (step.property("id"), "tags".to_owned())
         } else {
             (step.property("id").filter(|_| !tags.is_empty()), tags.join(", "))
         };
+
         if let Some(call) = call.filter(|_| !tells_apart) {
             found.at(
                 call,
@@ -96,6 +98,7 @@ pub fn same_id(flow: &Flow<'_>, found: &mut Found) {
                 && id == other.text("id")
                 && (same_points || id.is_some_and(|id| !id.contains("{{")))
         });
+
         if twin {
             found.at(
                 step.property("topic").unwrap_or(&step.call),
@@ -112,6 +115,7 @@ pub fn nobody(flow: &Flow<'_>, found: &mut Found) {
         // A topic may be a variable without a value.
         let has_receiver = step.property("topic").is_some()
             || handler::KINDS.iter().filter_map(|kind| kind.method.as_ref()).any(|method| opens(method.name));
+
         if !has_receiver {
             found.at(
                 &step.call,
@@ -139,6 +143,7 @@ pub fn unrendered(flow: &Flow<'_>, found: &mut Found) {
                         && option.properties.iter().any(|name| call.is(name))
                 }),
             };
+
             if is_literal && call.texts().any(handler::definition::looks_like_template) {
                 found.at(
                     call,
@@ -171,6 +176,7 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
         if LEVELS.iter().any(|level| step.property(&format!("{level}Reset")).is_some()) {
             continue;
         }
+
         let levels: Vec<_> =
             LEVELS.iter().filter_map(|level| Some((*level, step.property(level)?))).collect();
         for pair in levels.windows(2) {
@@ -179,6 +185,7 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
                 Value::Lambda(expr) => Limit::of(flow, expr),
                 _ => None,
             };
+
             if let (Some(of_low_limit), Some(of_high_limit)) = (limit(of_low), limit(of_high))
                 && of_low_limit.is_within(&of_high_limit)
             {
@@ -209,6 +216,7 @@ impl Limit {
             (Some(number), None) => (right, number, true),
             _ => return None,
         };
+
         let (is_upper, includes) = match op {
             BinaryOp::Gt => (true, false),
             BinaryOp::Ge => (true, true),

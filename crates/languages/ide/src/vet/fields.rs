@@ -47,6 +47,7 @@ pub fn missing(flow: &Flow<'_>, found: &mut Found) {
                 }
             }
         }
+
         let field = OF_FIELD.contains(&step.kind).then(|| step.call.texts().next()).flatten();
         if let Some(name) = field.filter(|name| !name.is_empty() && !flow.inputs[at].fields.may_have(name)) {
             let span = step.call.args.iter().find(|arg| arg.value == tick::Value::String(name.to_owned()));
@@ -62,10 +63,12 @@ fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> b
     if name.parse::<f64>().is_ok_and(f64::is_finite) {
         return format!("Double quotes make it a field name. Write the number without them: {name}.");
     }
+
     let known: Vec<&str> = flow.inputs[at].fields.known().collect();
     if let Some(near) = tick::did_you_mean(name, known.iter().copied()) {
         return format!("Did you mean {near:?}?");
     }
+
     let dropped = flow.dropped_by(at, is_missing);
     match dropped.map(|step| (step.kind, step.property("as").and_then(|call| call.texts().next()))) {
         Some(("eval", _)) => {

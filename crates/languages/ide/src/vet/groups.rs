@@ -10,12 +10,14 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
             step.parents.iter().map(|&parent| flow.script.groups[parent].as_ref()).collect();
         let Some(groups) = groups.filter(|groups| groups.iter().all(|by| !by.all)) else { continue };
         let on: Vec<&str> = step.property("on").into_iter().flat_map(|call| call.texts()).collect();
+
         // With `on`, only those tags must be the same.
         let tags = |by: &GroupBy| -> BTreeSet<String> {
             let tags = by.tags.iter().map(|tag| tag.to_string());
             tags.filter(|tag| on.is_empty() || on.contains(&tag.as_str())).collect()
         };
         let first = tags(groups[0]);
+
         if let Some(other) = groups.iter().map(|by| tags(by)).find(|other| *other != first) {
             let list = |tags: &BTreeSet<String>| {
                 if tags.is_empty() {
@@ -24,6 +26,7 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
                     tags.iter().cloned().collect::<Vec<_>>().join(", ")
                 }
             };
+
             found.at(
                 &step.call,
                 format!(
@@ -48,10 +51,12 @@ pub fn metric_names(flow: &Flow<'_>, found: &mut Found) {
         let is_metric = METRIC_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
         (by.all && is_metric).then_some(name)
     };
+
     // Scraped points have this one field. A script that names the tag deals with it.
     if !flow.script.text.contains(".value\"") || flow.script.text.contains("__name__") {
         return;
     }
+
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "join" && step.property("on").is_none()) {
         if step.parents.iter().filter_map(metric).collect::<BTreeSet<_>>().len() > 1 {
             found.at(

@@ -13,6 +13,7 @@ pub fn unused(flow: &Flow<'_>, found: &mut Found) {
             collect(expr, &mut used);
         }
     }
+
     // A chain has an effect of its own.
     let values = tick::declared_vars(&flow.script.program).into_iter().filter(|var| var.value_type.is_some());
     for var in values.filter(|var| !used.contains(var.name.name.as_str())) {

@@ -48,6 +48,7 @@ pub fn ended_windows(flow: &Flow<'_>, found: &mut Found) {
                 shown(period),
                 shown(every)
             );
+
             found.at(
                 &step.call,
                 message,
@@ -74,12 +75,14 @@ pub fn silent_deadman(flow: &Flow<'_>, found: &mut Found) {
             found.at(&step.call, message, "To detect missing data, pass 0.0 as the first argument.");
             continue;
         }
+
         let is_grouped = flow.input_groups(at).is_some_and(|by| by.all || !by.tags.is_empty());
         // Groups with a time to live end up to an eighth later.
         let lives = |step: &Step| Some((step.duration("groupTTL")?, 8));
         let ended = |step: &Step| ends_groups(step).map(|(time, _)| (time, i64::MAX)).or_else(|| lives(step));
         let ended =
             flow.above(at).find_map(ended).filter(|(time, part)| time.saturating_add(time / part) < interval);
+
         if let Some((time, _)) = ended.filter(|_| is_grouped) {
             let message = format!(
                 "A silent group is deleted after {}, before its {} have elapsed, so no alert fires.",
@@ -102,6 +105,7 @@ pub fn false_deadman(flow: &Flow<'_>, found: &mut Found) {
                 shown(every),
                 shown(interval)
             );
+
             found.at(
                 &step.call,
                 message,

@@ -44,6 +44,7 @@ impl Parser<'_> {
             return self.nested(|parser| parser.operand(weakest));
         };
         let first = self.operation(precedence + 1, weakest)?;
+
         let mut rest = Vec::new();
         while let Some(operator) = operators.iter().find(|operator| self.is(operator)) {
             self.advance()?;
@@ -54,6 +55,7 @@ impl Parser<'_> {
             };
             rest.push((*operator, operand));
         }
+
         if rest.is_empty() {
             return Ok(first);
         }
@@ -66,6 +68,7 @@ impl Parser<'_> {
             self.expect(")")?;
             return Ok(expr);
         }
+
         if self.accept("-")? {
             return Ok(match self.nested(|parser| parser.operand(weakest))? {
                 Expr::Integer(value) => Expr::Integer(-value),
@@ -74,6 +77,7 @@ impl Parser<'_> {
                 operand => Expr::Negative(Box::new(operand)),
             });
         }
+
         if self.accept("+")? {
             return self.nested(|parser| parser.operand(weakest));
         }
@@ -83,6 +87,7 @@ impl Parser<'_> {
         if self.accept("DISTINCT")? {
             return self.distinct();
         }
+
         match self.token {
             Token::Quoted(_) | Token::Word(_) => self.column_or_call(),
             _ => self.literal(),
@@ -126,11 +131,13 @@ impl Parser<'_> {
                 return Ok(Expr::Boolean(value));
             }
         }
+
         let is_word = matches!(self.token, Token::Word(_));
         let mut name = self.identifier(OPERAND)?;
         if is_word && self.accept("(")? {
             return self.call(name.to_ascii_lowercase());
         }
+
         while self.accept(".")? {
             name.push('.');
             name.push_str(&self.identifier("a column")?);

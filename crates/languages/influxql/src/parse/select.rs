@@ -76,11 +76,13 @@ impl Parser<'_> {
             }
             qualifiers.push(segment);
         };
+
         if qualifiers.len() > 2 {
             return Err(
                 self.error(start, "a source has at most a database, a retention policy and a measurement")
             );
         }
+
         let mut qualifier = || qualifiers.pop().filter(|name| !name.is_empty());
         Ok(Measurement { retention_policy: qualifier(), database: qualifier(), name })
     }
@@ -90,6 +92,7 @@ impl Parser<'_> {
         if !self.clause("GROUP")? {
             return Ok(group_by);
         }
+
         self.expect("BY")?;
         loop {
             let start = self.start;
@@ -118,11 +121,13 @@ impl Parser<'_> {
             ("previous", Fill::Previous),
             ("linear", Fill::Linear),
         ];
+
         for (word, fill) in words {
             if self.accept(word)? {
                 return Ok(fill);
             }
         }
+
         let start = self.start;
         match self.value()? {
             Expr::Integer(value) => Ok(Fill::Number(value as f64)),
@@ -136,11 +141,13 @@ impl Parser<'_> {
         if !self.clause("ORDER")? {
             return Ok(false);
         }
+
         self.expect("BY")?;
         let start = self.start;
         if !self.is("ASC") && !self.is("DESC") && self.identifier("time")? != "time" {
             return Err(self.error(start, "InfluxDB can only ORDER BY time"));
         }
+
         let descending = self.clause("DESC")?;
         if !descending {
             self.clause("ASC")?;
@@ -164,10 +171,12 @@ impl Parser<'_> {
         if !self.clause("tz")? {
             return Ok(None);
         }
+
         self.expect("(")?;
         let Token::Text(name) = &mut self.token else {
             return Err(self.unexpected("a time zone in single quotes"));
         };
+
         let name = mem::take(name);
         self.advance()?;
         self.expect(")")?;

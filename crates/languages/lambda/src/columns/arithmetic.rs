@@ -19,6 +19,7 @@ pub(crate) fn math<'o>(
     fail: &mut dyn FnMut(usize, EvalError),
 ) -> Option<Col<'o>> {
     use BinaryOp::{Add, Div, Mod, Mul, Sub};
+
     Some(match (op, left, right) {
         (Add, Col::Float(a), Col::Float(b)) => Col::Float(a.combine(b, |a, b| a + b)),
         (Sub, Col::Float(a), Col::Float(b)) => Col::Float(a.combine(b, |a, b| a - b)),
@@ -57,6 +58,7 @@ fn divide<'o>(
     {
         return zip(a, b, |a, b| f(a, b).unwrap_or(0));
     }
+
     let mut out = vec![0; rows.len()];
     rows.retain(|row| match f(a.get(row), b.get(row)) {
         Some(v) => {

@@ -62,6 +62,7 @@ impl Binding {
         if let TagColumn::Series(ids) = &input.rows.tags {
             self.learn(references, input.table, ids.len() * LEARNED_PER_ROW);
         }
+
         let present = |column: &&'a Column| column.mask.count() > 0;
         let bound = |(slot, name): (usize, &Name)| Bound {
             field: input.rows.column(name).map(|column| &**column).filter(present),
@@ -83,6 +84,7 @@ impl Binding {
             self.tags = vec![TagUse::default(); references.len()];
             self.checked = 0;
         }
+
         for series in table.since(self.checked).iter().take(limit) {
             for (key, _) in &series.tags {
                 if let Ok(slot) = references.binary_search_by(|name| (**name).cmp(key)) {
@@ -143,6 +145,7 @@ fn set_tags<'a>(name: &str, sets: &'a [TagSet]) -> Option<Tags<'a>> {
         }
         tags.codes.push(tags.values.len() as u32 - 1);
     }
+
     tags.values.iter().any(Option::is_some).then_some(tags)
 }
 
@@ -239,6 +242,7 @@ impl Binding {
         if self.programs.len() >= PROGRAMS_MAX {
             self.programs.clear();
         }
+
         let types: Box<[Code]> = key().collect();
         let program = Arc::new(make(&types));
         self.programs.push((types, goal, program.clone()));

@@ -25,9 +25,11 @@ impl<'b> Exec<'b, '_> {
             columns.push(self.eval(arg, rows));
             self.failures.arguments.pop();
         }
+
         if rows.is_empty() {
             return Col::nothing(ty);
         }
+
         match (function.body, columns.as_slice()) {
             (Body::Stateful(stateful), args) => self.stateful(stateful, args.first(), slot, rows),
             (Body::IsPresent, _) => Col::Bool(Buf::Scalar(true)),
@@ -94,6 +96,7 @@ impl<'b> Exec<'b, '_> {
                 for (value, arg) in values.iter_mut().zip(args) {
                     *value = arg.get(row);
                 }
+
                 match body.call(&mut values[..width], self.env) {
                     Ok(Val::Str(text)) if !out.has_room(&text) => {
                         self.failures.record(row, || EvalError::Call(name, CallError::TooLong));

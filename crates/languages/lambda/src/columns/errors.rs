@@ -51,6 +51,7 @@ impl Errors {
         if std::mem::replace(&mut self.failed[row], true) {
             return;
         }
+
         self.count += 1;
         if self.kept.len() < KEPT {
             self.kept.push((row as u32, error()));

@@ -47,6 +47,7 @@ impl<'b> Exec<'b, '_> {
         if rows.is_empty() {
             return Col::nothing(typed.ty);
         }
+
         match &typed.kind {
             Kind::Fail(error) => {
                 rows.retain(|row| {
@@ -96,6 +97,7 @@ impl<'b> Exec<'b, '_> {
         if matches!(op, BinaryOp::And | BinaryOp::Or) {
             return Col::Bool(self.logical(op == BinaryOp::And, left, right, rows));
         }
+
         let left = self.eval(left, rows);
         let right = self.eval(right, rows);
         let result = if ops::is_math(op) {
@@ -132,10 +134,12 @@ impl<'b> Exec<'b, '_> {
             }
             _ => {}
         }
+
         let open = rows.narrowed(|row| left.get(row), and);
         let mut answered = open.clone();
         let right = self.boolean(right, &mut answered);
         rows.retain(|row| !open.contains(row) || answered.contains(row));
+
         let settled = |row: usize| {
             if open.contains(row) { right.get(row) } else { !and }
         };

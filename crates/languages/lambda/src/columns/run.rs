@@ -47,10 +47,12 @@ impl Runner<'_, '_> {
         if all.is_empty() {
             return;
         }
+
         let bounds = binding.bind(&self.lambda.references, &self.input);
         if all.len() <= SHORT {
             return self.rowwise(&bounds, &all);
         }
+
         match self.shapes(binding, &bounds, &all) {
             Some(mut shapes) => {
                 let whole = shapes.len() == 1;
@@ -69,6 +71,7 @@ impl Runner<'_, '_> {
             Some(codes) => vec![(codes, all.clone())],
             None => sort(bounds, all)?,
         };
+
         let shapes: Vec<Shape> = groups
             .into_iter()
             .map(|(codes, rows)| {
@@ -76,6 +79,7 @@ impl Runner<'_, '_> {
                 Shape { codes, rows, program }
             })
             .collect();
+
         // Rows of one group must change its state in order, so only one shape may be stateful.
         let touching = shapes.iter().filter(|shape| self.touches_state(&shape.program)).count();
         (touching <= 1).then_some(shapes)
@@ -121,6 +125,7 @@ impl Runner<'_, '_> {
                     failures: Failures { errors: &mut *self.errors, arguments: Vec::new() },
                 };
                 let column = exec.eval(typed, &mut shape.rows);
+
                 if self.goal == Goal::Value
                     && let Col::Str(texts) = &column
                 {
@@ -139,6 +144,7 @@ impl Runner<'_, '_> {
                 self.errors.record(row, || EvalError::Ambiguous(name.clone()));
                 continue;
             }
+
             let point = RunPoint { bounds, row, time: self.input.rows.times[row] };
             let evaluation = Evaluation {
                 point: &point,
@@ -146,11 +152,13 @@ impl Runner<'_, '_> {
                 names: &self.lambda.names,
                 layout: &self.lambda.layout,
             };
+
             let state = if self.lambda.layout.is_empty() { &mut nothing } else { self.states.state(row) };
             let result = match self.goal {
                 Goal::Value => evaluation.value(&self.lambda.root, state),
                 Goal::Truth => evaluation.truth(&self.lambda.root, true, state).map(Val::Bool),
             };
+
             match result {
                 Ok(value) => {
                     if let Val::Str(text) = &value {
@@ -170,6 +178,7 @@ fn sort(bounds: &[Bound<'_>], all: &Selection) -> Option<Vec<(Box<[Code]>, Selec
     if !bounds.iter().all(Bound::is_typed) {
         return None;
     }
+
     let mut shapes: Vec<(Box<[Code]>, Vec<bool>)> = Vec::new();
     let mut codes = Vec::with_capacity(bounds.len());
     let mut last = 0;
@@ -187,8 +196,10 @@ fn sort(bounds: &[Bound<'_>], all: &Selection) -> Option<Vec<(Box<[Code]>, Selec
                 }
             };
         }
+
         shapes[last].1[row] = true;
     }
+
     Some(shapes.into_iter().map(|(codes, live)| (codes, Selection::from_live(live))).collect())
 }
 

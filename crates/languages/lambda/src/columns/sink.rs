@@ -36,10 +36,12 @@ impl<'o> ValueSink<'o> {
         if self.done {
             return;
         }
+
         *self.out = Column::default();
         if self.scattered.is_empty() {
             return self.out.pad(self.rows);
         }
+
         for value in std::mem::take(&mut self.scattered) {
             self.out.push_option(value);
         }
@@ -63,6 +65,7 @@ impl Sink for ValueSink<'_> {
         if !whole || rows.is_empty() {
             return rows.rows().for_each(|row| self.scatter(row, column.get(row).into_value()));
         }
+
         let all = self.rows;
         let data = match column {
             Col::Float(v) => Data::Float(cleared(v.into_vec(all), rows)),

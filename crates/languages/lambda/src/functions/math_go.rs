@@ -129,6 +129,7 @@ mod tests {
         assert!(gamma(-2.0).is_nan() && gamma(f64::NEG_INFINITY).is_nan());
         assert_eq!(gamma(-0.0), f64::NEG_INFINITY);
         assert_eq!((log10(1000.0), log2(8.0), log10(f64::INFINITY)), (3.0, 3.0, f64::INFINITY));
+
         let values = [50.0, 5.0, 7.0, 10.0, 100.0, 123456.789].map(log10);
         let of_kapacitor =
             [1.6989700043360187, 0.6989700043360187, 0.8450980400142568, 1.0, 2.0, 5.091514977169271];

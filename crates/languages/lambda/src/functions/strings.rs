@@ -79,10 +79,12 @@ fn replace<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
     let whole = text(args, 0);
     let old = text(args, 1);
     let new = text(args, 2);
+
     let times = usize::try_from(int(args, 3)).unwrap_or(usize::MAX);
     if times == 0 || old == new {
         return Ok(Val::Str(whole));
     }
+
     let growth = new.len().saturating_sub(old.len());
     if whole.len().saturating_add(1).saturating_mul(growth) > TEXT_BYTES_MAX {
         let found = whole.matches(old.as_ref()).take(times).count();
@@ -90,6 +92,7 @@ fn replace<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
             return Err(CallError::TooLong);
         }
     }
+
     Ok(Val::Str(whole.replacen(old.as_ref(), &new, times).into()))
 }
 
@@ -99,15 +102,18 @@ fn substring<'a>(args: &mut [Val<'a>], _: &Env) -> Result<Val<'a>, CallError> {
     if let Some(negative) = [start, stop].into_iter().find(|at| *at < 0) {
         return Err(CallError::NegativeIndex(negative));
     }
+
     let whole = text(args, 0);
     let from = start as usize;
     let to = stop as usize;
     if to >= whole.len() {
         return Err(CallError::StopIndex(stop));
     }
+
     let Some(part) = whole.as_bytes().get(from..to) else {
         return Err(CallError::StartIndex(start, stop));
     };
+
     // An index may fall inside a character. The rest of the character becomes the replacement
     // character.
     Ok(Val::Str(match &whole {

@@ -44,6 +44,7 @@ pub fn run_of(points: &[Point], as_series: bool) -> (Rows, SeriesTable) {
             table.len() - 1
         }));
     }
+
     let mut rows = Rows::empty(origin);
     rows.times = Arc::new(points.iter().map(|point| point.time).collect());
     rows.tags = if as_series {
@@ -51,6 +52,7 @@ pub fn run_of(points: &[Point], as_series: bool) -> (Rows, SeriesTable) {
     } else {
         TagColumn::Sets(Arc::new(points.iter().map(|point| point.tags.clone()).collect()))
     };
+
     rows.fields = columns(points, |point| &point.fields);
     (rows, table)
 }
@@ -60,6 +62,7 @@ fn columns(points: &[Point], of: impl Fn(&Point) -> &Vec<(String, Value)>) -> Ve
         points.iter().flat_map(|point| of(point).iter().map(|(name, _)| name)).collect();
     names.sort();
     names.dedup();
+
     let field = |name: &String| {
         let mut column = Column::default();
         for point in points.iter() {
@@ -114,6 +117,7 @@ pub fn by_columns(
     let mut errors = Errors::new();
     let mut by_group = ByGroup { states: &mut states, groups: how.groups };
     let input = Input { rows: &rows, table: &table, results: &results, active: how.active, env: how.env };
+
     let values: Vec<Option<Value>> = if how.truth {
         let mut out = Vec::new();
         lambda.predicate_rows(&input, binding, &mut by_group, &mut out, &mut errors);
@@ -155,12 +159,15 @@ pub fn agree(lambda: &Lambda, points: &[Point], how: How<'_>, binding: &mut Bind
         };
         assert!(agree, "{lambda}, row {row} ({:?}): {want:?} by rows, {got:?} by columns", points[row]);
     }
+
     let failed = want.iter().filter(|outcome| matches!(outcome, Some(Err(_)))).count();
     assert_eq!((errors.count(), errors.is_empty()), (failed, failed == 0));
     assert!(failed == 0 || !errors.kept().is_empty());
+
     for (row, error) in errors.kept() {
         assert_eq!(want[*row as usize], Some(Err(error.to_string())), "{lambda}, row {row}");
     }
+
     assert_eq!(format!("{want_states:?}"), format!("{got_states:?}"), "{lambda}: states");
     want
 }

@@ -12,16 +12,19 @@ pub(super) fn put(printer: &mut Printer, value: f64, verb: char) -> bool {
         'e' | 'E' => (verb, Some(6)),
         _ => return false,
     };
+
     let flags = printer.flags;
     let precision = flags.precision.or(default);
     let mut number = String::new();
     append_float(&mut number, value, form, precision);
+
     if !number.starts_with(['-', '+']) {
         number.insert(0, '+');
     }
     if flags.space && number.starts_with('+') && !flags.plus {
         number.replace_range(..1, " ");
     }
+
     if !value.is_finite() {
         let bare = value.is_nan() && !flags.space && !flags.plus;
         let sign_hidden = bare || (number.starts_with('+') && !flags.plus);
@@ -30,9 +33,11 @@ pub(super) fn put(printer: &mut Printer, value: f64, verb: char) -> bool {
         printer.flags.zero = flags.zero;
         return true;
     }
+
     if flags.sharp && form != 'b' {
         number = with_point(&number, verb, precision);
     }
+
     place(printer, &number, &flags);
     true
 }
@@ -42,6 +47,7 @@ fn place(printer: &mut Printer, number: &str, flags: &Flags) {
     if !flags.plus && number.starts_with('+') {
         return printer.pad(&number[1..]);
     }
+
     let missing = flags.width.unwrap_or(0).saturating_sub(number.len());
     if flags.zero && missing > 0 {
         // Zeros go between the sign and the digits.
@@ -62,11 +68,13 @@ fn with_point(number: &str, verb: char, precision: Option<usize>) -> String {
     let hex = matches!(verb, 'x' | 'X');
     let marks: &[char] = if hex { &['p', 'P'] } else { &['e', 'E', 'p', 'P'] };
     let (body, tail) = number.split_at(number.find(marks).unwrap_or(number.len()));
+
     let mut significant = false;
     for c in body.chars().skip(1).filter(|c| *c != '.') {
         significant |= c != '0';
         wanted -= i64::from(significant);
     }
+
     let mut out = body.to_owned();
     if !body.contains('.') {
         if body.len() == 2 && body.ends_with('0') {
@@ -74,6 +82,7 @@ fn with_point(number: &str, verb: char, precision: Option<usize>) -> String {
         }
         out.push('.');
     }
+
     out.extend(std::iter::repeat_n('0', usize::try_from(wanted).unwrap_or(0)));
     out.push_str(tail);
     out

@@ -46,6 +46,7 @@ fn digits(printer: &mut Printer, value: i64, base: u32, verb: char, upper: bool)
     } else if let Some(width) = flags.width.filter(|_| flags.zero) {
         least = width.saturating_sub(usize::from(negative || flags.plus || flags.space));
     }
+
     let number = radix(value.unsigned_abs(), base, upper);
     let body = format!("{}{number}", "0".repeat(least.saturating_sub(number.len())));
     let prefix = match (base, flags.sharp) {
@@ -56,12 +57,14 @@ fn digits(printer: &mut Printer, value: i64, base: u32, verb: char, upper: bool)
         (16, true) => "0x",
         _ => "",
     };
+
     let sign = match (negative, flags.plus, flags.space) {
         (true, ..) => "-",
         (_, true, _) => "+",
         (_, _, true) => " ",
         _ => "",
     };
+
     // `body` already contains the zeros.
     printer.flags.zero = false;
     printer.pad(&format!("{sign}{prefix}{body}"));
@@ -89,9 +92,11 @@ fn unicode(printer: &mut Printer, value: i64) {
     let zeros = "0".repeat(least.saturating_sub(number.len()));
     let mut text = format!("U+{zeros}{number}");
     let shown = u32::try_from(value).ok().and_then(char::from_u32);
+
     if let Some(c) = shown.filter(|c| flags.sharp && gofmt::is_print(*c)) {
         text.push_str(&format!(" '{c}'"));
     }
+
     printer.flags.zero = false;
     printer.pad(&text);
     printer.flags.zero = flags.zero;

@@ -14,6 +14,7 @@ pub(crate) fn print(args: &[Value<'_>]) -> String {
     if let [Value::Str(text) | Value::Safe(_, text)] = args {
         return text.to_string();
     }
+
     let mut printer = Printer::default();
     let mut after_text = true;
     for (index, arg) in args.iter().enumerate() {

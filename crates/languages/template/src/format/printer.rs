@@ -52,6 +52,7 @@ impl Printer {
         if depth > DEPTH_MAX {
             return self.out.push_str("...");
         }
+
         if let Some(text) = self.method_text(value, verb) {
             return match text {
                 // The result of `GoString` is printed without quotes.
@@ -59,6 +60,7 @@ impl Printer {
                 (text, false) => self.text(&text, verb, value),
             };
         }
+
         match value {
             Value::Nil if self.flags.go_syntax => self.out.push_str("interface {}(nil)"),
             Value::Nil => self.out.push_str("<nil>"),
@@ -100,9 +102,11 @@ impl Printer {
                 _ => None,
             };
         }
+
         if self.erring || !matches!(verb, 'v' | 's' | 'x' | 'X' | 'q') {
             return None;
         }
+
         let text = match value {
             Value::Time(time) => method::time_string(*time),
             Value::Duration(nanos) => gofmt::duration(*nanos),
@@ -122,6 +126,7 @@ impl Printer {
             ("int64", time.since_zero_seconds(), true),
         ];
         self.out.push('{');
+
         for (kind, number, signed) in parts {
             if !integer::put(self, number, signed, verb) {
                 let shown = format!("%!{verb}({kind}=");
@@ -131,6 +136,7 @@ impl Printer {
             }
             self.out.push(' ');
         }
+
         match verb {
             'v' => self.pad("<nil>"),
             'b' | 'o' | 'd' | 'x' | 'X' => {
@@ -155,11 +161,13 @@ impl Printer {
         } else {
             self.out.push_str(if map { "map[" } else { "[" });
         }
+
         let count = match value {
             Value::List(span) => span.len(),
             Value::Map(map) => map.len(),
             _ => 0,
         };
+
         for index in 0..count {
             if self.is_full() {
                 return;
@@ -167,6 +175,7 @@ impl Printer {
             if index > 0 {
                 self.out.push_str(if go { ", " } else { " " });
             }
+
             let element = match value {
                 Value::List(span) => span.get(index),
                 Value::Map(map) => map.entry(index).map(|(key, element)| {
@@ -178,6 +187,7 @@ impl Printer {
             };
             self.value(&element.unwrap_or(Value::Nil), verb, depth + 1);
         }
+
         self.out.push(if go { '}' } else { ']' });
     }
 
@@ -194,6 +204,7 @@ impl Printer {
             if index > 0 {
                 self.out.push_str(if self.flags.go_syntax { ", " } else { " " });
             }
+
             let name = match slot {
                 Slot::Field(name) | Slot::Keyed { name, .. } | Slot::Embedded(name, _) => name,
             };
@@ -201,6 +212,7 @@ impl Printer {
                 self.out.push_str(name);
                 self.out.push(':');
             }
+
             match slot {
                 Slot::Embedded(name, inner) => {
                     if self.flags.go_syntax {
@@ -227,10 +239,12 @@ impl Printer {
         if self.erring {
             return;
         }
+
         self.erring = true;
         self.out.push_str("%!");
         self.out.push(verb);
         self.out.push('(');
+
         if matches!(value, Value::Nil) {
             self.out.push_str("<nil>");
         } else {
@@ -238,6 +252,7 @@ impl Printer {
             self.out.push('=');
             self.argument(value, 'v');
         }
+
         self.out.push(')');
         self.erring = false;
     }

@@ -41,6 +41,7 @@ impl<'l, 'v> Directives<'l, 'v> {
                 return self.printer.out;
             }
         }
+
         self.printer.out.push_str(self.rest());
         if !self.reordered && self.next < self.args.len() {
             self.extra();
@@ -55,6 +56,7 @@ impl<'l, 'v> Directives<'l, 'v> {
             if index > self.next {
                 self.printer.out.push_str(", ");
             }
+
             if matches!(arg, Value::Nil) {
                 self.printer.out.push_str("<nil>");
             } else {
@@ -63,6 +65,7 @@ impl<'l, 'v> Directives<'l, 'v> {
                 self.printer.argument(arg, 'v');
             }
         }
+
         self.printer.out.push(')');
     }
 
@@ -70,17 +73,20 @@ impl<'l, 'v> Directives<'l, 'v> {
         self.good_index = true;
         self.printer.flags = Flags::default();
         self.read_flags();
+
         let mut indexed = self.read_index();
         indexed = self.read_width(indexed);
         indexed = self.read_precision(indexed);
         if !indexed {
             self.read_index();
         }
+
         let Some(verb) = self.rest().chars().next() else {
             self.printer.out.push_str("%!(NOVERB)");
             return;
         };
         self.at += verb.len_utf8();
+
         if verb == '%' {
             self.printer.out.push('%');
         } else if !self.good_index {
@@ -127,6 +133,7 @@ impl<'l, 'v> Directives<'l, 'v> {
         if self.byte() != Some(b'[') {
             return false;
         }
+
         self.reordered = true;
         // Like Go, do not search for `]` in fewer than three bytes, which cannot hold an index.
         let close = if self.rest().len() < 3 { None } else { self.rest().find(']') };
@@ -136,6 +143,7 @@ impl<'l, 'v> Directives<'l, 'v> {
             return false;
         };
         let inside = &self.rest()[1..len];
+
         self.at += len + 1;
         let digits = !inside.is_empty() && inside.bytes().all(|byte| byte.is_ascii_digit());
         let number = inside.parse::<i64>().ok().filter(|number| digits && *number <= SIZE_MAX);
@@ -167,6 +175,7 @@ impl<'l, 'v> Directives<'l, 'v> {
             }
             return false;
         }
+
         self.printer.flags.width = self.read_number();
         if indexed && self.printer.flags.width.is_some() {
             // An index must stand right before the verb, so "%[3]2d" is wrong.
@@ -180,19 +189,23 @@ impl<'l, 'v> Directives<'l, 'v> {
         if self.byte() != Some(b'.') || self.rest().len() == 1 {
             return indexed;
         }
+
         self.at += 1;
         if indexed {
             self.good_index = false;
         }
+
         let indexed = self.read_index();
         if self.byte() != Some(b'*') {
             self.printer.flags.precision = Some(self.read_number().unwrap_or(0));
             return indexed;
         }
+
         self.at += 1;
         // A negative precision counts as no precision.
         let precision = self.integer_argument();
         self.printer.flags.precision = precision.and_then(|digits| usize::try_from(digits).ok());
+
         if self.printer.flags.precision.is_none() {
             self.printer.out.push_str("%!(BADPREC)");
         }
@@ -212,6 +225,7 @@ impl<'l, 'v> Directives<'l, 'v> {
         if text.is_empty() {
             return None;
         }
+
         match text.parse::<i64>().ok().filter(|number| *number <= SIZE_MAX) {
             Some(number) => {
                 self.at += digits;

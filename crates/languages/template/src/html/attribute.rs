@@ -73,6 +73,7 @@ pub(crate) fn kind(name: &str) -> Kind {
         }
         name = rest;
     }
+
     match name {
         "style" => return Kind::Css,
         "srcdoc" => return Kind::Html,
@@ -83,6 +84,7 @@ pub(crate) fn kind(name: &str) -> Kind {
         name if name.starts_with("on") => return Kind::Js,
         _ => {}
     }
+
     // Custom attributes that look like links are treated as links.
     let link = ["src", "uri", "url"].iter().any(|part| name.contains(part));
     if link { Kind::Url } else { Kind::Plain }

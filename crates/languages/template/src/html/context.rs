@@ -188,6 +188,7 @@ impl Context {
         if self.state == State::Text {
             return template.to_owned();
         }
+
         let mut name = format!("{template}$htmltemplate_{}", self.state.text());
         let parts = [
             (self.delim != Delim::None, self.delim.text()),
@@ -196,6 +197,7 @@ impl Context {
             (self.attr != Attr::None, self.attr.text()),
             (self.element != Element::None, self.element.text()),
         ];
+
         for (_, text) in parts.iter().filter(|(present, _)| *present) {
             name.push('_');
             name.push_str(text);

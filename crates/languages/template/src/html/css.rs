@@ -39,11 +39,13 @@ pub(super) fn decode(text: &[u8]) -> Vec<u8> {
             }
             continue;
         }
+
         let (code, used) = hex(&rest[..digits]);
         let c = char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER);
         out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes());
         rest = skip_space(&rest[used..]);
     }
+
     out.extend_from_slice(rest);
     out
 }
@@ -85,10 +87,12 @@ pub(super) fn escape(args: &[Value<'_>]) -> String {
             }
         };
         out.push_str(&format!("\\{code:x}"));
+
         // The space separates the escape from a following digit.
         let joined = chars
             .peek()
             .is_none_or(|next| next.is_ascii_hexdigit() || u8::try_from(*next).is_ok_and(is_space));
+
         if joined {
             out.push(' ');
         }
@@ -102,6 +106,7 @@ pub(super) fn filter(args: &[Value<'_>]) -> String {
     if content == Plain::Safe(Content::Css) {
         return text.into_owned();
     }
+
     let decoded = decode(text.as_bytes());
     let mut name = String::new();
     let mut before = 0;
@@ -117,6 +122,7 @@ pub(super) fn filter(args: &[Value<'_>]) -> String {
         }
         before = *byte;
     }
+
     if name.contains("expression") || name.contains("mozbinding") {
         return FAILSAFE.to_owned();
     }

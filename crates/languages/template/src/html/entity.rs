@@ -68,6 +68,7 @@ pub(crate) fn unescape(text: &str) -> String {
             None => out.push('&'),
         }
     }
+
     out.push_str(rest);
     out
 }
@@ -92,6 +93,7 @@ fn numeric(text: &str) -> Option<(char, usize)> {
     if digits == 0 {
         return None;
     }
+
     let code = u32::from_str_radix(&text[skip..skip + digits], radix).unwrap_or(0);
     let c = char::from_u32(code).filter(|c| *c != '\0').unwrap_or(char::REPLACEMENT_CHARACTER);
     let end = skip + digits;

@@ -57,14 +57,17 @@ pub(crate) fn escape(trees: &[Tree], source: &str, name: &str) -> Result<Vec<Tre
         Ok((end, _)) => end,
         Err(bound) => return fail(nowhere(bound)),
     };
+
     if let Some(index) = end.trouble
         && let Some(trouble) = work.troubles.into_iter().nth(index as usize)
     {
         return fail(trouble);
     }
+
     if end.state != State::Text {
         return fail(nowhere(format!("ends in a non-text context: {end}")));
     }
+
     let mut bodies = work.found.bodies;
     let mut escaped = Vec::with_capacity(bodies.len());
     escaped.extend(bodies.remove(name).map(Rc::unwrap_or_clone));
@@ -119,15 +122,18 @@ impl Work<'_> {
         if let Some(end) = self.found.ends.get(&key) {
             return Ok((*end, mangled));
         }
+
         let trees = self.trees;
         let Some(tree) = trees.iter().find(|tree| tree.name == name) else {
             let name = gofmt::quote(name);
             return Ok((self.trouble(Some(pos), format!("no such template {name}")), mangled));
         };
         let (end, sure) = self.body(c, tree, &key)?;
+
         if sure {
             return Ok((end, mangled));
         }
+
         // The template calls itself and does not end in the context where it began. Try again with
         // the assumption that it ends here.
         if let (end, true) = self.body(end, tree, &key)? {
@@ -136,6 +142,7 @@ impl Work<'_> {
         if end.state == State::Error {
             return Ok((end, mangled));
         }
+
         let text = format!("cannot compute output context for template {mangled}");
         Ok((self.trouble(Some(tree.pos), text), mangled))
     }
@@ -146,6 +153,7 @@ impl Work<'_> {
         self.found.ends.insert(mangled.clone(), c);
         let saved = self.found.clone();
         self.found.called.clear();
+
         let (end, root) = self.list(c, &tree.root)?;
         let assumed = self.found.called.contains(mangled);
         let sure = end.state != State::Error && (!assumed || end == c);
@@ -192,6 +200,7 @@ impl Work<'_> {
         if self.steps > STEPS_MAX {
             return Err("too many nested loops to check".into());
         }
+
         // A separate function for each kind of node keeps the stack frames of the recursion small.
         match node {
             Node::Text(text) => Ok(self.text(c, text)),
@@ -248,6 +257,7 @@ impl Work<'_> {
             ends.push((end, arm.pipe.pos));
             arms.push(Arm { pipe: arm.pipe.clone(), body });
         }
+
         let (mut end, otherwise) = self.list(c, &branch.otherwise)?;
         for (arm, pos) in ends.into_iter().rev() {
             end = self.join(arm, end, pos, word);
@@ -269,6 +279,7 @@ impl Work<'_> {
         if end.state == State::Error {
             return Ok((end, Node::Range(branch.clone())));
         }
+
         let (empty, otherwise) = self.list(c, &branch.otherwise)?;
         let end = self.join(end, empty, branch.pos, "range");
         let arms = vec![Arm { pipe: arm.pipe.clone(), body }];
@@ -337,6 +348,7 @@ fn joined(a: Context, b: Context) -> Option<Context> {
     if (Context { slash: b.slash, ..a }) == b {
         return Some(Context { slash: JsSlash::Unknown, ..a });
     }
+
     // In `<p title={{ if .C }}{{ . }}{{ end }}`, one branch has begun the value and the other has
     // not.
     let c = a.nudge();

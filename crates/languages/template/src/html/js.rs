@@ -35,6 +35,7 @@ pub(super) fn slash_after(text: &[u8], before: JsSlash) -> JsSlash {
     let Some((last, head)) = text.split_last() else {
         return before;
     };
+
     let regexp = match last {
         // An odd number of signs ends in an operator, an even number in `++` or `--`.
         b'+' | b'-' => text.iter().rev().take_while(|byte| *byte == last).count() % 2 == 1,
@@ -78,13 +79,16 @@ pub(super) fn value(args: &[Value<'_>]) -> String {
         [single] => json::encode(&mut encoded, single),
         many => json::encode(&mut encoded, &Value::owned(format::print(many))),
     };
+
     if let Err(error) = done {
         let message = error.to_string().replace("*/", "* /");
         return format!(" /* {message} */null ");
     }
+
     if encoded.is_empty() {
         return " null ".to_owned();
     }
+
     // Spaces separate words and numbers from their neighbours.
     let bytes = encoded.as_bytes();
     if is_ident(bytes[0]) || is_ident(bytes[bytes.len() - 1]) {
@@ -139,6 +143,7 @@ pub(super) fn regexp(args: &[Value<'_>]) -> String {
             c => put_low(&mut out, c),
         }
     }
+
     // An empty expression would turn the slashes into a comment.
     if out.is_empty() { "(?:)".to_owned() } else { out }
 }

@@ -87,6 +87,7 @@ pub(super) fn nospace(args: &[Value<'_>]) -> String {
         // After an empty value, a browser would read the next attribute as the value.
         return FAILSAFE.to_owned();
     }
+
     let html = content == Plain::Safe(Content::Html);
     let text = if html { strip_tags(&text) } else { text.into_owned() };
     let mut out = String::with_capacity(text.len() + 16);
@@ -134,6 +135,7 @@ fn strip_tags(html: &str) -> String {
                 Delim::SingleQuote => b"'",
                 _ => b" \t\n\x0c\r>",
             };
+
             let Some(end) = bytes[at..].iter().position(|byte| ends.contains(byte)) else {
                 break;
             };
@@ -141,17 +143,20 @@ fn strip_tags(html: &str) -> String {
             c = Context::in_tag(c.element);
             continue;
         }
+
         let mut from = c;
         if c.element != Element::None && !c.state.is_in_tag() {
             // Scripts and styles are skipped without being parsed.
             from.state = State::Rcdata;
         }
+
         let Ok((next, len)) = transition::step(from, &bytes[at..]) else {
             break;
         };
         if len == 0 && next == c {
             break;
         }
+
         if matches!(c.state, State::Text | State::Rcdata) {
             let mut end = at + len;
             if next.state != c.state {
@@ -162,13 +167,16 @@ fn strip_tags(html: &str) -> String {
         } else {
             all_text = false;
         }
+
         (c, at) = (next, at + len);
     }
+
     if all_text {
         return html.to_owned();
     }
     if matches!(c.state, State::Text | State::Rcdata) {
         out.extend_from_slice(&bytes[at..]);
     }
+
     String::from_utf8_lossy(&out).into_owned()
 }

@@ -13,11 +13,13 @@ pub(super) fn escape(c: Context, action: &Action) -> Outcome<(Context, Action)> 
     if !action.pipe.decl.is_empty() {
         return Ok((c, action.clone()));
     }
+
     let mut c = c.nudge();
     check_predefined(c, action)?;
     if c.state == State::Error {
         return Ok((c, action.clone()));
     }
+
     let escapers = escapers(&mut c, action)?;
     let mut action = action.clone();
     add_escapers(&mut action.pipe, &escapers);
@@ -78,6 +80,7 @@ fn escapers(c: &mut Context, action: &Action) -> Outcome<Vec<Escaper>> {
         // contain an action.
         _ => {}
     }
+
     match c.delim {
         Delim::None => {}
         Delim::SpaceOrTagEnd => list.push(Escaper::NoSpace),
@@ -129,6 +132,7 @@ fn add_escapers(pipe: &mut Pipe, escapers: &[Escaper]) {
             pipe.cmds.pop();
         }
     }
+
     for function in functions {
         let last = pipe.cmds.last().and_then(|command| command.args.first());
         let redundant = match (last, function) {
@@ -137,6 +141,7 @@ fn add_escapers(pipe: &mut Pipe, escapers: &[Escaper]) {
             }
             _ => false,
         };
+
         if !redundant {
             pipe.cmds.push(Command { pos, args: vec![Arg::Function(pos, function)] });
         }

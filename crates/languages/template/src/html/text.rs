@@ -21,12 +21,14 @@ pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String
         if len == 0 && next.state == c.state {
             return Err(format!("no way on from {c}"));
         }
+
         if matches!(c.state, State::Text | State::Rcdata) {
             let open = bytes[at..end].iter().rposition(|byte| *byte == b'<');
             let stop = match open {
                 Some(open) if next.state != c.state => at + open,
                 _ => end,
             };
+
             for stray in (at..stop).filter(|stray| bytes[*stray] == b'<') {
                 if !is_doctype(&bytes[stray..]) {
                     out.extend_from_slice(&bytes[written..stray]);
@@ -38,6 +40,7 @@ pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String
             out.extend_from_slice(comment_stand_in(c.state, &bytes[written..end]));
             written = end;
         }
+
         if c.state != next.state && next.state.is_comment() && next.delim == Delim::None {
             let mark = match next.state {
                 State::HtmlComment | State::JsHtmlOpenComment => 4,
@@ -47,17 +50,20 @@ pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String
             out.extend_from_slice(&bytes[written..end - mark]);
             written = end;
         }
+
         if c.state.is_js_literal() && put_without_tags(&mut out, bytes, written, at..end) {
             written = end;
         }
         (c, at) = (next, end);
     }
+
     if written == 0 {
         return Ok((c, text.to_owned()));
     }
     if !c.state.is_comment() || c.delim != Delim::None {
         out.extend_from_slice(&bytes[written..]);
     }
+
     Ok((c, String::from_utf8_lossy(&out).into_owned()))
 }
 
@@ -73,9 +79,11 @@ fn put_without_tags(out: &mut Vec<u8>, bytes: &[u8], written: usize, part: Range
             from = at + 1;
         }
     }
+
     if from == written {
         return false;
     }
+
     out.extend_from_slice(&bytes[from..end]);
     true
 }
@@ -85,6 +93,7 @@ fn begins_script_tag(rest: &[u8]) -> bool {
     if rest.starts_with(b"!--") {
         return true;
     }
+
     let mut rest = rest.strip_prefix(b"/").unwrap_or(rest);
     b"script".iter().all(|letter| {
         // Go also treats the long s as an s.
@@ -118,12 +127,14 @@ fn after_text(c: Context, text: &[u8]) -> transition::Step {
         }
         return transition::step(c, &text[..len]);
     }
+
     let ends: &[u8] = match c.delim {
         Delim::DoubleQuote => b"\"",
         Delim::SingleQuote => b"'",
         _ => b" \t\n\x0c\r>",
     };
     let end = text.iter().position(|byte| ends.contains(byte)).unwrap_or(text.len());
+
     if c.delim == Delim::SpaceOrTagEnd {
         // Browsers disagree about the meaning of these characters in an unquoted value.
         if let Some(bad) = text[..end].iter().find(|byte| b"\"'<=`".contains(byte)) {
@@ -132,9 +143,11 @@ fn after_text(c: Context, text: &[u8]) -> transition::Step {
             return Err(format!("{bad} in unquoted attr: {value}"));
         }
     }
+
     if end == text.len() {
         return within_attribute(c, text);
     }
+
     let mut element = c.element;
     let script_type = c.state == State::Attr && c.attr == Attr::ScriptType;
     if script_type && element == Element::Script {
@@ -144,6 +157,7 @@ fn after_text(c: Context, text: &[u8]) -> transition::Step {
             element = Element::None;
         }
     }
+
     let quote = usize::from(c.delim != Delim::SpaceOrTagEnd);
     Ok((Context::in_tag(element), end + quote))
 }

@@ -64,11 +64,13 @@ fn in_text(c: Context, text: &[u8]) -> (Context, usize) {
         if text[open..].starts_with(b"<!--") {
             return (Context { state: State::HtmlComment, ..Context::default() }, open + 4);
         }
+
         let end = text.get(open + 1) == Some(&b'/');
         let name = open + 1 + usize::from(end);
         if name >= text.len() {
             break;
         }
+
         let len = tag_name(&text[name..]);
         if len > 0 {
             let element = if end { Element::None } else { element(&text[name..name + len]) };
@@ -95,6 +97,7 @@ fn tag_name(text: &[u8]) -> usize {
     if !text.first().is_some_and(u8::is_ascii_alphabetic) {
         return 0;
     }
+
     let mut len = 1;
     while let Some(byte) = text.get(len) {
         if byte.is_ascii_alphanumeric() {
@@ -113,6 +116,7 @@ fn in_tag(c: Context, text: &[u8]) -> Step {
     if start == text.len() {
         return Ok((c, start));
     }
+
     if text[start] == b'>' {
         let state = match c.element {
             Element::None => State::Text,
@@ -122,11 +126,13 @@ fn in_tag(c: Context, text: &[u8]) -> Step {
         };
         return Ok((Context { state, element: c.element, ..Context::default() }, start + 1));
     }
+
     let len = attr_name(text, start)? - start;
     if len == 0 {
         let rest = shown(&text[start..], usize::MAX);
         return Err(format!("expected space, attr name, or end of tag, but got {rest}"));
     }
+
     let end = start + len;
     let name = String::from_utf8_lossy(&text[start..end]).to_lowercase();
     let attr = if c.element == Element::Script && name == "type" {
@@ -140,6 +146,7 @@ fn in_tag(c: Context, text: &[u8]) -> Step {
             Kind::Plain | Kind::Html | Kind::Unsafe => Attr::None,
         }
     };
+
     let state = if end == text.len() { State::AttrName } else { State::AfterName };
     Ok((Context { state, element: c.element, attr, ..Context::default() }, end))
 }
@@ -172,10 +179,12 @@ fn after_name(mut c: Context, text: &[u8]) -> (Context, usize) {
     if start == text.len() {
         return (c, start);
     }
+
     if text[start] != b'=' {
         c.state = State::Tag;
         return (c, start);
     }
+
     c.state = State::BeforeValue;
     (c, start + 1)
 }
@@ -185,11 +194,13 @@ fn before_value(mut c: Context, text: &[u8]) -> (Context, usize) {
     if start == text.len() {
         return (c, start);
     }
+
     let (delim, len) = match text[start] {
         b'\'' => (Delim::SingleQuote, 1),
         b'"' => (Delim::DoubleQuote, 1),
         _ => (Delim::SpaceOrTagEnd, 0),
     };
+
     c.state = c.attr.value_state();
     c.delim = delim;
     (c, start + len)
@@ -201,6 +212,7 @@ pub(super) fn special_end(c: Context, text: &[u8]) -> (Context, usize) {
         // The tag is part of the literal or comment, and is escaped there.
         return (c, text.len());
     }
+
     let tag: &[u8] = match c.element {
         Element::None => return (c, text.len()),
         Element::Script => b"script",
@@ -208,6 +220,7 @@ pub(super) fn special_end(c: Context, text: &[u8]) -> (Context, usize) {
         Element::Textarea => b"textarea",
         Element::Title => b"title",
     };
+
     let mut from = 0;
     while let Some(offset) = find_str(&text[from..], b"</") {
         let name = from + offset + 2;
@@ -236,20 +249,24 @@ fn in_js(mut c: Context, text: &[u8]) -> Step {
         return Ok((c, text.len()));
     };
     c.slash = js::slash_after(&text[..at], c.slash);
+
     let string = match text[at] {
         b'"' => Some(State::JsDouble),
         b'\'' => Some(State::JsSingle),
         b'`' => Some(State::JsTemplate),
         _ => None,
     };
+
     if let Some(state) = string {
         c.state = state;
         c.slash = JsSlash::Regexp;
         return Ok((c, at + 1));
     }
+
     if text[at] != b'/' {
         return in_js_mark(c, text, at);
     }
+
     match (text.get(at + 1), c.slash) {
         (Some(b'/'), _) => {
             c.state = State::JsLineComment;
@@ -325,6 +342,7 @@ fn in_js_delimited(mut c: Context, text: &[u8]) -> Step {
         State::JsRegexp => b"\\/[]",
         _ => b"\\\"",
     };
+
     let mut from = 0;
     let mut in_set = false;
     while let Some(offset) = find(text.get(from..).unwrap_or_default(), specials) {
@@ -349,6 +367,7 @@ fn in_js_delimited(mut c: Context, text: &[u8]) -> Step {
         }
         from = at + 1;
     }
+
     if in_set {
         let text = shown(text, usize::MAX);
         return Err(format!("unfinished JS regexp charset: {text}"));
@@ -381,6 +400,7 @@ fn in_line_comment(mut c: Context, text: &[u8]) -> (Context, usize) {
             end = [end, at].into_iter().flatten().min();
         }
     }
+
     let Some(at) = end else {
         return (c, text.len());
     };
@@ -412,6 +432,7 @@ fn in_css(mut c: Context, text: &[u8]) -> (Context, usize) {
                 continue;
             }
         }
+
         return (c, at + if text[at] == b'/' { 2 } else { 1 });
     }
     (c, text.len())
@@ -423,6 +444,7 @@ fn in_css_string(mut c: Context, text: &[u8]) -> Step {
         State::CssSingle | State::CssSingleUrl => b"\\'",
         _ => b"\\\t\n\x0c\r )",
     };
+
     let mut from = 0;
     while let Some(offset) = find(text.get(from..).unwrap_or_default(), ends) {
         let mut at = from + offset;
@@ -430,14 +452,17 @@ fn in_css_string(mut c: Context, text: &[u8]) -> Step {
             c.state = State::Css;
             return Ok((c, at + 1));
         }
+
         at += 1;
         if at == text.len() {
             let text = shown(text, usize::MAX);
             return Err(format!("unfinished escape sequence in CSS string: {text}"));
         }
+
         c = in_url(c, &css::decode(&text[..=at]));
         from = at + 1;
     }
+
     let rest = text.get(from..).unwrap_or_default();
     Ok((in_url(c, &css::decode(rest)), text.len()))
 }

@@ -43,6 +43,7 @@ fn encode(text: &str, keep_reserved: bool) -> String {
             b'%' => keep_reserved && gofmt::url::is_escape_at(text, at),
             byte => byte.is_ascii_alphanumeric(),
         };
+
         if keep {
             out.push(char::from(byte));
         } else {
@@ -73,6 +74,7 @@ fn srcset_part(part: &str) -> String {
     if !is_safe(url) || !good_size {
         return format!("#{FAILSAFE}");
     }
+
     let lead = &part[..part.len() - trimmed.len()];
     format!("{lead}{}{size}", encode(url, true))
 }

@@ -38,6 +38,7 @@ static IN_HTML: Escapes = {
         }
         byte += 1;
     }
+
     table[b'"' as usize] = "\\&#34;";
     table
 };

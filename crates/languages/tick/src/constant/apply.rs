@@ -12,6 +12,7 @@ const DIVIDE_BY_ZERO: &str = "runtime error: integer divide by zero";
 pub(super) fn apply(op: BinaryOp, left: &Value, right: &Value) -> Option<Result<Value, String>> {
     use BinaryOp::{Add, And, Div, Eq, Match, Mod, Mul, Ne, NotMatch, Or, Sub};
     use Value::{Bool, Duration, Float, Int, Regex, String as Text};
+
     let value = match (op, left, right) {
         (And, Bool(left), Bool(right)) => Bool(*left && *right),
         (Or, Bool(left), Bool(right)) => Bool(*left || *right),

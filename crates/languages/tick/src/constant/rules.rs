@@ -53,6 +53,7 @@ fn binary(op: BinaryOp, left: Known, right: Known) -> Result<Known, String> {
         }
         _ => None,
     };
+
     Ok(if kind(op) == "math" {
         Known { value_type: result, is_dynamic: left.is_dynamic || right.is_dynamic }
     } else {
@@ -122,6 +123,7 @@ pub(super) fn mismatch(op: BinaryOp, left: ValueType, right: ValueType) -> Strin
     let known = others
         .iter()
         .any(|&other| result_type(op, left, other).is_some() || result_type(op, other, left).is_some());
+
     if known {
         format!(
             "mismatched type to binary operator. got {left} {} {right}. see bool(), int(), float(), string(), duration()",

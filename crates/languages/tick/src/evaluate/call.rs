@@ -65,6 +65,7 @@ impl Evaluator<'_> {
             let is_placeholder = self.is_placeholder(expr);
             args.push(Arg { value: self.expr(expr)?, span: expr.span, is_placeholder });
         }
+
         if let [Arg { value: Value::List(items), span, is_placeholder }] = args.as_mut_slice() {
             let spans = match exprs.first().map(|expr| &expr.kind) {
                 Some(ExprKind::List(exprs)) => exprs.iter().map(|item| item.span).collect(),
@@ -83,11 +84,13 @@ impl Evaluator<'_> {
         if self.has_member(object, link, &name.name) {
             return Ok(());
         }
+
         let described = self.host.describe(object);
         let quoted = quote(&name.name);
         let wanted = LINKS.iter().find(|(candidate, ..)| *candidate == link);
         let right =
             LINKS.iter().find(|(other, ..)| *other != link && self.has_member(object, *other, &name.name));
+
         if let (Some((_, _, wanted, _)), Some((_, symbol, _, existing))) = (wanted, right) {
             let message = format!(
                 "no {wanted} method {quoted} on {described}, but {existing} does exist. Use '{symbol}' operator instead: 'node{symbol}{}(..)'.",
@@ -95,6 +98,7 @@ impl Evaluator<'_> {
             );
             return Err(Diagnostic::eval(codes::WRONG_LINK, name.span, message));
         }
+
         let message = format!("no method or property {quoted} on {described}");
         if link == Link::Dynamic {
             let known = self.host.members(object, Link::Dynamic);
@@ -105,6 +109,7 @@ impl Evaluator<'_> {
             };
             return Err(Diagnostic::eval(codes::NO_MEMBER, name.span, message).with_help(help));
         }
+
         let names: Vec<String> =
             LINKS.iter().flat_map(|(link, ..)| self.host.members(object, *link)).collect();
         let suggestion = did_you_mean(&name.name, names.iter().map(String::as_str));
@@ -139,10 +144,12 @@ fn time(args: &[Arg], span: Span) -> Result<Value, Diagnostic> {
     if args.is_empty() {
         return Err(Diagnostic::calling(span, TIME, "<nil>", "reflect: Call with too few input arguments"));
     }
+
     if args.len() > durations.len() {
         let message = format!("time() function expects 1 or 2 args, got {}", args.len());
         return Err(Diagnostic::eval(codes::BAD_CALL, span, message));
     }
+
     for (slot, arg) in durations.iter_mut().zip(args) {
         match arg.value {
             Value::Duration(ns) => *slot = ns,
@@ -151,6 +158,7 @@ fn time(args: &[Arg], span: Span) -> Result<Value, Diagnostic> {
             }
         }
     }
+
     let [every, offset] = durations;
     Ok(Value::TimeDimension { every, offset })
 }

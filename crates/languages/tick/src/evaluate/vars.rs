@@ -21,11 +21,13 @@ impl Evaluator<'_> {
         let default = self.expr(value)?;
         let value_type = default.value_type();
         let supplied = self.supplied(name, value_type)?;
+
         // This fails for a redefinition, before it can change `vars`, which the API shows.
         self.scope.define(name, supplied.unwrap_or_else(|| default.clone()))?;
         if self.is_placeholder(value) {
             self.placeholders.insert(name.name.clone());
         }
+
         if value_type != ValueType::Invalid {
             let description = comment::text(comment);
             let info = VarInfo { value_type, value: Some(default), description };
@@ -46,6 +48,7 @@ impl Evaluator<'_> {
         };
         let info = VarInfo { value_type, value: None, description: comment::text(comment) };
         self.vars.insert(name.name.clone(), info);
+
         let value = match self.supplied(name, value_type)? {
             Some(value) => Some(value),
             None if self.mode == Mode::Template => {
@@ -56,6 +59,7 @@ impl Evaluator<'_> {
             }
             None => None,
         };
+
         let Some(value) = value else {
             let message = format!("missing value for var {}.", quote(&name.name));
             return Err(Diagnostic::plain(codes::VAR_MISSING, name.span, message));
@@ -69,6 +73,7 @@ impl Evaluator<'_> {
         if self.placeholders.is_empty() {
             return false;
         }
+
         match &expr.kind {
             ExprKind::Ident(name) => self.placeholders.contains(name),
             ExprKind::Unary { operand, .. } => self.is_placeholder(operand),

@@ -71,12 +71,14 @@ impl Parser<'_> {
                 TokenKind::At => Link::Dynamic,
                 _ => return Ok(receiver),
             };
+
             let link_span = self.next().span;
             let comment = self.take_comment();
             let is_call = link == Link::Chain || self.token(1).kind == TokenKind::LParen;
             let member = if is_call { self.call(Args::Script)? } else { self.name()? };
             let span = receiver.expr.span.to(self.last_span());
             let heights = [receiver.height, member.height];
+
             let kind = ExprKind::Chain {
                 receiver: Box::new(receiver.expr),
                 link,
@@ -99,6 +101,7 @@ impl Parser<'_> {
         let comment = self.take_comment();
         self.expect(TokenKind::LParen)?;
         self.carry_comment();
+
         let (args, height) = self.nested(|parser| parser.arguments(grammar))?;
         self.expect(TokenKind::RParen)?;
         let trailing = self.take_comment();
@@ -119,9 +122,11 @@ impl Parser<'_> {
             };
             height = height.max(arg.height);
             args.push(arg.expr);
+
             if self.peek() != TokenKind::Comma {
                 break;
             }
+
             self.next();
             self.carry_comment();
         }
@@ -144,6 +149,7 @@ impl Parser<'_> {
             self.next();
             self.carry_comment();
         }
+
         let end = self.expect(TokenKind::RBracket)?.span;
         self.carry_comment();
         self.grown(Expr { span: start.to(end), comment, kind: ExprKind::List(items) }, [1])
@@ -164,9 +170,11 @@ impl Parser<'_> {
             if precedence(op) < least {
                 break;
             }
+
             let op_span = self.next().span;
             // Nothing is printed before an operator, so its comment goes before the expression.
             comment::append(front(&mut left.expr), self.take_comment());
+
             let mut right = self.primary()?;
             while let TokenKind::Op(tighter) = self.peek() {
                 if precedence(tighter) <= precedence(op) {
@@ -174,6 +182,7 @@ impl Parser<'_> {
                 }
                 right = self.operators(right, precedence(tighter))?;
             }
+
             left = self.binary(left, op, op_span, right)?;
         }
         Ok(left)
@@ -241,6 +250,7 @@ impl Parser<'_> {
             TokenKind::Ident => ExprKind::Ident(text.to_owned()),
             _ => return Err(self.unexpected(token, &OPERANDS)),
         };
+
         self.next();
         let comment = self.take_comment();
         self.grown(Expr { span, comment, kind }, [])

@@ -18,6 +18,7 @@ pub(super) fn translate(input: &mut Translator<'_>) -> Result<(), Error> {
     if input.accept("^") {
         input.out.push('^');
     }
+
     let mut first = true;
     loop {
         match input.peek() {
@@ -47,10 +48,12 @@ fn item(input: &mut Translator<'_>) -> Result<(), Error> {
         input.out.push_str(input.since(start));
         return Ok(());
     }
+
     if let Some(set) = perl_or_unicode(input)? {
         input.out.push_str(&set);
         return Ok(());
     }
+
     let low = single(input)?;
     input.out.push_str(&code(low));
     let is_range = input.rest().starts_with('-') && !input.rest().starts_with("-]") && input.rest().len() > 1;
@@ -87,6 +90,7 @@ pub(super) fn perl_or_unicode(input: &mut Translator<'_>) -> Result<Option<Strin
     if chars.next() != Some('\\') {
         return Ok(None);
     }
+
     let set = match chars.next() {
         Some('d') => "[0-9]",
         Some('D') => "[^0-9]",
@@ -97,6 +101,7 @@ pub(super) fn perl_or_unicode(input: &mut Translator<'_>) -> Result<Option<Strin
         Some(negation @ ('p' | 'P')) => return unicode(input, negation == 'P').map(Some),
         _ => return Ok(None),
     };
+
     input.pos += 2;
     Ok(Some(set.to_owned()))
 }
@@ -115,13 +120,16 @@ fn unicode(input: &mut Translator<'_>, mut negated: bool) -> Result<String, Erro
         input.next();
         input.since(from)
     };
+
     let plain = name.strip_prefix('^').unwrap_or(name);
     negated ^= plain.len() != name.len();
     let is_name = plain.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+
     // Go knows general categories and scripts, whose names all start with a capital.
     if !is_name || !plain.starts_with(|char: char| char.is_ascii_uppercase()) {
         return Err(syntax("invalid character class range", input.since(start)));
     }
+
     // Each name is checked once, because patterns may repeat one many thousand times.
     if !input.properties.contains(plain) {
         if regex::Regex::new(&format!("\\p{{{plain}}}")).is_err() {
@@ -129,6 +137,7 @@ fn unicode(input: &mut Translator<'_>, mut negated: bool) -> Result<String, Erro
         }
         input.properties.insert(plain);
     }
+
     Ok(format!("\\{}{{{plain}}}", if negated { 'P' } else { 'p' }))
 }
 
@@ -142,6 +151,7 @@ pub(super) fn escaped_char(input: &mut Translator<'_>) -> Result<char, Error> {
             fragment: String::new(),
         });
     };
+
     let value = match char {
         'a' => Some('\u{7}'),
         'f' => Some('\u{c}'),
@@ -178,6 +188,7 @@ fn hexadecimal(input: &mut Translator<'_>) -> Option<char> {
         let low = input.next()?;
         return char::from_u32(high.to_digit(16)? * 16 + low.to_digit(16)?);
     }
+
     // An error quotes the escape up to the first invalid digit.
     let mut value = None;
     loop {

@@ -26,6 +26,7 @@ pub fn expand(template: &str, captures: &Captures<'_>, out: &mut String) {
             rest = after;
             continue;
         }
+
         match variable(after) {
             Some((name, after)) => {
                 out.push_str(group(name, captures));
@@ -49,6 +50,7 @@ fn variable(text: &str) -> Option<(&str, &str)> {
     let is_part = |char| is_letter(char) || is_digit(char) || char == '_';
     let end = inner.find(|char| !is_part(char)).unwrap_or(inner.len());
     let (name, mut rest) = inner.split_at(end);
+
     if name.is_empty() {
         return None;
     }

@@ -93,6 +93,7 @@ impl<'a> Translator<'a> {
                 last_repeat = Some(start);
                 continue;
             }
+
             last_repeat = None;
             repeatable = true;
             match char {
@@ -119,6 +120,7 @@ impl<'a> Translator<'a> {
                 }
             }
         }
+
         if depth > 0 { Err(syntax("missing closing )", self.pattern)) } else { Ok(()) }
     }
 
@@ -164,11 +166,13 @@ impl<'a> Translator<'a> {
             self.out.push('(');
             return Ok(true);
         }
+
         if self.accept("P<")
             || (!self.rest().starts_with("<=") && !self.rest().starts_with("<!") && self.accept("<"))
         {
             return self.named(start);
         }
+
         let mut negative = false;
         let mut flags = 0;
         while let Some(char) = self.next() {
@@ -182,6 +186,7 @@ impl<'a> Translator<'a> {
                 _ => break,
             }
         }
+
         Err(syntax("invalid or unsupported Perl syntax", self.since(start)))
     }
 
@@ -190,6 +195,7 @@ impl<'a> Translator<'a> {
             return Err(syntax("invalid named capture", &self.pattern[start..]));
         };
         self.pos += name.len() + 1;
+
         let is_word = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         if name.is_empty() || !is_word {
             return Err(syntax("invalid named capture", self.since(start)));
@@ -197,6 +203,7 @@ impl<'a> Translator<'a> {
         if !self.names.insert(name) {
             return Err(syntax("duplicate capture group name", name));
         }
+
         // The `regex` crate does not allow names that start with a digit. The group keeps its
         // number.
         let numeric = name.starts_with(|char: char| char.is_ascii_digit());
@@ -216,16 +223,20 @@ impl<'a> Translator<'a> {
                 Some(end) => (&rest[..end], end + 2),
                 None => (rest, rest.len()),
             };
+
             for char in quoted.chars() {
                 self.literal(char);
             }
+
             // An empty `\Q\E` becomes an empty group, to which a repetition can apply.
             if quoted.is_empty() {
                 self.out.push_str("(?:)");
             }
+
             self.pos += length;
             return Ok(());
         }
+
         for (written, translated) in
             [("\\A", "\\A"), ("\\z", "\\z"), ("\\b", "(?-u:\\b)"), ("\\B", "(?-u:\\B)")]
         {
@@ -234,10 +245,12 @@ impl<'a> Translator<'a> {
                 return Ok(());
             }
         }
+
         if let Some(set) = class::perl_or_unicode(self)? {
             self.out.push_str(&set);
             return Ok(());
         }
+
         let char = class::escaped_char(self)?;
         self.literal(char);
         Ok(())

@@ -60,6 +60,7 @@ impl Host for Recorder {
                 return Err(Diagnostic::argument(call_span, "database", &described, &arg.value, "string"));
             }
         }
+
         let args: Vec<String> = args.iter().map(shown).collect();
         let result = if link == Link::Property {
             receiver
@@ -67,6 +68,7 @@ impl Host for Recorder {
             self.nodes += 1;
             ObjectId(self.nodes)
         };
+
         let symbol = match link {
             Link::Property => '.',
             Link::Chain => '|',

@@ -31,6 +31,7 @@ pub async fn attempt(
         ("", "") => (&*settings.task_run_org, &*settings.task_run_orgid),
         given => given,
     };
+
     let executed = async {
         let written = match &sent.written {
             Some(written) if write_back::is_needed(&cluster).await? => Some(written),
@@ -40,12 +41,14 @@ pub async fn attempt(
         let answer = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
         let mut answer = answer.with_room(room(&clusters.answers, UNCOUNTED_RESPONSE_BYTES));
         let Some(written) = written else { return answer.finish().await };
+
         while let Some(series) = answer.next().await? {
             write_back::write(&cluster, &written.bucket, &series).await?;
             answer.release();
         }
         Ok(())
     };
+
     executed.await.map_err(|error: influx::Error| {
         let secrets = settings.secrets.values().filter(|secret| !secret.is_empty());
         let why = secrets.fold(error.to_string(), |text, secret| text.replace(secret, "(hidden)"));
@@ -74,6 +77,7 @@ fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster,
         token => Some(Credentials::Token(token.to_owned())),
     };
     let is_url = target.starts_with("http://") || target.starts_with("https://");
+
     let known = if is_url {
         let is_same = |url: &String| url.trim_end_matches('/') == target;
         let section = config.influxdb.iter().find(|section| section.urls.iter().any(is_same));
@@ -83,6 +87,7 @@ fn cluster(clusters: &Clusters, config: &Config, sent: &Sent) -> Result<Cluster,
     } else {
         return Err(permanent!("the host {target:?} in the script must begin with http:// or https://"));
     };
+
     match known {
         Some(named) => Ok(named.cluster.with_credentials(credentials)),
         None => {

@@ -128,6 +128,7 @@ impl Location {
             }
         };
         let mut answer = named.limited(answer);
+
         let mut runs = Vec::new();
         while runs.len() < limit
             && let Some(series) = answer.next().await?
@@ -151,6 +152,7 @@ fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, Failure>
         .log
         .iter()
         .map(|log| json!({"runID": id, "time": format_time(Some(log.time)), "message": log.message}));
+
     let fields = [
         ("runID", id.clone()),
         ("startedAt", format_time(run.started)),
@@ -160,6 +162,7 @@ fn line(measurement: &str, task: u64, run: &FluxRun) -> Result<Vec<u8>, Failure>
         ("logs", log.collect::<serde_json::Value>().to_string()),
     ];
     let fields = fields.map(|(name, text)| (Name::from(name), Value::str(&text)));
+
     let tags = TagSet::new([("status", run.status.name()), ("taskID", &format!("{task:016x}"))]);
     let mut line = Vec::new();
     let time = run.started.or(run.finished).unwrap_or(run.scheduled_for);
@@ -179,6 +182,7 @@ fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
     };
     let time_in = |text: &str| Time::try_from(text.parse::<jiff::Timestamp>().ok()?.as_nanosecond()).ok();
     let time = |name: &str| time_in(&text(name)?);
+
     let status = text("status")?;
     let log: Vec<serde_json::Value> =
         serde_json::from_str(&text("logs").unwrap_or_default()).unwrap_or_default();
@@ -186,6 +190,7 @@ fn read_row(series: &Series, row: usize) -> Option<FluxRun> {
         let message = log["message"].as_str()?.to_owned();
         Some(FluxLog { time: time_in(log["time"].as_str()?)?, message })
     });
+
     Some(FluxRun {
         id: u64::from_str_radix(&text("runID")?, 16).ok()?,
         status: FluxStatus::ALL.into_iter().find(|known| known.name() == status)?,
@@ -203,10 +208,12 @@ pub async fn record(host: &Host, task: u64, run: &FluxRun) {
     if host.replicated.deliverer.gate().is_closed() {
         return;
     }
+
     let Ok(_permit) = WRITES.try_acquire() else {
         tracing::warn!("InfluxDB is too slow for the history of runs of Flux tasks; some are missing there");
         return;
     };
+
     for wait in RETRY_DELAY_SECONDS.into_iter().map(Some).chain([None]) {
         let config = host.configuration.current.borrow().clone();
         let Some(location) = Location::of(&config) else { return };
@@ -217,6 +224,7 @@ pub async fn record(host: &Host, task: u64, run: &FluxRun) {
             location.write(&named.cluster, &line).await.map_err(failure)
         };
         let Err(why) = written.await else { return };
+
         let bucket = &location.bucket;
         tracing::warn!(bucket, %why, "cannot write the run of a Flux task to its history");
         match wait {
@@ -232,11 +240,13 @@ pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Res
     let Some(location) = Location::of(&config) else { return Ok(Vec::new()) };
     let clusters = host.effects.influx.load_full();
     let named = clusters.find(&config.fluxtask.task_run_influxdb)?;
+
     let found = async {
         // Bounds the memory of concurrent list requests.
         let _permit = named.queries.acquire().await;
         location.read(named, task, run, limit).await
     };
+
     match tokio::time::timeout(READ_TIMEOUT, found).await {
         Ok(Ok(runs)) => Ok(runs),
         // Nothing was written yet.

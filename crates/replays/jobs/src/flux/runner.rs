@@ -88,6 +88,7 @@ impl Runner {
                 () = tokio::time::sleep(wait) => {}
             }
         }
+
         // Let the runs in progress finish.
         while self.active_runs.join_next().await.is_some() {}
     }
@@ -120,18 +121,21 @@ impl Runner {
         let mut starts = Vec::new();
         let mut wait = POLL_INTERVAL_MAX;
         let mut known = std::mem::take(&mut self.due);
+
         for (task, runs) in catalog.flux_tasks() {
             let is_canceled =
                 |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
             for run in runs.runs.values().filter(|run| !is_canceled(run)) {
                 drop(obsolete.remove(&run.id));
             }
+
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
             let is_free = |run: &FluxRun| match run.member {
                 Some(member) if member == replicated.me => !self.handles.contains_key(&run.id),
                 Some(member) => owned && !catalog.is_available(member),
                 None => owned,
             };
+
             let key = (task.revision, runs.scheduled);
             let due = known.remove(&task.id).filter(|due| due.key == key);
             let due = due.unwrap_or_else(|| Due {
@@ -139,6 +143,7 @@ impl Runner {
                 at: due_at(task, runs),
                 influxdb: influxdb(&config.fluxtask, &task.flux),
             });
+
             match next(task, runs, owned.then_some(due.at), is_free, now) {
                 Next::Start(run, before) => {
                     let task = task.clone();
@@ -153,8 +158,10 @@ impl Runner {
                 }
                 Next::Nothing => {}
             }
+
             self.due.insert(task.id, due);
         }
+
         // These runs were canceled, deleted or reassigned.
         for active in obsolete.into_values() {
             active.handle.abort();
@@ -172,6 +179,7 @@ impl Runner {
         };
         let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
         self.membership.change(command).await?;
+
         let host = self.host.clone();
         let membership = self.membership.clone();
         let id = run.id;
@@ -214,10 +222,12 @@ fn next(
     if let Some(run) = free.first() {
         return Next::Start(FluxRun::clone(run), Some((run.status, run.member)));
     }
+
     let Some(due) = due.filter(|_| task.active) else { return Next::Nothing };
     if due > now {
         return Next::At(due);
     }
+
     let Ok(schedule) = flux::schedule(&task.every, &task.cron) else { return Next::Nothing };
     let first = due.saturating_sub(task.offset);
     let last = now.saturating_sub(task.offset);
@@ -227,6 +237,7 @@ fn next(
         let missed = due.missed;
         tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
     }
+
     let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
     Next::Start(new_run(scheduled_for, now), None)
 }
@@ -247,11 +258,13 @@ async fn execute(
         .deliverer
         .gate()
         .withholds(Kind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
+
     let ended = loop {
         if is_withheld {
             log.push(entry("Not executed during the trial".to_owned()));
             break Ok(());
         }
+
         match attempt(&host, task, &run, succeeded).await {
             Err(failure) if failure.is_transient() && attempts < task.retry => {
                 log.push(entry(format!("Attempt {attempts} of {} failed: {failure}", task.retry)));
@@ -263,13 +276,16 @@ async fn execute(
     };
     run.status = if ended.is_ok() { FluxStatus::Success } else { FluxStatus::Failed };
     log.push(entry(format!("Completed({})", run.status.name())));
+
     if let Err(failure) = ended {
         tracing::warn!(task = &task.name, why = %failure, "a run of a Flux task failed");
         log.push(entry(failure.into()));
     }
+
     (run.finished, run.log) = (Some(wall()), log);
     let before = Some((FluxStatus::Started, run.member));
     let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
+
     // Rejected if the run was canceled or has moved to another member.
     if membership.propose_until_applied(command).await.is_ok() {
         let writer = host.clone();
@@ -332,6 +348,7 @@ mod tests {
         assert_eq!(begins(&task(1, -5), &runs, true, 25), Ok(30));
         assert_eq!(begins(&task(1, 0), &runs, true, 75), Ok(30), "missed runs are made up for");
         assert_eq!(begins(&task(1, 0), &runs, true, 20_025), Ok(10_030), "but no more than a thousand");
+
         let inactive = FluxTask { active: false, ..task(1, 0) };
         assert_eq!(begins(&inactive, &runs, true, 30), Err(None));
     }
@@ -348,11 +365,13 @@ mod tests {
             finished: None,
             log: Vec::new(),
         };
+
         let runs = |list: Vec<FluxRun>| FluxRuns {
             scheduled: 20 * SECOND,
             runs: list.into_iter().map(|run| (run.id, run)).collect(),
             ..FluxRuns::default()
         };
+
         let queued = open(7, None, FluxStatus::Scheduled);
         let active = open(8, Some(2), FluxStatus::Started);
         assert_eq!(begins(&task(1, 0), &runs(vec![queued.clone()]), true, 60), Ok(7));

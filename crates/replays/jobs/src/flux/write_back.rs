@@ -44,6 +44,7 @@ fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, Failure> {
         if lines.len() >= WRITE_BYTES {
             break;
         }
+
         *begin = row + 1;
         let Some(value) = values.get(row) else { continue };
         let strings = series.fields.iter().filter(|(name, _)| name != VALUE);

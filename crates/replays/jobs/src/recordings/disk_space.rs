@@ -39,6 +39,7 @@ impl DiskQuota {
                 self.bytes_max
             ));
         }
+
         if bytes >= self.next_check {
             self.next_check = bytes + CHECK_INTERVAL_BYTES;
             let free = store::free_bytes(&self.path).map_err(Failure::transient)?;

@@ -74,6 +74,7 @@ impl Jobs {
         let catalog = self.engine.catalog();
         tasks.sort_by_key(|task| catalog.run(&task.id).map(|run| run.revision));
         drop(catalog);
+
         let mut received: Vec<Received> = Vec::new();
         for task in &tasks {
             for selector in selectors(task) {
@@ -100,6 +101,7 @@ impl Jobs {
             let _permit = self.local.merges.acquire().await;
             self.merge_past(&folder, &id, &received, past, &running.job).await
         };
+
         let recorded = tokio::select! {
             recorded = merged => recorded,
             () = running.job.stopped() => return,
@@ -130,6 +132,7 @@ impl Jobs {
             next: Some(PieceRequest { received: received.to_vec(), shard, since, from: None }),
         };
         let mut sources: Vec<Source> = (0..self.engine.host.options.shards).map(source).collect();
+
         let mut first = None;
         loop {
             futures::future::try_join_all(sources.iter_mut().map(|source| self.refill(source))).await?;
@@ -138,12 +141,14 @@ impl Jobs {
             else {
                 break;
             };
+
             first.get_or_insert(next.0);
             job.set_done(next.0.saturating_sub(since) as f64 / now.saturating_sub(since).max(1) as f64);
             tokio::task::block_in_place(|| write_merged(&mut sources, &mut writer))?;
             job.set_bytes(writer.bytes());
             quota.check(writer.bytes())?;
         }
+
         let bytes = writer.finish().map_err(file_failure)?.bytes;
         Ok((bytes, coverage_remark(first, requested, now)))
     }
@@ -174,12 +179,14 @@ impl Jobs {
                     Err(error) => why = format!("{}: {error}", self.member_name(member)),
                 }
             }
+
             if started.elapsed() > LEADER_TIMEOUT {
                 return Err(transient!(
                     "no member can provide the points of shard {}: {why}; try again",
                     request.shard
                 ));
             }
+
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }

@@ -63,11 +63,13 @@ impl Jobs {
                 task.id
             )));
         }
+
         // There is no data for the future.
         let stop = stop.min(shard::clock::wall());
         if start >= stop {
             return Err(TaskError::Invalid("the recording must stop after it starts".to_owned()));
         }
+
         let (task, _) = self.engine.build_for_replay(task, "main").await?;
         Ok(Queries::Task { task, start, stop })
     }
@@ -97,6 +99,7 @@ impl Jobs {
         if folder.find(&id).is_ok() {
             return Err(TaskError::Invalid(format!("recording {id} already exists: choose another ID")));
         }
+
         let id: Name = id.as_str().into();
         let recording = self.new_recording(&id, kind);
         self.engine.propose(Command::BeginRecording { recording }).await?;
@@ -132,6 +135,7 @@ impl Jobs {
         let influx = &*self.engine.host.effects.influx.load_full();
         let local = &self.local;
         self.check_trial(queries)?;
+
         let all = self.recordings_folder().await?;
         let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
         match queries {
@@ -166,6 +170,7 @@ fn dbrp_of(query: &str) -> Result<(Name, Name), Failure> {
     };
     let measurements = select.measurements();
     let mut dbrps = measurements.iter().map(dbrp);
+
     match dbrps.next().filter(|first| dbrps.all(|other| other == *first)) {
         Some((db, rp)) if !db.is_empty() && !rp.is_empty() => Ok((db.as_str().into(), rp.as_str().into())),
         _ => Err(permanent!(
@@ -206,6 +211,7 @@ async fn record_task(
         batches.ask(influx, of, past.cluster(), &past.question(run), time).await?;
         batches.job.set_done((done + 1) as f64 / count as f64);
     }
+
     batches.writer.finish().map(|summary| summary.bytes).map_err(file_failure)
 }
 
@@ -256,6 +262,7 @@ async fn record_points(
         };
         let mut order: Vec<(Time, usize, usize)> = series.iter().enumerate().flat_map(rows).collect();
         order.sort_unstable();
+
         for (time, at, row) in order {
             let of = &series[at];
             let fields = of.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
@@ -266,6 +273,7 @@ async fn record_points(
                 quota.check(writer.bytes())?;
             }
         }
+
         writer.finish().map(|summary| summary.bytes).map_err(file_failure)
     })
 }

@@ -40,6 +40,7 @@ impl Jobs {
         let id = new_id(id);
         let reads = self.selectors(&*self.stored_stream_task(task)?).await?;
         self.check_taps()?;
+
         let running = self.local.recordings.begin(&id, "recordings")?;
         let local = &self.local;
         let quota = DiskQuota::new(folder, &local.path, local.bytes_max)?;
@@ -48,9 +49,11 @@ impl Jobs {
         let id: Name = id.as_str().into();
         let recording = Recording { reads, ..self.new_recording(&id, TaskKind::Stream) };
         let begun = recording.date;
+
         local.writers.lock().insert(id.clone(), sender);
         let applied = self.engine.propose(Command::BeginRecording { recording }).await;
         let applied = applied.inspect_err(|_| drop(local.writers.lock().remove(&id)))?;
+
         // After this, all members forward the points that they receive.
         self.engine.membership.settle(applied.index, Settled::InForce).await;
         let job = running.job.clone();
@@ -102,18 +105,21 @@ impl Jobs {
         let me = self.engine.host.replicated.me;
         let mut members = vec![me];
         members.extend(self.engine.catalog().members().map(|member| member.id).filter(|id| *id != me));
+
         let requests = members.into_iter().map(|member| async move {
             let order = Order::EndTap { recording: id.clone() };
             (member, self.order(member, order, FLUSH_TIMEOUT).await)
         });
         let mut missed = 0;
         let mut unresponsive = Vec::new();
+
         for (member, reply) in futures::future::join_all(requests).await {
             match reply {
                 Ok(reply) => missed += reply.missed,
                 Err(_) => unresponsive.push(self.member_name(member)),
             }
         }
+
         match (missed, unresponsive.is_empty()) {
             (0, true) => String::new(),
             (0, false) => {
@@ -148,6 +154,7 @@ async fn end(
         () = job.stopped() => None,
         failed = &mut written => Some(failed),
     };
+
     let Some(jobs) = jobs.upgrade() else { return };
     let writers = &jobs.local.writers;
     if job.is_stopped() {
@@ -155,12 +162,14 @@ async fn end(
         writers.lock().remove(&id);
         return;
     }
+
     let missing = if failed.is_none() { jobs.last_points(&id).await } else { String::new() };
     let writer = writers.lock().remove(&id);
     if let Some(writer) = writer {
         // A writer that has dropped its receiver has failed, and returns the error.
         let _ = writer.send(ToFile::End).await;
     }
+
     let ended = match failed {
         Some(failed) => failed,
         None => written.await,
@@ -207,5 +216,6 @@ fn write(
         job.set_bytes(writer.bytes());
         quota.check(writer.bytes())?;
     }
+
     writer.finish().map(|summary| summary.bytes).map_err(file_failure)
 }

@@ -22,6 +22,7 @@ pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Resu
             });
             integer_fields.insert(series.name.clone(), fields);
         }
+
         for (name, column) in &mut series.fields {
             // A single float, such as one from `fill(0.5)`, makes the whole column float.
             let has_float = (0..column.len()).any(|row| column.kind_at(row) == Some(model::Kind::Float));

@@ -44,11 +44,13 @@ impl Comparison {
             let text = "the levels change too often to compare the alerts: choose a shorter time";
             return Err(TaskError::Invalid(text.to_owned()));
         }
+
         let mut alerts = compare(old, new);
         let mut counts = BTreeMap::new();
         for one in alerts.iter() {
             *counts.entry(one.difference).or_default() += 1;
         }
+
         alerts.sort_by_key(|one| one.difference == Difference::Same);
         let mut changes = 0;
         let within_limit = |one: &&Compared| {
@@ -56,6 +58,7 @@ impl Comparison {
             changes <= CHANGES_MAX
         };
         alerts.truncate(alerts.iter().take_while(within_limit).count());
+
         for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
             one.id = format!("{}…", alert_types::clip(&one.id, ID_BYTES_MAX));
         }
@@ -109,6 +112,7 @@ impl Jobs {
     ) -> Result<Comparison, TaskError> {
         self.catch_up().await?;
         let me = self.engine.host.replicated.me;
+
         // Report script errors before collecting any data.
         let check = self.engine.begin_check().await?;
         let changed = self.engine.with_script(task, script).await?;
@@ -116,6 +120,7 @@ impl Jobs {
             Some(saved) => Some(self.engine.with_script(saved, &saved.script).await?),
             None => None,
         };
+
         drop(check);
         let member = match data {
             TrialData::Recording(id) => self.finished_recording(id)?.member,
@@ -123,6 +128,7 @@ impl Jobs {
         };
         let trial = Box::new(Trial { who: who.to_owned(), saved, changed, data: data.clone(), node: None });
         let limit = QUEUE_TIMEOUT + TRIAL_TIMEOUT + RESPONSE_MARGIN;
+
         let reply = self.order(member, Order::Try(trial), limit).await.map_err(|why| {
             if member == me {
                 TaskError::invalid(why)
@@ -160,6 +166,7 @@ impl Jobs {
                 "you already have a trial running: wait until it has finished",
             ));
         }
+
         let running = local.trials.begin(&trial.who, "trials").map_err(|_| busy())?;
         let _permit = timeout(QUEUE_TIMEOUT, local.trial_permits.acquire()).await.map_err(|_| busy())?;
         timeout(TRIAL_TIMEOUT, self.run_both(trial, &running.job)).await.unwrap_or_else(|_| {
@@ -184,10 +191,12 @@ impl Jobs {
                 ReplayData::Recording(recorded.id.clone())
             }
         };
+
         let folder = match &recorded {
             Some(recorded) => &recorded.folder,
             None => self.recordings_folder().await?,
         };
+
         let replay = NewReplay {
             id: new_id(String::new()),
             task: changed.id.to_string(),
@@ -196,6 +205,7 @@ impl Jobs {
             real_clock: false,
             executes: false,
         };
+
         let old = match &saved {
             Some(saved) => self.alerts_of(&replay, saved, folder, Plotted::Nothing).await?.0,
             None => Timeline::default(),
@@ -217,6 +227,7 @@ impl Jobs {
         for script in scripts {
             wanted.extend(self.selectors(script).await?);
         }
+
         let received = self.received(&wanted);
         wanted.retain(|wanted| !received.iter().any(|(known, _)| wanted.common(known).is_some()));
         let missing: BTreeSet<String> = wanted.iter().map(ToString::to_string).collect();
@@ -227,6 +238,7 @@ impl Jobs {
                  enable the script and try changes later"
             )));
         }
+
         // The first call clears the temporary files of the previous process.
         self.recordings_folder().await?;
         let local = &self.local;
@@ -236,6 +248,7 @@ impl Jobs {
         let merged = self.merge_past(&recorded.folder, &recorded.id, &received, past, job);
         let merged = job.unless_stopped(merged).await.ok_or_else(stopped)?;
         recorded.remark = merged.map_err(TaskError::unavailable)?.1;
+
         if !missing.is_empty() {
             let separator = if recorded.remark.is_empty() { "" } else { "; " };
             recorded.remark += &format!("{separator}no running task reads {missing}, so that is missing");
@@ -258,12 +271,14 @@ impl Jobs {
         let prepared = self.engine.compile(|| self.with_probes(prepared, plotted)).await?;
         let plots = prepared.plots.clone();
         let built = prepared.task.clone();
+
         // Topics without handlers.
         let prepared =
             Prepared { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
         let failing = built.failing_node().filter(|_| matches!(plotted, Plotted::Alerts));
+
         if let Some(why) = failing.and_then(|node| built.stats(node).failing_reason(&built.names[node])) {
             return Err(TaskError::Invalid(why));
         }
@@ -280,6 +295,7 @@ impl Jobs {
                 Some(at.ok_or_else(|| TaskError::Invalid(format!("the saved script has no node {name}")))?)
             }
         };
+
         let server = self.engine.host.recovery.tasks.server();
         // Probes need the graph itself, so this must be a copy that nothing else refers to.
         let built =
@@ -287,6 +303,7 @@ impl Jobs {
         let Some(pipeline::Task { id, dbrps, mut graph, zone, .. }) = Arc::into_inner(built) else {
             return Ok(prepared);
         };
+
         let plots = Plots::attach(&mut graph, node);
         let mut task = pipeline::Task::build(id, dbrps, graph, &server, 1).map_err(TaskError::Invalid)?;
         task.zone = zone;
@@ -313,15 +330,18 @@ mod tests {
         let mut new = Timeline::default();
         let long = "x".repeat(ID_BYTES_MAX + 1);
         new.change(&long, 5, Level::Warning);
+
         for at in 0..CHANGES_MAX as i64 {
             let id = format!("host{at}");
             old.change(&id, at, Level::Critical);
             new.change(&id, at, Level::Critical);
         }
+
         let found = Comparison::of(&old, &new).expect("there is room");
         assert_eq!(found.counts, BTreeMap::from([(Difference::Appears, 1), (Difference::Same, CHANGES_MAX)]));
         assert_eq!(found.alerts[0].id, format!("{}…", &long[1..]));
         assert_eq!(found.alerts.len(), CHANGES_MAX / 2, "each has a change in both");
+
         old.left_out = 1;
         assert!(Comparison::of(&old, &new).is_err());
     }

@@ -43,6 +43,7 @@ pub(super) fn align(expected: &[Fact], came: &[Fact]) -> Vec<Row> {
         let of_came = came
             .get(to)
             .and_then(|other| expected[at..].iter().take(AHEAD).position(|wanted| wanted.fits(other)));
+
         let (one, other) = match (of_expected, of_came) {
             (Some(0), _) => (true, true),
             // The partner that is nearer stays one.
@@ -81,6 +82,7 @@ impl List {
             Of::Results(node) => format!("results of {node}"),
             Of::Written(place) => format!("written to {place}"),
         };
+
         let (lines, not_shown) = self.lines(start);
         let head = Line { time: name, expected: "expected".into(), came: "actual".into(), fits: true };
         let width = |cell: fn(&Line) -> &String| {
@@ -88,17 +90,20 @@ impl List {
         };
         let times = width(|line| &line.time);
         let left = width(|line| &line.expected);
+
         let row = |line: &Line| {
             let mark = if line.fits { ' ' } else { '!' };
             let text = format!("  {mark} {:<times$}  {:<left$}  {}", line.time, line.expected, line.came);
             text.trim_end().to_owned() + "\n"
         };
+
         let is_near = |at: usize| {
             let near = at.saturating_sub(CONTEXT)..(at + CONTEXT + 1).min(lines.len());
             lines[near].iter().any(|line| !line.fits)
         };
         let mut text = row(&head);
         let mut alike = 0;
+
         for (at, line) in lines.iter().enumerate() {
             if is_near(at) {
                 text += &left_out(&mut alike);
@@ -107,6 +112,7 @@ impl List {
                 alike += 1;
             }
         }
+
         text += &left_out(&mut alike);
         if not_shown > 0 {
             text += &format!("    … {not_shown} more are not shown\n");
@@ -128,6 +134,7 @@ impl List {
                 let wanted = row.expected.and_then(|at| self.expected[at].time);
                 wanted.or_else(|| row.came.and_then(|at| self.came[at].time))
             };
+
             // Something else than what was expected at the same time.
             let is_other = |next: &Row| {
                 !fits
@@ -135,9 +142,11 @@ impl List {
                     && next.expected.is_some() != row.expected.is_some()
                     && time(next) == time(&row)
             };
+
             if let Some(next) = rows.next_if(is_other) {
                 row = Row { expected: row.expected.or(next.expected), came: row.came.or(next.came) };
             }
+
             let expected = row.expected.map(|at| cell(&self.expected[at].to_string())).unwrap_or_default();
             let came =
                 row.came.map(|at| cell(&self.came[at].like(&self.expected).to_string())).unwrap_or_default();
@@ -211,8 +220,10 @@ mod tests {
     5s      e         e
 ";
         assert_eq!(shown("1a 2b 3c 5e", "2b 3x 4d 5e"), table);
+
         let alike = shown("1a 2a 3a 4a 5a", "1a 2a 3a 4a");
         assert!(alike.contains("… 2 more are as expected\n") && alike.ends_with("! 5s      a\n"), "{alike}");
+
         let many = shown("", &"1a ".repeat(DIFFERENCES_MAX + 7));
         assert!(many.ends_with("    … 7 more are not shown\n"), "{many}");
     }

@@ -54,6 +54,7 @@ pub(super) fn cause(
         What::Event(event) => Some(&**event),
         _ => None,
     });
+
     let search = Search {
         text,
         prepared,
@@ -62,12 +63,14 @@ pub(super) fn cause(
         measurements: case.lines.iter().map(|line| &line.1[..measurement(line)]).collect(),
         events: events.collect(),
     };
+
     if let Some(why) = search.nothing_read() {
         return Some(why);
     }
     if let Some(note) = outcome.node_errors.first().or(outcome.warnings.first()) {
         return Some(note.clone());
     }
+
     let why = outcome.lists.iter().filter(|list| !list.fits()).find_map(|list| search.explain(list))?;
     // Points of one source can be missing while those of another one come.
     let unread = (1..search.task.graph.nodes.len()).find_map(|node| search.unread(node));
@@ -85,6 +88,7 @@ pub fn busiest(text: &str, task: &Task) -> String {
         stats.collected.get().max(stats.emitted.get())
     };
     let Some(node) = (1..nodes.len()).max_by_key(count) else { return "it did nothing".to_owned() };
+
     // A deadman has inner nodes, which have no place in the script.
     let below = std::iter::successors(Some(node), |at| nodes[*at].children.first().copied());
     let named = below.into_iter().find(|at| line_of(text, task, *at).is_some()).unwrap_or(node);
@@ -157,6 +161,7 @@ impl Search<'_> {
             .filter(|row| row.expected.is_none())
             .filter_map(|row| list.came.get(row.came?))
             .collect();
+
         match &list.of {
             Of::Results(name) => {
                 let node = crate::script::find(&self.task.graph, name).ok()?;
@@ -185,6 +190,7 @@ impl Search<'_> {
             Some(Value::Str(text)) => text.to_string(),
             _ => String::new(),
         };
+
         let is_it = |event: &&&Event| {
             event.state.id == text("id")
                 && event.state.level.name() == text("level")
@@ -199,6 +205,7 @@ impl Search<'_> {
         if self.events.is_empty() || came.iter().any(|fact| fact.values.get("to") == Some(wanted)) {
             return None;
         }
+
         let kinds: BTreeSet<&str> =
             self.task.alerts.iter().flat_map(|alert| &alert.handlers).map(|handler| handler.kind).collect();
         let kinds = if kinds.is_empty() {
@@ -206,6 +213,7 @@ impl Search<'_> {
         } else {
             kinds.into_iter().collect::<Vec<_>>().join(", ")
         };
+
         let Value::Str(wanted) = wanted else { return None };
         Some(format!("no notification is sent by {wanted}: the handlers of the script are {kinds}"))
     }
@@ -215,6 +223,7 @@ impl Search<'_> {
         if let Some((node, _)) = self.alerts().find(|(node, _)| self.got(*node) == 0) {
             return self.silent(node, &mut BTreeSet::new());
         }
+
         let named = level_of(fact);
         let rules = self
             .alerts()
@@ -225,16 +234,19 @@ impl Search<'_> {
         {
             return Some(format!("{} has no condition for {level}", self.place(self.alerts().next()?.0)));
         }
+
         // Behind the counters of all events come those of each level.
         let is_new =
             |level: Level, node: usize| self.task.stats(node).counters[2 + level as usize].load(Relaxed) == 0;
         let never = rules.into_iter().filter(|(level, node, _)| is_new(*level, *node));
         let (level, node, rule) = never.max_by_key(|(level, ..)| *level)?;
+
         // Points that have a higher level say nothing about this condition.
         let higher = Level::ALL.into_iter().filter(|higher| *higher > level && !is_new(*higher, node));
         let higher: Vec<&str> = higher.map(Level::name).collect();
         let pending =
             self.alerts().find(|(at, _)| *at == node).map_or(0, |(_, alert)| alert.pending_period());
+
         let when = match higher.as_slice() {
             [] if pending > 0 => {
                 format!("never true for {} without a break", tick::duration::format_influx(pending))
@@ -244,6 +256,7 @@ impl Search<'_> {
                 format!("true at most for points that are {}, which hides {level}", higher.join(" or "))
             }
         };
+
         let why = self.values(rule, self.parents(node).next());
         let place = self.place(node);
         let rule = tick::format_expr(rule);
@@ -257,11 +270,13 @@ impl Search<'_> {
             let time = (fact.time.is_some() && fact.time != came.time).then(|| "time".to_owned());
             fact.values.iter().filter(is_other).map(|(name, _)| name.clone()).chain(time).collect()
         };
+
         extra.iter().find_map(|came| {
             let differing = differing(came);
             let event = self.event(came)?;
             let node = self.node(event)?;
             let place = self.place(node);
+
             let at = self.after(event.state.time);
             match &differing[..] {
                 [name] if name == "time" => {
@@ -352,21 +367,26 @@ impl Search<'_> {
         if !known.insert(node) {
             return None;
         }
+
         for parent in self.parents(node).filter(|parent| self.is_silent(*parent)).collect::<Vec<_>>() {
             if let Some(why) = self.silent(parent, known) {
                 return Some(why);
             }
         }
+
         if let Some(why) = self.unread(node) {
             return Some(why);
         }
+
         if let Some(from) = self.definition(node).downcast_ref::<From>() {
             let filter = from.source(node).ok()?.filter?;
             return Some(format!("{} passes no point: {filter} is true for none", self.place(node)));
         }
+
         if self.got(node) == 0 || !self.is_silent(node) {
             return None;
         }
+
         let parent = self.parents(node).next();
         let why = match (self.definition(node).downcast_ref::<Where>(), self.task.graph.nodes[node].kind.name)
         {
@@ -467,12 +487,14 @@ impl Search<'_> {
         let time = self.after(event.state.time);
         let node = self.node(event)?;
         let place = self.place(node);
+
         let (_, alert) = self.alerts().find(|(at, _)| *at == node)?;
         if event.previous_level == level && !alert.tells_changes_only() {
             return Some(format!(
                 "{place} notifies for every point that is {level}: .stateChangesOnly() notifies only of changes"
             ));
         }
+
         let mut names: Vec<Name> = Vec::new();
         let mut rules: Vec<String> = Vec::new();
         for (_, rule) in alert.rules().filter(|(of, _)| level == Level::Ok || *of == level) {
@@ -482,6 +504,7 @@ impl Search<'_> {
             );
             rules.push(lambda.to_string());
         }
+
         let value = |name: &Name| {
             let field = event.fields.iter().find(|(field, _)| field == name).map(|(_, value)| shown(value));
             let value = field.or_else(|| event.tags.get(name).map(|tag| format!("'{tag}'")))?;

@@ -31,6 +31,7 @@ impl Coverage {
             let stats = task.stats(at);
             let works = stats.collected.get() + stats.emitted.get() > 0;
             *parts.nodes.entry((line, format!("{name} gets no points"))).or_default() |= works;
+
             let mut branch =
                 |text: String, taken: bool| *parts.branches.entry((line, text)).or_default() |= taken;
             if node.kind.name == "where" {
@@ -40,6 +41,7 @@ impl Coverage {
                 branch(format!("{name} passes no point"), went > 0);
                 branch(format!("{name} drops no point"), went < came);
             }
+
             let definition: &dyn Any = &*node.definition;
             if let Some(alert) = definition.downcast_ref::<Alert>() {
                 for level in [Level::Ok].into_iter().chain(alert.rules().map(|(level, _)| level)) {
@@ -65,6 +67,7 @@ impl Display for Coverage {
                 reached(branches),
                 branches.len()
             )?;
+
             let mut missing: Vec<_> =
                 nodes.iter().chain(branches).filter(|(_, reached)| !**reached).collect();
             missing.sort();

@@ -120,6 +120,7 @@ impl Suite {
         let Document { spelling, warnings, .. } = Document::from_yaml(&text).unwrap_or_default();
         let clock = Clock::default();
         let rows = text.lines().collect();
+
         let mut reader = Reader {
             path,
             rows,
@@ -130,12 +131,14 @@ impl Suite {
             spelling,
         };
         reader.warn(path, warnings);
+
         if let Some(start) = &file.start {
             reader.clock.start = reader.at(start.referenced, clock.time(&start.value))?;
         }
         if let Some(interval) = &file.interval {
             reader.clock.interval = reader.at(interval.referenced, length(&interval.value))?;
         }
+
         reader.zone = match &file.time_zone {
             None => TimeZone::UTC,
             Some(zone) => {
@@ -146,6 +149,7 @@ impl Suite {
                 )?
             }
         };
+
         let script = reader.script(&file)?;
         let handlers = reader.handlers(file.handlers)?;
         let routes = file.routes.map(|name| reader.routes(name.referenced, &name.value)).transpose()?;
@@ -155,12 +159,14 @@ impl Suite {
             reader.case(case.referenced, case.value)
         });
         let cases = cases.collect::<Result<Vec<Case>, Mistake>>()?;
+
         let Reader { clock, zone, files, warnings, spelling, .. } = reader;
         let places = match file.sideload {
             None => Places::Source,
             Some(Json::String(folder)) => Places::Folder(beside(path, &folder)),
             Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
+
         let path = path.to_owned();
         let timeout = TIMEOUT;
         Ok(Suite {
@@ -232,16 +238,19 @@ impl Reader<'_> {
         let mut script = self.at(file.script.referenced, Script::read(&path, |file| read(file)))?;
         self.files
             .push(path.rsplit_once(".md#").map_or(path.clone(), |(file, _)| format!("{file}.md")).into());
+
         // The template of a task's file.
         self.files.extend(script.task.is_some().then(|| PathBuf::from(&script.path)));
         let (mut vars, spelling) = (file.vars.clone(), self.spelling["vars"].clone());
         self.read_vars(&script, &mut vars, &spelling);
         script.vars.extend(vars);
+
         if let Some(config) = &file.config {
             let path = self.resolve(&config.value);
             script.functions = Arc::new(self.at(config.referenced, crate::functions(&path))?);
             self.files.push(path);
         }
+
         if let Some(dbrps) = &file.dbrp {
             let pair = |text: &String| {
                 let text = text.replace('"', "");
@@ -250,6 +259,7 @@ impl Reader<'_> {
                     format!("{text:?} is not a database and retention policy: write telegraf.autogen")
                 })
             };
+
             let pairs = match &dbrps.value {
                 Many::One(text) => pair(text).map(|pair| vec![pair]),
                 Many::List(texts) => texts.iter().map(|text| pair(&text.value)).collect(),
@@ -273,6 +283,7 @@ impl Reader<'_> {
                 handler::definition::read(Document::from_yaml(&text).map_err(|error| of_yaml(&path, error))?);
             handler::definition::resolve_secrets(&mut file, handler::Secrets::Hidden)
                 .map_err(|why| whole(&path, why))?;
+
             let (topic, spec) = handler::definition::spec(&file).map_err(|why| whole(&path, why))?;
             self.warn(&path, [file.warnings.clone(), handler::definition::warnings(&spec)].concat());
             handlers.push((topic.into(), spec));
@@ -304,6 +315,7 @@ impl Reader<'_> {
                 TextOr::Other(table) => recording = self.table(place, table, count, &mut lines)?,
             }
         }
+
         lines.sort_by_key(|(time, _)| *time);
         let answers = queries.into_iter().map(|query| {
             let place = query.referenced;
@@ -314,6 +326,7 @@ impl Reader<'_> {
         });
         let mut answers = answers.collect::<Result<Vec<_>, Mistake>>()?;
         answers.sort_by_key(|answer| answer.time);
+
         let until =
             until.map(|until| self.at(until.referenced, self.clock.time(&until.value))).transpose()?;
         let timeout =
@@ -346,6 +359,7 @@ impl Reader<'_> {
         };
         let path = self.resolve(&name);
         self.files.push(path.clone());
+
         let extension = files::extension(&path);
         if matches!(extension.as_str(), "srpl" | "brpl") {
             let opened = files::open(&path).map_err(|error| format!("cannot read {name}: {error}"));
@@ -353,6 +367,7 @@ impl Reader<'_> {
             let alone = "a recording is the whole input: its first point comes at the start of the test";
             return if count == 1 { Ok(Some(path)) } else { self.at(place, Err(alone.to_owned())) };
         }
+
         let text = read(&path).map_err(|error| format!("cannot read {name}: {error}"));
         let text = self.at(place, text)?;
         let mut preamble = Preamble::default();
@@ -393,6 +408,7 @@ impl Reader<'_> {
         let begin = self.rows.get(row - 1).copied().unwrap_or_default();
         let marked = begin.chars().nth(column - 1).is_some_and(|mark| matches!(mark, '|' | '>'));
         let first = if marked { row + 1 } else { row };
+
         let mut rows = Vec::new();
         for (at, line) in text.lines().enumerate() {
             let row = first + at;
@@ -424,9 +440,11 @@ impl Reader<'_> {
                     line if series => expand(line, clock, &mut lines)?,
                     line => facts.push(fact(line, clock)?),
                 }
+
                 for (_, line) in &lines {
                     facts.push(fact(line, clock)?);
                 }
+
                 counts.push(facts.len() - before);
                 Ok(())
             })?;
@@ -450,6 +468,7 @@ impl Reader<'_> {
                 return self.at(place, Err(why));
             }
         };
+
         let mut lists = Vec::new();
         for (of, records) in
             [(Of::Events, expect.events), (Of::Changes, expect.changes), (Of::Deliveries, expect.deliveries)]
@@ -464,12 +483,14 @@ impl Reader<'_> {
                 .map(|record| self.at(record.referenced, self.record(record.value, is_delivery)));
             lists.push(Wanted { of, row, facts: facts.collect::<Result<_, _>>()?, rows });
         }
+
         let results = expect.results.into_iter().map(|(node, points)| (Of::Results(node), points));
         let written = expect.written.into_iter().map(|(place, points)| (Of::Written(place), points));
         for (of, points) in results.chain(written) {
             let (facts, rows) = self.facts(points.referenced, points.value, false)?;
             lists.push(Wanted { of, row: points.referenced.line() as usize, facts, rows });
         }
+
         let errors = expect.errors.map(|errors| errors.value.list(errors.referenced));
         let errors = errors.map(|errors| errors.into_iter().map(|(_, part)| part).collect());
         if lists.is_empty() && errors.is_none() {
@@ -483,12 +504,14 @@ impl Reader<'_> {
         if !is_delivery && (to.is_some() || topic.is_some() || !options.is_empty()) {
             return Err("only deliveries have a receiver: move this to the list deliveries".to_owned());
         }
+
         let level = level.map(|level| {
             let known = Level::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(&level));
             known.map(|level| level.name().to_owned()).ok_or_else(|| {
                 format!("no level is called {level:?}; there are OK, INFO, WARNING and CRITICAL")
             })
         });
+
         let named = [
             ("to", to),
             ("level", level.transpose()?),
@@ -499,6 +522,7 @@ impl Reader<'_> {
             ("topic", topic),
         ];
         let named = named.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Value::str(&text?))));
+
         let options = options.iter().map(|(name, value)| option(name, value));
         let values: BTreeMap<String, Value> = named.chain(options).collect();
         if values.is_empty() {

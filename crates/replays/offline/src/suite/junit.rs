@@ -12,6 +12,7 @@ pub fn junit(files: &[(String, Vec<Outcome>)]) -> String {
     let mut out = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"kapacitor test\" tests=\"{all}\" failures=\"{all_failed}\">\n"
     );
+
     // A String takes everything.
     for (path, outcomes) in files {
         let path = escape(path);
@@ -21,6 +22,7 @@ pub fn junit(files: &[(String, Vec<Outcome>)]) -> String {
             outcomes.len(),
             failed(outcomes)
         );
+
         for outcome in outcomes {
             let name = escape(&outcome.name);
             let _ = write!(
@@ -28,10 +30,12 @@ pub fn junit(files: &[(String, Vec<Outcome>)]) -> String {
                 "    <testcase classname=\"{path}\" name=\"{name}\" file=\"{path}\" line=\"{}\"",
                 outcome.row
             );
+
             if outcome.passed() {
                 out.push_str("/>\n");
                 continue;
             }
+
             let why =
                 outcome.cause.as_deref().or(outcome.error.as_deref()).unwrap_or("it did something else");
             let text = escape(&outcome.explain()).replace("&#10;", "\n");
@@ -41,6 +45,7 @@ pub fn junit(files: &[(String, Vec<Outcome>)]) -> String {
                 escape(why)
             );
         }
+
         out.push_str("  </testsuite>\n");
     }
     out + "</testsuites>\n"

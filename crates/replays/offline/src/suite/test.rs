@@ -65,11 +65,13 @@ impl Outcome {
         for list in self.lists.iter().filter(|list| !list.fits()) {
             text += &list.show(self.start);
         }
+
         for (what, why) in [("", &self.error), ("likely cause: ", &self.cause)] {
             if let Some(why) = why {
                 text += &format!("  {what}{why}\n");
             }
         }
+
         // The cause may be one of them.
         for error in self.node_errors.iter().filter(|error| Some(*error) != self.cause.as_ref()) {
             text += &format!("  {error}\n");
@@ -89,12 +91,14 @@ impl Suite {
             _ => None,
         });
         let watched = Watched { nodes: results.collect(), leaves: false, conditions: true };
+
         let prepared = script.prepare(&watched).map_err(|wrong| match wrong.diagnostic {
             Some(_) => Error::Script(wrong),
             // A variable or a node that the test names is not in the script.
             None => self.mistake(case.row, &wrong.message),
         })?;
         let (error, happened) = self.play(case, &prepared)?;
+
         coverage.add(&script, &prepared);
         let task = &prepared.task;
         let lists = wanted().map(|list| {
@@ -102,6 +106,7 @@ impl Suite {
             let expected = list.facts.clone();
             List { rows: align(&expected, &came), of: list.of.clone(), expected, came }
         });
+
         let mut outcome = Outcome {
             name: case.name.clone(),
             row: case.row,
@@ -113,6 +118,7 @@ impl Suite {
             start: self.clock.start,
         };
         self.judge_node_errors(case, task, &mut outcome);
+
         if case.expected.is_none() && outcome.error.is_none() {
             outcome.error = Some("the test says nothing of what it expects: -update fills it in".to_owned());
             // What an update writes.
@@ -145,6 +151,7 @@ impl Suite {
                 outcome.warnings.push(error);
             }
         }
+
         outcome.node_errors = compare_errors(&serious, expected.unwrap_or_default());
     }
 
@@ -162,10 +169,12 @@ impl Suite {
             timeout: Some(timeout),
             ..Setup::default()
         };
+
         let sink = Box::new(|one: Happened| {
             happened.push(one);
             happened.len() < HAPPENED_MAX
         });
+
         let mut run = Run::new(prepared, &self.script.text, &setup, sink).map_err(|error| match error {
             Error::Data(why) if !prepared.task.sideloads.is_empty() => {
                 self.mistake(case.row, &format!("{why}; say under sideload what the script finds"))
@@ -174,6 +183,7 @@ impl Suite {
         })?;
         let fed = self.feed(case, &mut run);
         let clock = run.player().clock();
+
         let error = match fed.and_then(|()| run.finish()) {
             _ if begun.elapsed() >= timeout => Some(self.too_slow(prepared, timeout, clock)),
             Ok(()) => None,
@@ -222,6 +232,7 @@ impl Suite {
                 }
                 _ => {}
             }
+
             run.player().move_clock(start)?;
             run.player().end_queries()?;
             for answer in &case.answers {
@@ -229,9 +240,11 @@ impl Suite {
                     query(&task, answer.node.as_deref()).map_err(|why| self.mistake(answer.row, &why))?;
                 batches(answer).iter().try_for_each(|batch| run.player().batch(query, batch))?;
             }
+
             let lines: Vec<&str> = case.lines.iter().map(|(_, line)| line.as_str()).collect();
             run.lines(lines.join("\n").as_bytes(), start)?;
         }
+
         case.until.map_or(Ok(()), |until| run.player().move_clock(until))?;
         Ok(())
     }
@@ -272,12 +285,14 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
             point.values.iter().filter_map(|(name, value)| Some((name.strip_prefix(',')?, text(value))));
         let name = point.values.get("").map(text).unwrap_or_default();
         let tags = TagSet::new(tags);
+
         let one = series.entry(format!("{name}\n{tags:?}")).or_insert_with(|| Series {
             name: name.as_str().into(),
             tags,
             ..Series::default()
         });
         let row = one.times.len();
+
         one.times.push(point.time.unwrap_or(answer.time));
         for (name, value) in
             point.values.iter().filter_map(|(name, value)| Some((name.strip_prefix('=')?, value)))
@@ -290,6 +305,7 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
             one.fields[at].1.push(value.clone());
         }
     }
+
     let recorded = |mut series: Series| {
         let rows = series.times.len();
         for (_, column) in series.fields.iter_mut() {
@@ -308,6 +324,7 @@ pub(super) fn came(of: &Of, happened: &[Happened], task: &Task, clock: Clock) ->
             _ => None,
         })
     };
+
     match of {
         Of::Events => events().map(of_event).collect(),
         Of::Changes => {
@@ -344,6 +361,7 @@ pub(super) fn came(of: &Of, happened: &[Happened], task: &Task, clock: Clock) ->
                     facts.extend(lines.lines().filter_map(|line| written(line, *precision, clock)));
                 }
             }
+
             facts.sort_by_key(|fact| fact.time);
             facts
         }

@@ -33,12 +33,14 @@ impl Suite {
                     let mut edited = lines.clone();
                     let mut lists: Vec<_> = expected.lists.iter().zip(&outcome.lists).collect();
                     lists.sort_by_key(|(wanted, _)| wanted.row);
+
                     let differing = lists.into_iter().rev().filter(|(_, list)| !list.fits());
                     let done = differing.map(|(wanted, list)| {
                         // Lists of an alias stand where others use them, too.
                         let is_own = wanted.rows.first().is_some_and(|first| *first > expected.row);
                         is_own.then(|| edit(&mut edited, wanted, list, self.clock.start))?
                     });
+
                     if done.collect::<Option<Vec<()>>>().is_some() {
                         lines = edited;
                     } else if let Some(key) =
@@ -54,6 +56,7 @@ impl Suite {
                             key..end,
                             whole(&outcome.lists, depth, self.clock.start).into_iter().chain(errors),
                         );
+
                         // It may be the first key of the test, behind the dash.
                         lines[key].replace_range(..depth, &old[..depth]);
                         if let Some(anchor) = old.split_whitespace().find(|word| word.starts_with('&')) {
@@ -104,9 +107,11 @@ fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> O
         Of::Results(name) | Of::Written(name) => name,
     };
     let key = key_before(lines, first, name)?;
+
     if key + 1 >= first || !wanted.rows.is_sorted_by(|one, other| one < other) {
         return None;
     }
+
     let depth = indent(&lines[first - 1]);
     let is_list = lines[first - 1].trim_start().starts_with("- ");
     let end = |item: usize| {
@@ -115,6 +120,7 @@ fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> O
         let goes_on = |line: &&String| is_list && !line.trim().is_empty() && indent(line) > depth;
         row + lines[row..limit].iter().take_while(goes_on).count()
     };
+
     // Comments belong to what follows.
     let own = |item: usize| item.checked_sub(1).map_or(key + 1, end)..end(item);
     let mut body: Vec<String> = Vec::new();
@@ -128,12 +134,14 @@ fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> O
             (_, None) => {}
         }
     }
+
     let all = key + 1..end(wanted.rows.len() - 1);
     if body.is_empty() {
         let colon = lines[key].rfind(':')?;
         lines[key].truncate(colon);
         lines[key] += ": []";
     }
+
     lines.splice(all, body);
     Some(())
 }
@@ -153,10 +161,12 @@ fn whole(lists: &[List], depth: usize, start: Time) -> Vec<String> {
         };
         groups.entry(group).or_default().push((name, list));
     }
+
     for (group, lists) in groups {
         if lists[0].0.is_some() {
             out.push(line(2, &format!("{group}:")));
         }
+
         for (name, list) in lists {
             let (name, more) = name.map_or((group, 2), |name| (name, 4));
             let none = if list.came.is_empty() { " []" } else { "" };
@@ -174,10 +184,12 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
         .time
         .map(|time| after(start, time))
         .filter(|_| like.is_empty() || like.iter().any(|other| other.time.is_some()));
+
     if fact.is_point() {
         let text = fact.like(like).to_string() + &time.map(|time| format!(" {time}")).unwrap_or_default();
         return if is_yaml { quoted(&text, false) } else { text };
     }
+
     let named = |name: &str| match like {
         [] => ["to", "level", "id"].contains(&name),
         _ => like.iter().any(|other| other.values.contains_key(name)),
@@ -186,6 +198,7 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
         Value::Str(text) => quoted(text, true),
         other => format!("{other:?}"),
     };
+
     let mut parts = Vec::new();
     let mut options = Vec::new();
     parts.extend(time.map(|time| format!("time: {time}")));
@@ -195,6 +208,7 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
             None => parts.push(format!("{name}: {}", text(value))),
         }
     }
+
     if !options.is_empty() {
         parts.push(format!("options: {{{}}}", options.join(", ")));
     }
@@ -210,6 +224,7 @@ fn quoted(text: &str, in_braces: bool) -> String {
         && (!in_braces || !text.contains([',', '{', '}', '[', ']', ':']))
         && text.parse::<f64>().is_err()
         && !WORDS.contains(&text.to_lowercase().as_str());
+
     match text.chars().any(char::is_control) {
         true => serde_json::Value::from(text).to_string(),
         false if is_plain => text.to_owned(),

@@ -135,6 +135,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Many<T> {
                 Vec::deserialize(SeqAccessDeserializer::new(list)).map(Many::List)
             }
         }
+
         deserializer.deserialize_any(Either(PhantomData))
     }
 }
@@ -159,6 +160,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for TextOr<T> {
                 T::deserialize(MapAccessDeserializer::new(map)).map(TextOr::Other)
             }
         }
+
         deserializer.deserialize_any(Either(PhantomData))
     }
 }

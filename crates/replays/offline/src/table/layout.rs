@@ -40,16 +40,19 @@ impl Table {
             let headers = rows(text, delimiter).take(TITLE_ROWS_MAX).filter(is_header);
             Some((delimiter, headers.min_by_key(|row| std::cmp::Reverse(filled(row)))?))
         });
+
         let Some((delimiter, header)) = candidates.min_by_key(|(_, row)| std::cmp::Reverse(filled(row)))
         else {
             return Ok(None);
         };
+
         let names: Vec<String> = header.cells.iter().map(str::to_owned).collect();
         if let Some(at) =
             (0..names.len()).find(|at| !names[*at].is_empty() && names[..*at].contains(&names[*at]))
         {
             return Err(format!("line {}: two columns are named {:?}: rename one", header.line, names[at]));
         }
+
         let mut table = Table { delimiter, header: names, rows: Vec::new() };
         // InfluxDB repeats the header, and Flux its annotations, for each series.
         let is_data = |row: &Row| {
@@ -57,6 +60,7 @@ impl Table {
                 row.cells[0].starts_with('#') && (filled(row) == 1 || header.cells[0].is_empty());
             row.line > header.line && filled(row) > 0 && row.cells != header.cells && !is_comment
         };
+
         for row in rows(text, delimiter).filter(is_data) {
             table.push(row)?;
         }
@@ -73,18 +77,22 @@ impl Table {
                 }
                 _ => "",
             };
+
             return Err(format!(
                 "line {}: the header has {named} columns, but this row has {}{advice}",
                 row.line,
                 row.cells.len()
             ));
         }
+
         if self.rows.len() >= POINTS_MAX {
             return Err(TOO_MANY.to_owned());
         }
+
         while row.cells.len() < self.header.len() {
             row.cells.push_field("");
         }
+
         self.rows.push(row);
         Ok(())
     }

@@ -14,6 +14,7 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
             && keys.iter().all(|key| !key.starts_with(|first: char| first.is_ascii_digit()))
     };
     let table = Table::read_below(&text, is_header)?.ok_or("it needs a header such as row,warn,crit")?;
+
     // A leading zero marks a code, not a number.
     let is_code = |(_, cell): (u64, &str)| matches!(cell.as_bytes(), [b'0', b'0'..=b'9', ..]);
     let is_numeric =
@@ -22,6 +23,7 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
     let marks = numbers::decimal_marks(&table, &numeric)?;
     let is_unset = |column: usize| table.cells(column).all(|(_, cell)| numbers::is_missing(cell));
     let columns: Vec<usize> = (1..table.header.len()).filter(|column| !is_unset(*column)).collect();
+
     let mut rows = Map::new();
     for row in &table.rows {
         let wrong = |why: &str| format!("line {}: {why}", row.line);
@@ -34,6 +36,7 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
             let mark = numeric.iter().position(|one| *one == column).map(|at| marks[at]);
             values.insert(key_name(key), mark.map_or_else(|| text_value(cell), |mark| number(cell, mark)));
         }
+
         let name = &row.cells[0];
         if name.is_empty() {
             return Err(wrong("the row has no name in its first column"));

@@ -31,6 +31,7 @@ pub(super) fn value(cell: &str, mark: DecimalMark) -> Option<Value> {
             return None;
         }
     }
+
     let plain = groups.concat() + &fraction.replacen(decimal, ".", 1);
     value_from(&plain).filter(|value| matches!(value, Value::Float(_) | Value::Int(_)))
 }

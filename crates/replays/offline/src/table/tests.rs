@@ -74,6 +74,7 @@ fn spellings_of_times() {
             "{time}"
         );
     }
+
     let columns = Columns { measurement: "m".into(), tags: Vec::new() };
     let berlin = TimeZone::get("Europe/Berlin").expect("a zone");
     for (name, expected) in [("Time", "m v=1.0 0s"), ("Time (UTC)", "m v=1.0 1h")] {
@@ -97,15 +98,18 @@ fn strings_and_the_output_of_influx() {
         read(text).as_deref(),
         Ok("cpu,host=a state=\"on, off\",usage=10.0 0s\ncpu,host=b state=\"up\" 1m")
     );
+
     let none = Columns::default();
     let printed = "name,tags,time,mean\ncpu,\"host=a,dc=x\",1768312800000000000,1.5\n";
     assert_eq!(
         read_with(printed, &none, &TimeZone::UTC, false).as_deref(),
         Ok("cpu,dc=x,host=a mean=1.5 0s")
     );
+
     let guessed =
         read_with("name,time,host,up,n\ncpu,0s,a,true,2i\ncpu,0s,f,false,3i\n", &none, &TimeZone::UTC, true);
     assert_eq!(guessed.as_deref(), Ok("cpu,host=a n=2i,up=true 0s\ncpu,host=f n=3i,up=false 0s"));
+
     let error = read_with("time,v\n0s,1\n", &none, &TimeZone::UTC, false).expect_err("no measurement");
     assert!(error.starts_with("line 2: it has no measurement"), "{error}");
 }

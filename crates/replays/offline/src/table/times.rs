@@ -64,6 +64,7 @@ impl<'d> Times<'d> {
         let is_time_of_day = |(_, cell): (u64, &str)| cell.find(':').is_some_and(|colon| colon <= 2);
         let date_column = table.header.iter().position(|name| name.eq_ignore_ascii_case("date"));
         let date_column = date_column.filter(|_| table.cells(column).next().is_some_and(is_time_of_day));
+
         let is_day_first = table.cells(date_column.unwrap_or(column)).find_map(|(_, cell)| {
             let mut numbers = cell.split(['/', '-', ' ']).map(|part| part.parse::<u16>().ok());
             match (numbers.next()??, numbers.next()??) {
@@ -72,6 +73,7 @@ impl<'d> Times<'d> {
                 _ => None,
             }
         });
+
         let is_utc = table.header[column].to_ascii_lowercase().ends_with("(utc)");
         let zone = if is_utc { TimeZone::UTC } else { defaults.zone.clone() };
         Ok(Times { defaults, zone, column, date_column, is_day_first })
@@ -91,6 +93,7 @@ impl<'d> Times<'d> {
         if let Some(time) = self.since_epoch(&text) {
             return Ok(time);
         }
+
         self.defaults.clock.time(&text).or_else(|why| {
             match SPELLING.captures(&text.replace(['\u{a0}', '\u{202f}'], " ")) {
                 Some(parts) => self.of_date(&text, &parts),
@@ -124,6 +127,7 @@ impl<'d> Times<'d> {
         let is_name = |part: &str| part.starts_with(char::is_alphabetic);
         let day_first = [third, second, first];
         let month_first = [third, first, second];
+
         let date = match self.is_day_first {
             _ if is_name(first) => month_first,
             _ if first.len() == 4 => [first, second, third],
@@ -146,15 +150,18 @@ impl<'d> Times<'d> {
         let year = year.parse::<i16>().ok()? + if year.len() <= 2 { 2000 } else { 0 };
         let by_name = || MONTHS.iter().position(|name| name.starts_with(&month.to_ascii_lowercase()));
         let month = month.parse().ok().or_else(|| Some(by_name()? as i8 + 1))?;
+
         let hour = match (part("half").to_ascii_lowercase().as_str(), number("hour")?) {
             ("am", 12) => 0,
             ("pm", hour @ ..12) => hour + 12,
             (_, hour) => hour,
         };
+
         let minute = number("minute")?;
         let second = number("seconds")?;
         let nanos = nanos(part("fraction"))?;
         let civil = DateTime::new(year, month, day.parse().ok()?, hour, minute, second, nanos).ok()?;
+
         let zone = match (part("utc"), part("sign")) {
             ("", "") => self.zone.clone(),
             (_, sign) => {

@@ -42,11 +42,13 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     keys.extend(holds.inhibitors.take_changed().map(of_source));
     keys.extend(holds.fading.take_changed().next().map(|_| Key::Fading));
     keys.extend(receivers.into_iter().map(Key::Receiver).chain(entries.into_iter().map(of_group)));
+
     keys.extend(outbox.take_changed().map(|row| match row {
         Row::Event(number) => Key::OutboxEvent(number),
         Row::Delivery(number) => Key::Delivery(number),
         Row::Lane(topic, handler) => Key::Lane(topic, handler),
     }));
+
     keys.extend(outbox.closed.take_changed().map(pair(Key::WindowClosed)));
     keys.extend(outbox.variants.take_changed().map(Key::Variant));
     keys.extend(marks.taken.take_changed().map(Key::Taken).chain(marks.ahead.take_changed().map(Key::Ahead)));
@@ -55,9 +57,11 @@ pub fn take_changed(state: &mut Alerting) -> Vec<Key> {
     keys.extend(scripts.tasks.take_changed().map(Key::TaskState));
     keys.extend(take(&mut scripts.renames.has_changed).then_some(Key::Renamed));
     keys.extend(rejoins.unconfirmed.take_changed().map(pair(Key::Unconfirmed)));
+
     if take(&mut rejoins.has_changed) {
         keys.extend([Key::Rejoining, Key::Fork]);
     }
+
     keys.extend(state.trial.take_changed().then_some(Key::Trial));
     keys
 }
@@ -71,6 +75,7 @@ pub fn keys(state: &Alerting) -> Vec<Key> {
         keys.extend([Key::TopicDefinition(name.clone()), Key::TopicCount(name.clone())]);
         keys.extend(topic.ids().map(|id| Key::Alerts(name.clone(), id.clone())));
     }
+
     keys.extend(holds.silences.iter().flat_map(|silence| of_silence(silence.spec.id.clone())));
     keys.extend(holds.inhibitors.iter().map(|(source, _)| of_source(source.clone())));
     keys.extend(log.receivers().keys().copied().map(Key::Receiver));
@@ -101,6 +106,7 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
                 .spec,
         )
     };
+
     match key.clone() {
         Key::Clock => (state.clock != 0).then(|| codec::encode(&state.clock)),
         Key::Trial => (*state.trial != alerting::Trial::None).then(|| codec::encode(&*state.trial)),
@@ -145,6 +151,7 @@ pub fn value(state: &Alerting, key: &Key) -> Option<Vec<u8>> {
 /// A delivery must follow its event. All other keys may come in any order.
 pub fn load(state: &mut Alerting, key: Key, value: &[u8]) -> Result<(), Error> {
     use codec::decode;
+
     let Alerting { topics, holds, log, outbox, marks, resets, deadlines, scripts, rejoins, .. } = state;
     match key {
         Key::Clock => state.clock = decode("the clock", value)?,

@@ -33,6 +33,7 @@ impl Catalog {
         if !uses_rows && !had_rows {
             return blocks(changes.chain(losses).chain(causes)).collect();
         }
+
         let converted = if uses_rows { Vec::new() } else { self.history_keys() };
         changes
             .map(Key::Change)

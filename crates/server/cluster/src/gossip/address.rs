@@ -24,6 +24,7 @@ fn split(text: &str) -> Option<(&str, &str)> {
             None => None,
         };
     }
+
     // More than one colon and no brackets: an IPv6 address without a port.
     if text.parse::<Ipv6Addr>().is_ok() {
         return Some((text, ""));
@@ -48,6 +49,7 @@ impl Target {
         if host.contains(':') && host.parse::<Ipv6Addr>().is_err() {
             return Err(wrong("expected host:port"));
         }
+
         let port = match written {
             "" => port,
             digits => digits.parse().map_err(|_| wrong("the port is not a number up to 65535"))?,
@@ -143,6 +145,7 @@ mod tests {
             ("http://a:1", None),
             ("a b:1", None),
         ];
+
         for (text, wanted) in cases {
             let got = Target::parse("peers", text, 1).ok().map(|target| target.to_string());
             assert_eq!(got.as_deref(), wanted, "{text:?}");
@@ -160,6 +163,7 @@ mod tests {
             ("[::]:1", "[::1]:2", Some("[::1]:2")),
             ("[::1]:1", "10.0.0.1:2", None),
         ];
+
         for (local, to, wanted) in cases {
             assert_eq!(for_socket(address(local), address(to)), wanted.map(address), "{local} {to}");
         }

@@ -47,6 +47,7 @@ impl Freshness {
         if age.saturating_sub(behind) > AGE_MS_MAX {
             return false;
         }
+
         // One of the clocks was corrected, so less has to be tolerated.
         if age < behind {
             self.allow(from, age);
@@ -69,13 +70,16 @@ impl Freshness {
         if self.asked.len() >= SENDERS_MAX {
             self.asked.retain(|_, asked| now.saturating_duration_since(*asked) < CHALLENGE_INTERVAL_MIN);
         }
+
         let recent = self
             .asked
             .get(&id)
             .is_some_and(|asked| now.saturating_duration_since(*asked) < CHALLENGE_INTERVAL_MIN);
+
         if recent || self.asked.len() >= SENDERS_MAX {
             return false;
         }
+
         self.asked.insert(id, now);
         true
     }

@@ -59,9 +59,11 @@ mod tests {
         let mut greeter = Greeter::new(again);
         let at = "10.0.0.1:1".parse().unwrap();
         assert!(greeter.greets(at, start));
+
         greeter.answered(at, start);
         assert!(!greeter.greets(at, start + again / 2));
         assert!(greeter.greets(at, start + again));
+
         greeter.round(start + again);
         assert!(greeter.answered.is_empty());
     }

@@ -83,6 +83,7 @@ impl Names {
             held: Vec::new(),
         });
         entry.used = now;
+
         let stale = entry.at.is_none_or(|at| now.saturating_duration_since(at) >= self.ttl);
         if stale && !entry.asking {
             match Target::parse("peers", name, 0) {
@@ -141,6 +142,7 @@ impl Names {
         let entry = self.names.get_mut(&resolved.name)?;
         entry.asking = false;
         entry.at = Some(now);
+
         let held = std::mem::take(&mut entry.held);
         let (first, error) = match resolved.found {
             Ok(mut addresses) if !addresses.is_empty() => {

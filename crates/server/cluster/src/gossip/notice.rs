@@ -17,6 +17,7 @@ impl Notice {
         else {
             return;
         };
+
         match why {
             Reject::WrongKey => tracing::error!(
                 %from, suppressed,

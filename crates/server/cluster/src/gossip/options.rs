@@ -103,10 +103,12 @@ pub(super) fn check(options: Options, mut about: About) -> Result<Checked, Error
     if options.secret.is_empty() {
         return Err(Error::NoSecret);
     }
+
     check_cluster(&options.cluster)?;
     check_timing(&options.timing)?;
     let port = address::port_of(&options.bind)?;
     let advertise = Target::parse("advertise-address", &options.advertise, port)?;
+
     let peers = options
         .peers
         .iter()
@@ -114,10 +116,12 @@ pub(super) fn check(options: Options, mut about: About) -> Result<Checked, Error
         .filter(|peer| !peer.is_empty())
         .map(|peer| Target::parse("peers", peer, port))
         .collect::<Result<Vec<_>, _>>()?;
+
     about.gossip = advertise.to_string();
     if !about.is_bounded() || !packet::card_fits(&about) {
         return Err(Error::AboutTooLong);
     }
+
     Ok(Checked {
         bind: options.bind,
         peers,
@@ -147,6 +151,7 @@ fn check_timing(timing: &Timing) -> Result<(), Error> {
         timing.hello_again,
         timing.resolve_ttl,
     ];
+
     if all.iter().any(Duration::is_zero) {
         return Err(Error::Timing("no duration may be zero"));
     }
@@ -195,6 +200,7 @@ mod tests {
         assert!(refused(|options, _| options.timing.hello = Duration::ZERO).contains("zero"));
         assert!(refused(|options, _| options.timing.probe_rtt = Duration::from_secs(9)).contains("half"));
         assert!(refused(|_, about| about.name = "n".repeat(264)).contains("does not fit"));
+
         let long = "l".repeat(250);
         let all_long = |options: &mut Options, about: &mut About| {
             options.advertise = long.clone();

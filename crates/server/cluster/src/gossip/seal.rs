@@ -43,6 +43,7 @@ impl Seal {
         if plain.len() + SEAL_BYTES > DATAGRAM_BYTES_MAX {
             return None;
         }
+
         let mut nonce = [0; NONCE_LEN];
         self.random.fill(&mut nonce).ok()?;
         let mut datagram = Vec::with_capacity(plain.len() + SEAL_BYTES);
@@ -50,6 +51,7 @@ impl Seal {
         datagram.push(VERSION);
         datagram.extend_from_slice(&nonce);
         datagram.extend_from_slice(plain);
+
         let tag = self
             .key
             .seal_in_place_separate_tag(
@@ -67,6 +69,7 @@ impl Seal {
         if datagram.len() < SEAL_BYTES || datagram.len() > DATAGRAM_BYTES_MAX {
             return Err(Reject::Malformed);
         }
+
         let (front, body) = datagram.split_at_mut(HEAD + NONCE_LEN);
         if !front.starts_with(MAGIC) {
             return Err(Reject::Malformed);
@@ -74,6 +77,7 @@ impl Seal {
         if front[MAGIC.len()] != VERSION {
             return Err(Reject::OtherVersion);
         }
+
         let nonce = Nonce::try_assume_unique_for_key(&front[HEAD..]).map_err(|_| Reject::Malformed)?;
         self.key
             .open_in_place(nonce, Aad::from(head()), body)

@@ -175,6 +175,7 @@ impl Swim {
             .filter(|member| member.state() == State::Down && member.id().id == id)
             .map(|member| member.id().clone())
             .collect();
+
         for identity in down {
             note(self.foca.handle_timer(Timer::RemoveDown(identity), &mut self.runtime));
             self.drain(now);
@@ -187,6 +188,7 @@ impl Swim {
         if generation <= self.own().generation || generation > u64::MAX / 2 {
             return;
         }
+
         let next = self.own().after(generation);
         note(self.foca.change_identity(next, &mut self.runtime));
         self.drain(now);
@@ -228,6 +230,7 @@ impl Swim {
         while let Some((to, data)) = self.runtime.to_send() {
             self.outcome.sends.push_back((to, data));
         }
+
         while let Some((after, timer)) = self.runtime.to_schedule() {
             if let Timer::ChangeSuspectToDown { member_id, .. } = &timer {
                 self.outcome.suspected.push(member_id.address.clone());
@@ -235,6 +238,7 @@ impl Swim {
             self.scheduled += 1;
             self.timers.push(Reverse(Due { at: now + after, timer, number: self.scheduled }));
         }
+
         while let Some(notification) = self.runtime.to_notify() {
             self.outcome.changed = true;
             match notification {
@@ -280,6 +284,7 @@ mod tests {
             if sends.is_empty() {
                 return log;
             }
+
             for (to, data) in sends {
                 log.push(data.to_vec());
                 if let Some(member) = members.iter_mut().find(|member| member.own().address == to.address) {
@@ -336,6 +341,7 @@ mod tests {
         exchange(&mut members, now);
         members[1] = swim(2);
         assert_eq!(members[0].newest("m2:1"), future);
+
         members[1].outgrow(future, now);
         let [first, second] = &mut members;
         second.announce(first.own().clone(), now);
@@ -351,10 +357,13 @@ mod tests {
         exchange(&mut members, now);
         members[0].remove(2, now);
         assert_eq!(members[0].newest("m2:1"), 1, "alive: it stays");
+
         members[0].down(identity(2, 1), now);
         assert_eq!(members[0].active().count(), 0);
+
         members[0].down(identity(1, 1), now);
         assert_eq!(members[0].own().generation, 1, "a farewell in our own name is none");
+
         members[0].remove(2, now);
         assert_eq!(members[0].newest("m2:1"), 0);
     }

@@ -51,6 +51,7 @@ impl Table {
         if self.forgotten.get(&id) == Some(&card.about.started) {
             return Learned::Nothing;
         }
+
         let full = self.known.len() >= MEMBERS_MAX;
         match self.known.get_mut(&id) {
             Some(known) if !supersedes(&card, &known.card, direct) => return Learned::Nothing,
@@ -60,6 +61,7 @@ impl Table {
                 self.known.insert(id, Known { card, alive: false, left: false, since: wall });
             }
         }
+
         self.forgotten.remove(&id);
         Learned::News
     }
@@ -181,9 +183,11 @@ mod tests {
             (card(1, 6, "c"), false, Learned::News),
             (card(1, 2, "c"), true, Learned::News),
         ];
+
         for (number, (card, direct, wanted)) in cases.into_iter().enumerate() {
             assert_eq!(table.learn(card, direct, 0), wanted, "case {number}");
         }
+
         assert_eq!(table.card(1).map(|card| card.generation), Some(2));
         assert_eq!(table.belongs(1, "d"), Learned::News);
         assert_eq!(table.belongs(1, "d"), Learned::Nothing);
@@ -197,11 +201,14 @@ mod tests {
         assert!(table.refresh([identity(1), identity(2)].iter(), 11));
         assert!(!table.refresh([identity(1)].iter(), 12));
         assert_eq!(table.down("").count(), 0);
+
         table.left(1);
         assert!(table.refresh([].iter(), 13));
+
         let seen = table.seen();
         assert_eq!((seen[0].alive, seen[0].left, seen[0].since), (false, true, 13));
         assert_eq!(table.down("c").collect::<Vec<_>>(), [("m1:1", 13)]);
+
         table.belongs(1, "c");
         assert_eq!(table.down("c").count(), 1);
         assert_eq!(table.down("d").count(), 0);
@@ -219,6 +226,7 @@ mod tests {
         assert_eq!(table.learn(card(1, 5, ""), true, 0), Learned::Nothing);
         assert_eq!(table.learn(card(1, 6, ""), true, 0), Learned::News);
         assert!(!table.is_forgotten(1));
+
         table.forget(1);
         table.remember(1);
         assert_eq!(table.learn(card(1, 6, ""), true, 0), Learned::News);

@@ -125,6 +125,7 @@ impl Task {
         if about.started <= 0 {
             about.started = unix_ms();
         }
+
         let generation = about.started.unsigned_abs();
         let own = Identity { address: about.gossip.clone(), id: about.id, generation };
         let (names, results) = Names::new(checked.resolver, timing.resolve_ttl);
@@ -167,12 +168,14 @@ impl Task {
             if !self.drain(&mut buffer) {
                 tokio::time::sleep(TROUBLE_PAUSE).await;
             }
+
             let now = Instant::now();
             self.swim.fire(now);
             if now >= next_round {
                 self.round(now);
                 next_round = now + self.timing.hello;
             }
+
             self.settle(now);
             let wake = self.swim.next_due().map_or(next_round, |due| due.min(next_round));
             tokio::select! {
@@ -229,10 +232,12 @@ impl Task {
         for (to, data) in outcome.sends {
             self.send_to(&to.address, Body::Swim(&data), now);
         }
+
         for address in outcome.suspected {
             count(&self.counters().probes_failed);
             self.names.expire(&address);
         }
+
         if outcome.rejoins > 0 {
             add(&self.counters().rejoins, outcome.rejoins);
             tracing::info!(
@@ -242,9 +247,11 @@ impl Task {
             self.swim.reconnect(now);
             return self.settle(now);
         }
+
         if outcome.changed {
             self.introduce(now);
         }
+
         if self.table.refresh(self.swim.active(), unix_ms()) || self.dirty {
             self.dirty = false;
             *self.shown.seen.write() = self.table.seen();
@@ -258,11 +265,13 @@ impl Task {
             count(&self.counters().resolve_failures);
             tracing::debug!(name = found.name, %error, "no address found for a gossip peer");
         }
+
         if let Some(at) = self.names.pick(&found.name, now) {
             for datagram in found.held {
                 self.transmit(&datagram, at);
             }
         }
+
         if found.first && (self.peers.contains(&found.name) || self.members.contains(&found.name)) {
             self.greet_peer(&found.name, now);
         }
@@ -303,6 +312,7 @@ impl Task {
         for address in &addresses {
             self.send_to(address, Body::Bye { generation }, now);
         }
+
         self.swim.leave(now);
         self.settle(now);
         tokio::time::sleep(FAREWELL_PAUSE).await;

@@ -85,6 +85,7 @@ impl Load {
                     }
                 }
             }
+
             best.map(|(chains, to)| chains.handovers(to))
         })
     }
@@ -104,11 +105,13 @@ impl Chains {
         let members = steps.len();
         let mut chains = Chains { start, costs: vec![None; members], last: vec![None; members] };
         chains.costs[start] = Some((0, 0));
+
         let mut done = vec![false; members];
         let nearest = |chains: &Chains, done: &[bool]| {
             let open = (0..members).filter(|member| !done[*member]);
             open.filter_map(|member| Some((chains.costs[member]?, member))).min()
         };
+
         while let Some(((cost, length), from)) = nearest(&chains, &done) {
             done[from] = true;
             for (to, step) in steps[from].iter().enumerate() {

@@ -37,6 +37,7 @@ impl Board {
             before.push(keepers);
             ranks.push(ids.iter().map(|id| rank(&shard.to_le_bytes(), *id)).collect());
         }
+
         let mut load = Load::new(weights);
         for member in before.iter().flatten() {
             load.add(*member);
@@ -98,6 +99,7 @@ impl Board {
         for leader in (0..self.replicas.len()).filter_map(keeps) {
             load.add(leader);
         }
+
         let mut leaders = Vec::with_capacity(self.replicas.len());
         for (shard, replicas) in self.replicas.iter().enumerate() {
             leaders.push(keeps(shard).unwrap_or_else(|| {
@@ -112,6 +114,7 @@ impl Board {
                 leader
             }));
         }
+
         while let Some(handovers) = load.relief(&self.steps_of_leaders(&leaders)) {
             for Handover { shard, from, to } in handovers {
                 leaders[shard] = to;

@@ -42,12 +42,14 @@ fn check(shards: u32, replication: usize, members: &[Candidate], places: &[Place
     let living: BTreeSet<MemberId> = members.iter().filter(|member| member.alive).map(|m| m.id).collect();
     let wanted = replication.clamp(1, living.len());
     assert_eq!(places.len(), shards as usize);
+
     for (replicas, leader) in places {
         assert_eq!(replicas.len(), wanted, "{places:?}");
         assert!(replicas.is_sorted_by(|one, other| one < other), "{replicas:?}");
         assert!(replicas.iter().all(|id| living.contains(id)), "{replicas:?}");
         assert!(replicas.contains(leader), "{leader} of {replicas:?}");
     }
+
     let loads = loads(members, places);
     assert!(spread_of(loads.iter().map(|load| load.0)) <= 1, "replicas: {loads:?}");
     assert!(spread_of(loads.iter().map(|load| load.1)) <= 1, "leaders: {loads:?}");
@@ -80,6 +82,7 @@ fn a_witness_makes_up_for_a_missing_member() {
         assert_eq!(place(6, replication, &members, &places), places, "it stays");
         assert!(control_voters(&members, &BTreeSet::new(), 5).contains(&9));
     }
+
     let current = vec![(vec![1, 9], 1)];
     assert_eq!(place(1, 3, &[witness], &current), current, "it does not go on alone");
 }

@@ -79,6 +79,7 @@ impl Applier {
         let Some(last) = last else {
             return Ok(());
         };
+
         let count = entries.len();
         let applied = self.fault.until_stopped(self.machine.apply(entries)).await?;
         let answers = applied.map_err(|error| self.fault(&format!("apply entries up to {last}"), error))?;
@@ -86,15 +87,18 @@ impl Applier {
             let error = format!("the machine gave {} answers to {count} entries", answers.len());
             return Err(self.fault(&format!("apply entries up to {last}"), error));
         }
+
         self.applied = Some(last);
         if let Some(membership) = membership {
             self.membership = membership;
         }
+
         for (responder, answer) in responders.into_iter().zip(answers) {
             if let Some(responder) = responder {
                 responder.send(Answer(answer));
             }
         }
+
         self.progress.send_replace(Some(last.index()));
         Ok(())
     }
@@ -178,6 +182,7 @@ impl RaftStateMachine<Types> for Applier {
             }
             batch.push(entry, responder);
         }
+
         self.apply_batch(batch).await
     }
 

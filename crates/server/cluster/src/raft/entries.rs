@@ -159,6 +159,7 @@ impl Entries {
             Some(index) => Some(id_at(&log, group, index)?),
             None => purged,
         };
+
         // After a power failure the log may end before the commit mark.
         let committed = marks.committed()?.filter(|id| last.is_some_and(|last| id.index <= last.index));
         let inner = Inner { vote: marks.vote()?, purged, last, committed, ..Inner::default() };
@@ -167,6 +168,7 @@ impl Entries {
             tokio::spawn(flush(Arc::clone(&log), group, fault.clone(), waiting));
             flushes
         });
+
         let elections = AtomicU64::new(0);
         let inner = Mutex::new(inner);
         Ok(Entries { shared: Arc::new(Shared { log, marks, group, fault, elections, flushes, inner }) })
@@ -216,6 +218,7 @@ impl Entries {
         if let Some(entries) = recent {
             return Ok(entries);
         }
+
         let mut budget = Budget::new(bytes_max);
         let mut entries = Vec::new();
         for record in self.shared.log.read(self.shared.group, start..end) {
@@ -226,9 +229,11 @@ impl Entries {
                 Err(error) => return Err(self.fault("read the log", error)),
             };
             let index = record.index;
+
             if !budget.admit(record.bytes.len()) {
                 break;
             }
+
             let entry = record::read(record);
             entries.push(entry.map_err(|torn| self.fault(&format!("read entry {index} of the log"), torn))?);
         }
@@ -250,6 +255,7 @@ impl Entries {
             written = Some(fault.patiently(group, "append to the log", attempt).await?);
             rest = later;
         }
+
         let mut inner = self.shared.inner.lock();
         inner.last = entries.last().map(|entry| from_log_id(entry.log_id)).or(inner.last);
         inner.written = written.or(inner.written);
@@ -298,6 +304,7 @@ fn half_open(range: &impl RangeBounds<u64>) -> Range<u64> {
         Bound::Excluded(before) => before.saturating_add(1),
         Bound::Unbounded => 0,
     };
+
     let end = match range.end_bound() {
         Bound::Included(last) => last.saturating_add(1),
         Bound::Excluded(end) => *end,
@@ -315,9 +322,11 @@ impl RaftLogReader<Types> for Entries {
         let (Some(first), Some(last)) = (bounds.first, bounds.last) else {
             return Ok(Vec::new());
         };
+
         let Range { start, end } = half_open(&range);
         let mut next = start.max(first);
         let end = end.min(last.saturating_add(1));
+
         let mut entries = Vec::new();
         while next < end {
             let more = self.read(next, end, usize::MAX)?;
@@ -371,6 +380,7 @@ impl Stream for Pieces {
                 }
             }
         }
+
         let entry = self.piece.next();
         self.next = entry.as_ref().map_or(self.end, |entry| entry.log_id.index() + 1);
         std::task::Poll::Ready(entry.map(Ok))
@@ -401,6 +411,7 @@ impl RaftLogStorage<Types> for Entries {
                 durable.map_err(|error| self.fault("flush the log", error))?;
             }
         }
+
         let vote = *vote;
         self.blocking("save a vote", move |shared| shared.marks.save_vote(&vote)).await?;
         let before = self.shared.inner.lock().vote.replace(vote);
@@ -425,6 +436,7 @@ impl RaftLogStorage<Types> for Entries {
             }
             due
         };
+
         if due {
             // The mark is a lower bound. If it cannot be saved, some entries are applied later after a
             // restart.
@@ -472,6 +484,7 @@ impl RaftLogStorage<Types> for Entries {
             inner.recent.truncate_after(last.map(|id| id.index));
             inner.purged
         };
+
         let log = &self.shared.log;
         let group = self.shared.group;
         let attempt = || {
@@ -482,6 +495,7 @@ impl RaftLogStorage<Types> for Entries {
             std::future::ready(done.map_err(Error::from))
         };
         let written = self.shared.fault.patiently(group, "cut the log", attempt).await?;
+
         let mut inner = self.shared.inner.lock();
         inner.last = inner.last.min(last.or(purged));
         inner.written = Some(written);
@@ -496,6 +510,7 @@ impl RaftLogStorage<Types> for Entries {
             Ok(())
         })
         .await?;
+
         let mut inner = self.shared.inner.lock();
         inner.purged = inner.purged.max(Some(id));
         inner.last = inner.last.max(Some(id));

@@ -33,14 +33,17 @@ impl Group {
                 return;
             }
         }
+
         // A transfer to another member is openraft's only way to end a lease early.
         if self.raft().handle_transfer_leader(TransferRequest::new(vote, leader, None)).await.is_err() {
             return;
         }
+
         let mut voters: Vec<MemberId> = self.status().voters.into_iter().filter(|id| *id != leader).collect();
         // Voters take turns to avoid a split vote. Each group starts with another one, which spreads the leaders.
         let count = voters.len();
         voters.rotate_left(self.number() as usize % count.max(1));
+
         let Some(rank) = voters.iter().position(|id| *id == self.me()) else { return };
         let turn = |turns: usize| -> Duration { timeout / 6 * turns as u32 };
         tokio::time::sleep(timeout / 10 + turn(rank)).await;

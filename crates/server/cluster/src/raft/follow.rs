@@ -84,6 +84,7 @@ impl Group {
                 }
             }
         };
+
         let watcher = EndWatcher { group: self.clone(), leader: from, runtime: Handle::current() };
         let requests = tokio_stream::StreamExt::map_while(received, move |frame| {
             let _ = &watcher;
@@ -146,6 +147,7 @@ impl Group {
             ids.map(from_log_id).find(|id| id.term > snapshot.term)
         });
         let Some(first) = first.await.map_err(stopped)? else { return Ok(()) };
+
         // An append truncates the log at a previous entry that does not match, if the sender is still the leader.
         let prev_log_id = Some(to_log_id(EntryId { term: snapshot.term, index: first.index }));
         let request =
@@ -176,6 +178,7 @@ impl Group {
                 }
             }
         }
+
         Err(format!("the snapshot was interrupted after {bytes} bytes"))
     }
 }

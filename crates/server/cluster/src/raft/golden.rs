@@ -51,6 +51,7 @@ fn records(samples: &mut Samples) {
         let parts = record::parts(entry);
         [&[parts.kind][..], &parts.header, &parts.body].concat()
     };
+
     for (name, entry) in entries() {
         samples.example(&format!("{name} record"), &entry, encode, |bytes| {
             let kind = bytes[0];
@@ -58,6 +59,7 @@ fn records(samples: &mut Samples) {
             record::read(store::Entry { index: entry.log_id.index(), kind, bytes })
         });
     }
+
     let decode = |bytes: &[u8]| Membership::decode(&Bytes::copy_from_slice(bytes));
     samples.example("membership", &membership(), Membership::encode, decode);
     samples.example("position", &position(), Position::encode, Position::decode);
@@ -73,6 +75,7 @@ fn stored_marks(samples: &mut Samples) {
     saved.save_purged(id(5)).unwrap();
     saved.save_committed(id(6)).unwrap();
     marks::save_left(&state, 2).unwrap();
+
     let declare = |key: &[u8], value: &[u8]| samples.bytes(&format!("mark {}", key.escape_ascii()), value);
     state.scan(Family::Raft, b"", declare).unwrap();
     let read = (saved.vote().unwrap(), saved.purged().unwrap(), saved.committed().unwrap());
@@ -89,6 +92,7 @@ fn messages(samples: &mut Samples) {
     let leader = Vote::new_committed(3, 4);
     let candidate = Vote::new(5, 6);
     let last = to_log_id(id(10));
+
     let commit = Some(to_log_id(id(8)));
     for (name, prev_log_id, entries, leader_commit) in [
         ("append", Some(last), entries().map(|(_, entry)| entry).to_vec(), commit),
@@ -104,6 +108,7 @@ fn messages(samples: &mut Samples) {
             |bytes| wire::decode(Bytes::copy_from_slice(bytes)),
         );
     }
+
     for (name, result) in [
         ("append accepted", Ok(Some(last))),
         ("append conflict", Err(StreamAppendError::Conflict(last))),
@@ -111,11 +116,13 @@ fn messages(samples: &mut Samples) {
     ] {
         message(samples, name, Appended { number: 7, result });
     }
+
     let mut request = VoteRequest::new(candidate, Some(last));
     request.leadership_transfer = true;
     message(samples, "vote request", request);
     message(samples, "vote response", VoteResponse::new(candidate, Some(last), true));
     message(samples, "transfer request", TransferRequest::new(leader, 6, Some(last)));
+
     for (name, response) in [
         ("transfer accepted", Ok(())),
         (

@@ -121,6 +121,7 @@ impl Group {
         let applier = Applier::new(Box::new(machine), group, fault.clone(), spool.clone())?;
         let marks = Marks::new(state, group);
         options.joins &= marks.has_left()?;
+
         let config = Arc::new(config(&options)?);
         let position = applier.position();
         let settled_log = Arc::clone(&log);
@@ -128,6 +129,7 @@ impl Group {
         let settled =
             tokio::task::spawn_blocking(move || settle(&settled_log, &settled_marks, group, position));
         settled.await.map_err(|error| Error::Stopped { group, why: error.to_string() })??;
+
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
         let vote_term = marks.vote()?.map_or(0, |vote| vote.leader_id.term);
         let committed_before = entries.committed().max(position).map(|id| CommittedBefore { id, vote_term });
@@ -140,6 +142,7 @@ impl Group {
             patience: options.timing.patience,
             pause_max: options.timing.election.end.min(Duration::from_secs(1)),
         };
+
         let applied = applier.progress();
         let raft = Raft::new(options.me, config, network, entries.clone(), applier);
         let raft = raft.await.map_err(|error| Error::Stopped { group, why: error.to_string() })?;
@@ -147,6 +150,7 @@ impl Group {
         let diverged = AtomicBool::new(false);
         let heard = Arc::new(Mutex::new(Instant::now()));
         let joining = Joining::new(options.joins);
+
         let inner = Inner {
             options,
             raft,
@@ -163,6 +167,7 @@ impl Group {
         };
         let group = Group { inner: Arc::new(inner) };
         tokio::spawn(group.clone().pulse());
+
         if group.inner.options.joins {
             let number = group.number();
             let raft = group.raft().clone();
@@ -192,6 +197,7 @@ impl Group {
             let membership = state.membership_state.effective();
             membership.voter_ids().eq([me])
         };
+
         if self.raft().with_raft_state(alone).await.map_err(|fatal| self.stopped_by(fatal))? {
             let elected = self.raft().trigger().elect(false).await;
             elected.map_err(|fatal| self.stopped_by(fatal))?;
@@ -268,11 +274,13 @@ impl Group {
         if self.is_stopped() {
             return Err(ProposeError::Stopped);
         }
+
         let (responder, outcome) = ProgressResponder::complete_only();
         let mut sending = self.raft().write(proposal.into()).responder(responder);
         if let Some(term) = term {
             sending = sending.with_leader(term);
         }
+
         // Polled once, and not subject to the task's budget: either the queue has room, or the proposal is
         // dropped with the future.
         match tokio::task::unconstrained(sending.into_future()).now_or_never() {
@@ -439,6 +447,7 @@ fn config(options: &Options) -> Result<Config, Error> {
     let heartbeat = millis(options.timing.heartbeat).max(1);
     let election = &options.timing.election;
     let election = millis(election.start)..millis(election.end);
+
     // A follower that has just responded skips a heartbeat, unless that could make it start an election.
     let quiet = if heartbeat.saturating_mul(3) <= election.start { heartbeat + heartbeat / 4 } else { 0 };
     let config = Config {
@@ -461,8 +470,10 @@ fn config(options: &Options) -> Result<Config, Error> {
         allow_log_reversion: Some(true),
         ..Config::default()
     };
+
     let config =
         config.validate().map_err(|error| Error::Refused(format!("the times of a Raft group: {error}")))?;
+
     // `pulse` sets the pace of heartbeats. openraft uses this value as their timeout, and ignores later responses: a leader
     // with slow followers would lose its lease and refuse every proposal, while they see no reason to elect another.
     let timeout = (election.end / 2).min(election.start).max(heartbeat);

@@ -72,6 +72,7 @@ mod tests {
             assert_eq!(joining.is_done(now), is_done, "{committed:?} {now:?}");
             assert_eq!((&mut done).now_or_never(), None);
         }
+
         // The leader has died meanwhile.
         applied.send_replace(Some(7));
         assert!(joining.is_done(Some(7)));

@@ -28,6 +28,7 @@ pub fn append_local(log: &Log, entries: &[LocalEntry<'_>]) -> store::Result<stor
         entries.iter().map(|entry| record::header(record::PROPOSAL, entry.kind, LOCAL_TERM)).collect();
     let parts: Vec<[&[u8]; 2]> =
         headers.iter().zip(entries).map(|(header, entry)| [header.as_slice(), entry.bytes]).collect();
+
     let records: Vec<Record<'_>> = entries
         .iter()
         .zip(&parts)

@@ -31,6 +31,7 @@ impl Group {
             let added = timeout_at(end, self.raft().add_learner(id, (), false)).await.map_err(|_| late())?;
             added.map_err(|error| self.not_changed(error))?;
         }
+
         let mut watch = self.raft().metrics();
         let wanted = watch.borrow_watched().last_log_index;
         loop {
@@ -44,6 +45,7 @@ impl Group {
                     return Ok(());
                 }
             }
+
             let changed = timeout_at(end, watch.changed()).await.map_err(|_| late())?;
             changed.map_err(|_| self.ended())?;
         }
@@ -136,9 +138,11 @@ impl Group {
         if !status.voters.contains(&to) {
             return Err(Error::Refused(format!("member {to} is not a voter of group {}", self.number())));
         }
+
         timeout_at(end, self.follows_closely(to)).await.map_err(|_| late())??;
         let asked = self.raft().trigger().transfer_leader(to).await;
         asked.map_err(|fatal| self.stopped_by(fatal))?;
+
         let mut watch = self.raft().server_metrics();
         loop {
             match watch.borrow_and_update().current_leader {
@@ -162,6 +166,7 @@ impl Group {
                 let (Some(followers), Some(heard)) = (&metrics.replication, &metrics.heartbeat) else {
                     return Err(self.elsewhere());
                 };
+
                 let matched = followers.get(&to).copied().flatten().map_or(0, |id| id.index() + 1);
                 let last = metrics.last_log_index.map_or(0, |index| index + 1);
                 let heard = heard.get(&to).copied().flatten();
@@ -170,6 +175,7 @@ impl Group {
                     return Ok(());
                 }
             }
+
             watch.changed().await.map_err(|_| self.ended())?;
         }
     }

@@ -104,12 +104,14 @@ impl Peer {
             SnapshotData::File(file) => Ok((position, file)),
         });
         let (position, file) = spooled.await??;
+
         tracing::info!(
             group = self.network.group,
             to = self.to,
             index = position.id.index,
             "sending a snapshot to a member that lags behind the log"
         );
+
         let offer = wire::encode(&Offer { vote, position });
         let frames = stream::once(async { offer }).chain(frames(file)).boxed();
         let answer = self.network.carrier.upload(self.to, self.topic(kind::SNAPSHOT), frames).await?;
@@ -145,6 +147,7 @@ fn frames(file: File) -> impl Stream<Item = Bytes> + Send + 'static {
             let count = (&mut file).take(FRAME_BYTES as u64 - 1).read_to_end(&mut frame);
             count.map(|count| (file, frame, count))
         });
+
         match read.await {
             Ok(Ok((_, _, 0))) => Some((wire::encode_end(sent), None)),
             Ok(Ok((file, frame, count))) => Some((frame.into(), Some((file, sent + count as u64)))),
@@ -216,6 +219,7 @@ impl NetSnapshot<Types> for Peer {
             closed = cancel => return Err(StreamingError::Closed(closed)),
             sent = self.upload(vote, snapshot.snapshot, position) => sent,
         };
+
         match sent {
             Ok(vote) => Ok(SnapshotResponse::new(vote)),
             Err(failure) => {

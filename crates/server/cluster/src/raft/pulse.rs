@@ -25,9 +25,11 @@ impl Group {
                 ticks = !ticks;
                 self.raft().runtime_config().tick(ticks);
             }
+
             if leads && self.raft().trigger().heartbeat().await.is_err() {
                 return;
             }
+
             if let Some(index) = self.purgeable()
                 && self.purge(index).await.is_err()
             {

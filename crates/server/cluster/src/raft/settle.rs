@@ -58,6 +58,7 @@ pub fn force_voter(
 ) -> Result<Option<Position>, Error> {
     let marks = Marks::new(state.clone(), group);
     let term = term.max(marks.vote()?.map_or(0, |vote| vote.leader_id.term + 1));
+
     // The vote comes first: no entry may have a higher term.
     marks.save_vote(&Vote::new(term, me))?;
     marks.save_caught_up()?;
@@ -65,6 +66,7 @@ pub fn force_voter(
         let id = EntryId { term, index };
         return Ok(Some(Position { id, membership: alone(me, id).encode() }));
     }
+
     let bounds = log.bounds(group);
     let index = bounds.last.max(bounds.purged).map_or(0, |last| last + 1);
     log.wait_durable(append_voter_at(log, group, EntryId { term, index }, me)?)?;
@@ -85,6 +87,7 @@ pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<Entr
     let mark = marks.purged()?;
     let purged = bounds.purged.max(mark.map(|id| id.index));
     let first = bounds.first.or(purged.map(|index| index.saturating_add(1)));
+
     let reached = match (purged, position) {
         (None, None) => true,
         (Some(_), None) => false,
@@ -93,10 +96,12 @@ pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<Entr
             purged.is_none_or(|purged| purged <= position.index) && first.is_none_or(|first| first <= end)
         }
     };
+
     if !reached {
         let first = first.unwrap_or(0);
         return Err(Error::Behind { group, saved: position.map(|id| id.index), first });
     }
+
     let Some(position) = position else {
         return Ok(());
     };

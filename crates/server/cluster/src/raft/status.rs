@@ -111,10 +111,12 @@ impl Group {
         let watch = self.raft().metrics();
         let server = self.raft().server_metrics();
         let metrics = watch.borrow_watched().clone();
+
         // These metrics are the ones that `Changes` watches. openraft updates them a moment before the rest.
         let server = server.borrow_watched().clone();
         let index = |id: Option<super::types::LogId>| id.map(|id| id.index());
         let membership = server.membership_config.membership();
+
         let mut followers: BTreeMap<_, _> = metrics
             .replication
             .iter()
@@ -122,11 +124,13 @@ impl Group {
             .map(|(member, matched)| (*member, index(*matched)))
             .collect();
         followers.remove(&self.me());
+
         let fatal = self.fault().or_else(|| match metrics.running_state {
             Err(openraft::errors::Fatal::Stopped) | Ok(()) => None,
             Err(error) => Some(error.to_string()),
         });
         let voters: BTreeSet<MemberId> = membership.voter_ids().collect();
+
         let silence = match server.state {
             _ if voters.iter().eq([&self.me()]) => None,
             ServerState::Leader => Some(match metrics.last_quorum_acked {
@@ -136,6 +140,7 @@ impl Group {
             }),
             _ => Some(self.heard().lock().elapsed()),
         };
+
         Status {
             term: server.vote.leader_id.term,
             role: if self.is_stopped() || fatal.is_some() { Role::Stopped } else { server.state.into() },

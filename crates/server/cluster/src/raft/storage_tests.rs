@@ -254,17 +254,20 @@ fn log_marks_and_saved_state_are_brought_to_agree() {
             let kind = if *term == 0 { 1 } else { raft_log::record::RECORD_KIND };
             log.append(&[store::Record { group: GROUP, index, kind, parts: &[&header] }]).unwrap();
         }
+
         if let Some(index) = found.purged {
             log.purge(GROUP, index).unwrap();
         }
         if let Some(mark) = found.mark {
             marks.save_purged(id(mark)).unwrap();
         }
+
         let outcome = settle(&log, &marks, GROUP, found.saved.map(id)).ok().map(|()| {
             let bounds = log.bounds(GROUP);
             (bounds.first, bounds.last, marks.purged().unwrap().map(|id| (id.term, id.index)))
         });
         assert_eq!(outcome, found.after, "{}", found.name);
+
         if outcome.is_some() {
             // A second call finds nothing to repair, and openraft can start.
             settle(&log, &marks, GROUP, found.saved.map(id)).unwrap();
@@ -323,10 +326,12 @@ async fn a_full_disk_is_waited_for_and_a_broken_one_is_not() {
     };
     assert_eq!(fault.patiently(GROUP, "try", attempt).await.unwrap(), 2);
     assert_eq!((fault.stalled(), fault.text()), (None, None));
+
     let broken: Result<(), _> =
         fault.patiently(GROUP, "try", || std::future::ready(Err(store::Error::Closed.into()))).await;
     assert!(broken.is_err());
     assert!(fault.text().unwrap().starts_with("cannot try: "));
+
     // A group that stops does not wait for space.
     fault.stop();
     let stopped: Result<(), _> = fault.patiently(GROUP, "try", || std::future::ready(Err(full()))).await;

@@ -81,6 +81,7 @@ where
         return Ok(futures::stream::empty().boxed());
     };
     dialer.link().await.map_err(|error| RpcError::Unreachable(Unreachable::new(&error)))?;
+
     let since = dialer.number();
     let flying = VecDeque::with_capacity(FLYING_MAX);
     let heard = Instant::now();
@@ -89,6 +90,7 @@ where
     let mut session =
         Session { dialer, route, requests: Some(requests), flying, held, ready, since, heard, ended: false };
     session.send(since, first, Vec::new()).await?;
+
     Ok(futures::stream::unfold(session, async |mut session| {
         let answer = session.next().await?;
         Some((answer, session))
@@ -111,6 +113,7 @@ where
         let Some(link) = self.dialer.current() else {
             return Err(broken("the stream is closed"));
         };
+
         let sent = tokio::time::timeout(silence, link.sent.send(frame)).await;
         let error = match sent {
             Ok(Ok(())) => {
@@ -124,6 +127,7 @@ where
             Ok(Err(_)) => broken("the stream is closed"),
             Err(_) => RpcError::Timeout(self.route.timeout(RPCTypes::AppendEntries, silence)),
         };
+
         self.dialer.close();
         Err(error)
     }
@@ -137,6 +141,7 @@ where
             if self.requests.is_none() && self.flying.is_empty() && self.held.is_none() {
                 return None;
             }
+
             let event = self.event().await?;
             let answer = match event {
                 Event::Answer(frame) => self.answer(frame),
@@ -151,6 +156,7 @@ where
                     Some(Err(RpcError::Timeout(timeout)))
                 }
             };
+
             if let Some(answer) = answer {
                 // The receiver ends its side with the first answer that is not a success.
                 if !matches!(answer, Ok(Ok(_))) {
@@ -169,13 +175,16 @@ where
             self.held = Some((request, Instant::now() + self.route.patience));
             return Ok(());
         }
+
         let same = self
             .held
             .as_ref()
             .is_some_and(|(held, _)| (&held.vote, held.prev_log_id) == (&request.vote, request.prev_log_id));
+
         if !same {
             self.send_held().await?;
         }
+
         let held = self.held.take().map(|(held, _)| held.prev_log_id);
         let number = self.dialer.number();
         self.send(number, request, held.into_iter().collect()).await
@@ -193,12 +202,14 @@ where
         let room = self.flying.len() < FLYING_MAX;
         let patience = self.held.as_ref().map(|(_, until)| *until);
         let link = self.dialer.current()?;
+
         let more = async {
             match &mut self.requests {
                 Some(requests) if room => requests.next().await,
                 _ => std::future::pending().await,
             }
         };
+
         // Answers come first, because they make room for requests.
         Some(tokio::select! {
             biased;
@@ -219,24 +230,29 @@ where
             Some(Err(error)) => return Some(Err(RpcError::Network(NetworkError::new(&error)))),
             None => return Some(Err(broken("the receiver has ended the stream"))),
         };
+
         let Appended { number, result } = match wire::decode(frame) {
             Ok(answer) => answer,
             Err(torn) => return Some(Err(broken(&format!("a response cannot be read: {torn}")))),
         };
+
         if let Some(link) = self.dialer.current() {
             link.unanswered = link.unanswered.saturating_sub(1);
         }
+
         self.heard = Instant::now();
         if number < self.since {
             // A request of an abandoned session was refused, so this session would be refused, too.
             return result.is_err().then(|| Err(broken("an earlier request was refused")));
         }
+
         let Some(flying) = self.flying.pop_front().filter(|flying| flying.number == number) else {
             return Some(Err(broken("responses arrived out of order")));
         };
         if result.is_err() {
             return Some(Ok(result));
         }
+
         self.ready.extend(flying.held.into_iter().map(Ok));
         self.ready.push_back(result);
         None

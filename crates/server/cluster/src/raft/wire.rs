@@ -74,6 +74,7 @@ pub(crate) fn encode_append(number: u64, request: &AppendRequest) -> Bytes {
     request.prev_log_id.write(&mut out);
     request.leader_commit.write(&mut out);
     put_len(request.entries.len(), &mut out);
+
     for (entry, (content, kind, bytes)) in request.entries.iter().zip(bodies) {
         entry.log_id.write(&mut out);
         out.extend_from_slice(&[content, kind]);
@@ -91,6 +92,7 @@ impl FromWire for Append {
         let count = reader.count(ENTRY_BYTES_MIN)?;
         let mut before = prev_log_id;
         let mut entries = Vec::with_capacity(count);
+
         for _ in 0..count {
             let entry = take_entry(reader)?;
             let expected = before.map_or(Some(0), |before| before.index().checked_add(1));
@@ -100,6 +102,7 @@ impl FromWire for Append {
             before = Some(entry.log_id);
             entries.push(entry);
         }
+
         if before.is_some_and(|last| last.committed_leader_id().term > vote.leader_id.term) {
             return Err(Torn::Wrong("an entry is newer than the leader that sends it"));
         }

@@ -83,6 +83,7 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for Corked<T> {
         if bytes > BYTES_MAX {
             return Pin::new(&mut this.inner).poll_write_vectored(cx, bufs);
         }
+
         for buf in bufs.iter() {
             this.unsent.extend_from_slice(buf);
         }
@@ -98,6 +99,7 @@ impl<T: AsyncWrite + Unpin> AsyncWrite for Corked<T> {
         if this.unsent.is_empty() {
             return Pin::new(&mut this.inner).poll_flush(cx);
         }
+
         if this.scheduled.is_none() {
             let turn = this.scheduled.insert(Arc::default());
             turn.connection.register(cx.waker());
@@ -129,6 +131,7 @@ mod tests {
             corked.write_all(small).await.unwrap();
             corked.flush().await.unwrap();
         }
+
         assert!(far.read_u8().now_or_never().is_none());
         let expected = [b"abcd", &large[..], &large[..1000]].concat();
         let mut received = vec![0; expected.len()];
@@ -139,6 +142,7 @@ mod tests {
             }
             corked.read_u8().await
         };
+
         tokio::select! {
             _ = send => panic!("nothing is sent back"),
             read = far.read_exact(&mut received) => drop(read.unwrap()),

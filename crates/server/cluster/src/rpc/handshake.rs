@@ -52,6 +52,7 @@ where
     if identity.name.len() > NAME_MAX {
         return Err(refusing(Reason::Other, "the name of this member is longer than 255 bytes"));
     }
+
     let hello = Hello {
         from: identity.me,
         to,
@@ -61,15 +62,18 @@ where
     };
     let hello = message(Code::Hello, &encode(&hello)?);
     stream.write_all(&hello).await?;
+
     let challenge = message(Code::Challenge, &expect(stream, Code::Challenge).await?);
     let proof = secret.map(|key| prove(key, Side::Dialer, &hello, &challenge)).unwrap_or_default();
     stream.write_all(&message(Code::Proof, &proof)).await?;
+
     let welcome: Welcome = decode(&expect(stream, Code::Welcome).await?)?;
     if let Some(key) = secret
         && !is_proof(key, Side::Dialed(welcome.me), &hello, &challenge, &welcome.proof)
     {
         return Err(refusing(Reason::Secret, "it does not know the shared secret"));
     }
+
     match to {
         Some(to) if to != welcome.me => {
             Err(refusing(Reason::Target, format!("member {} is at that address, not {to}", welcome.me)))
@@ -94,6 +98,7 @@ where
     if hello.name.is_empty() || hello.name.len() > NAME_MAX {
         return Err(refusing(Reason::Other, "a member must have a name of at most 255 bytes"));
     }
+
     match (secret.is_some(), hello.secret) {
         (true, false) => {
             return Err(refusing(
@@ -109,9 +114,11 @@ where
         }
         _ => {}
     }
+
     let sent = message(Code::Challenge, &random()?);
     stream.write_all(&sent).await?;
     let proof = expect(stream, Code::Proof).await?;
+
     let hello_sent = message(Code::Hello, &payload);
     if let Some(key) = secret
         && !is_proof(key, Side::Dialer, &hello_sent, &sent, &proof)
@@ -121,9 +128,11 @@ where
             "it has a different shared secret: compare [cluster] shared-secret",
         ));
     }
+
     if hello.to.is_some_and(|to| to != me) {
         return Err(refusing(Reason::Target, format!("member {me} is at that address now")));
     }
+
     let guest = Guest { from: hello.from, name: hello.name, knows_us: hello.to.is_some() };
     check(&guest).map_err(Failure::Refusing)?;
     let proof = secret.map(|key| prove(key, Side::Dialed(me), &hello_sent, &sent)).unwrap_or_default();
@@ -157,12 +166,14 @@ where
     stream.flush().await?;
     let mut head = [0; HEAD];
     stream.read_exact(&mut head).await?;
+
     let head = Head::decode(head).ok_or_else(garbage)?;
     let mut payload = vec![0; head.length];
     stream.read_exact(&mut payload).await?;
     if head.code == Code::Refusal as u8 {
         return Err(Failure::Refused(Refusal::decode(&payload)));
     }
+
     if head.version != VERSION {
         let text = format!(
             "it was asked in version {} of the protocol between members and speaks version {VERSION}: run the \
@@ -171,6 +182,7 @@ where
         );
         return Err(refusing(Reason::Version, text));
     }
+
     if head.code != code as u8 {
         return Err(garbage());
     }
@@ -245,6 +257,7 @@ mod tests {
             (Some(2), Some(&key), None, Some(Reason::Secret)),
             (Some(2), None, Some(&key), Some(Reason::Secret)),
         ];
+
         for (to, dialer, dialed, refused) in cases {
             match (run(meet(to, dialer, dialed)), refused) {
                 ((Ok(2), Ok(guest)), None) => {

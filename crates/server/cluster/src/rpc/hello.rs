@@ -173,6 +173,7 @@ fn proved(side: Side, hello: &[u8], challenge: &[u8]) -> Vec<u8> {
             data.extend_from_slice(&me.to_be_bytes());
         }
     }
+
     for part in [hello, challenge] {
         data.extend_from_slice(&(part.len() as u64).to_be_bytes());
         data.extend_from_slice(part);
@@ -196,6 +197,7 @@ mod tests {
         assert!(!is_proof(&key, Side::Dialer, b"hell", b"ochallenge", &proof));
         assert!(!is_proof(&key, Side::Dialer, b"hello", b"another", &proof));
         assert!(!is_proof(&key, Side::Dialer, b"hello", b"challenge", &proof[1..]));
+
         let welcome = prove(&key, Side::Dialed(1), b"hello", b"challenge");
         assert!(!is_proof(&key, Side::Dialed(2), b"hello", b"challenge", &welcome));
     }

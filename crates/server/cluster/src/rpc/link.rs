@@ -186,6 +186,7 @@ impl Link {
         let metadata = request.metadata_mut();
         metadata.insert(metadata::KIND, topic.kind.into());
         metadata.insert(metadata::GROUP, topic.group.into());
+
         let cluster = self.0.dialer.identity.cluster.load();
         if !cluster.is_empty() {
             let cluster = MetadataValue::try_from(cluster.as_str())

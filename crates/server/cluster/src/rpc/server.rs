@@ -104,11 +104,13 @@ impl Server {
         let counters = Arc::new(Counters::default());
         let (phase, phases) = watch::channel(Phase::Serving);
         let (admitted, incoming) = mpsc::channel(ADMITTED_MAX);
+
         let gate = Gate {
             names: options.names.clone(),
             cluster: identity.cluster.clone(),
             counters: counters.clone(),
         };
+
         let grace = options.grace;
         let serving = serve(options.clone(), gate, receiver, ReceiverStream::new(incoming), phases.clone());
         let acceptor = Acceptor::new(options, identity, security, counters.clone(), phases);
@@ -163,6 +165,7 @@ async fn serve(
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     let service = InterceptedService::new(service, gate);
     let stopped = async move { reached(&mut phases, Phase::Stopping).await };
+
     let served = tonic::transport::Server::builder()
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
@@ -173,6 +176,7 @@ async fn serve(
         .http2_keepalive_timeout(Some(options.keepalive_timeout))
         .serve_with_incoming_shutdown(service, incoming, stopped)
         .await;
+
     if let Err(error) = served {
         tracing::error!(%error, "the peer port ended");
     }

@@ -62,6 +62,7 @@ fn server(
         .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain, key))
         .map_err(|why| Error::Certificate(why.to_string()))?;
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
+
     // A resumed session would outlive a certificate that has expired or been replaced.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -112,6 +113,7 @@ pub fn names(certificate: &CertificateDer<'_>, name: &str) -> Result<(), String>
 /// not change.
 pub fn is_refusal(error: &io::Error) -> bool {
     use rustls::AlertDescription as Alert;
+
     let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) else {
         return false;
     };
@@ -142,6 +144,7 @@ mod tests {
         let params = CertificateParams::new(["m1.test".to_owned(), "10.0.0.1".to_owned()]).unwrap();
         let certificate = params.signed_by(&key, &authority).unwrap();
         let files = [("ca", authority.pem()), ("cert", certificate.pem()), ("key", key.serialize_pem())];
+
         for (name, text) in files {
             std::fs::write(folder.path().join(name), text).unwrap();
         }
@@ -174,6 +177,7 @@ mod tests {
         ] {
             assert_eq!(names(&certificate, name).is_ok(), expected, "{name:?}");
         }
+
         assert!(names(&CertificateDer::from(vec![1, 2, 3]), "m1.test").is_err());
     }
 }

@@ -59,6 +59,7 @@ impl Member {
         if self.life.is_some() {
             return;
         }
+
         let (log, state) = self.open();
         let machine = Recorder::new(self.me, self.oracle.clone(), self.disk.clone(), self.save_every);
         let applied = machine.applied();
@@ -70,6 +71,7 @@ impl Member {
             spool: self.dir.path().join("spool"),
             joins: true,
         };
+
         let carrier = self.net.carrier(self.me);
         let group = Group::start(options, Arc::clone(&log), Arc::clone(&state), carrier, machine);
         let group = group.await.unwrap();
@@ -88,6 +90,7 @@ impl Member {
         groups.remove(GROUP);
         group.stop().await;
         drop((group, groups, applied));
+
         let released = async {
             while Arc::strong_count(&log) > 1 || Arc::strong_count(&state) > 1 {
                 tokio::time::sleep(Duration::from_millis(1)).await;

@@ -48,6 +48,7 @@ async fn whatever_happens_the_members_agree_and_nothing_acknowledged_is_lost() {
     let played: Vec<_> = played.map(|played| played.expect("a seed panicked")).collect().await;
     let wrong: Vec<_> = played.iter().filter(|(.., violations)| !violations.is_empty()).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
+
     if !alone {
         // Runs in which nothing happens would pass, too.
         let acknowledged: usize = played.iter().map(|(_, acknowledged, ..)| acknowledged).sum();

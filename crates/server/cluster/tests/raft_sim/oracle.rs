@@ -66,16 +66,19 @@ impl Oracle {
         let mut wrong = Vec::new();
         let held: HashMap<u64, EntryId> =
             state.iter().filter_map(|(id, said)| Some(((*said)?, *id))).collect();
+
         for (value, id) in &inner.acknowledged {
             if held.get(value) != Some(id) {
                 wrong.push(format!("member {member} lacks {value:x}, acknowledged as {id:?}"));
             }
         }
+
         for (place, (id, said)) in (0..).zip(state) {
             if id.index != place || inner.applied.get(&place) != Some(&(*id, *said)) {
                 wrong.push(format!("member {member} has {id:?} {said:?} at place {place}"));
             }
         }
+
         // The upper half of a value is its proposer, the lower half counts up.
         let mut latest: HashMap<u64, u64> = HashMap::new();
         for value in state.iter().filter_map(|(_, said)| *said) {
@@ -84,6 +87,7 @@ impl Oracle {
                 wrong.push(format!("member {member} has {value:x} behind {before:x?}"));
             }
         }
+
         inner.violations.append(&mut wrong);
     }
 

@@ -67,6 +67,7 @@ fn read(mut file: File) -> io::Result<Vec<Entry>> {
     let number = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().unwrap());
     let (records, rest) = bytes.as_chunks::<32>();
     assert!(rest.is_empty(), "a torn snapshot");
+
     let entry = |record: &[u8; 32]| {
         let id = EntryId { term: number(&record[..8]), index: number(&record[8..16]) };
         (id, (number(&record[16..24]) == 1).then(|| number(&record[24..])))
@@ -115,11 +116,13 @@ impl Recorder {
             }
         };
         self.oracle.applied(self.me, entry.id, said);
+
         let mut applied = self.applied.lock();
         if applied.len() as u64 != entry.id.index {
             let count = applied.len();
             self.oracle.violated(format!("member {} applies {:?} after {count} entries", self.me, entry.id));
         }
+
         applied.push((entry.id, said));
         if entry.id.index % self.save_every == self.save_every - 1 {
             let position = Position { id: entry.id, membership: self.membership.clone() };

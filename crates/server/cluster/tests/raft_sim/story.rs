@@ -38,9 +38,11 @@ impl Story {
         let oracle = Oracle::default();
         let members = (1..=count).map(|me| Member::new(me, &net, &oracle, sync, save_every)).collect();
         let mut story = Story { members, oracle, chance, net, proposed: 0 };
+
         for member in &mut story.members {
             member.start().await;
         }
+
         story.members[0].group().unwrap().found((1..=count).collect()).await.unwrap();
         story
     }
@@ -58,6 +60,7 @@ impl Story {
                 8 => self.change_voters().await,
                 _ => self.propose().await,
             }
+
             self.look().await;
             let pause = Duration::from_millis(self.chance.below(60));
             tokio::time::sleep(pause).await;
@@ -101,6 +104,7 @@ impl Story {
         let all = 1..=self.members.len() as u64;
         let breaking = self.chance.one_in(2);
         let one = 1 + self.chance.below(*all.end());
+
         let other = 1 + self.chance.below(*all.end());
         match self.chance.below(3) {
             0 => self.net.cut(one, other, breaking),
@@ -146,6 +150,7 @@ impl Story {
         let all = 1..=self.members.len() as u64;
         let mut voters: BTreeSet<MemberId> = all.filter(|_| !self.chance.one_in(3)).collect();
         voters.insert(leader.me());
+
         let changed = async {
             for id in &voters {
                 leader.add_learner(*id, PATIENCE).await?;
@@ -165,6 +170,7 @@ impl Story {
             let padding = if self.chance.one_in(8) { self.chance.below(40_000) } else { 0 };
             answers.push((value, leader.propose(proposal(value, padding as usize))));
         }
+
         let limit = Instant::now() + PATIENCE;
         for (value, answer) in answers {
             match tokio::time::timeout_at(limit, answer).await {
@@ -208,16 +214,19 @@ impl Story {
         for id in self.ids(false) {
             self.member(id).start().await;
         }
+
         let settled = tokio::time::timeout(REST, self.settle()).await;
         if settled.is_err() {
             let stands: Vec<_> = self.members.iter().filter_map(Member::group).map(Group::status).collect();
             self.oracle.violated(format!("the cluster does not come to rest: {stands:#?}"));
             return;
         }
+
         for member in &self.members {
             let Some(life) = &member.life else { continue };
             self.oracle.judge(member.me, &life.applied.lock().clone());
         }
+
         for member in &mut self.members {
             member.crash().await;
         }
@@ -236,6 +245,7 @@ impl Story {
                 let _ = leader.set_voters(all.clone()).await;
                 continue;
             }
+
             self.proposed += 1;
             let value = 1 << 32 | self.proposed;
             if let Ok((id, answer)) = leader.propose(proposal(value, 0)).await {
@@ -243,6 +253,7 @@ impl Story {
                 break id.index;
             }
         };
+
         for member in &self.members {
             let Some(group) = member.group() else { continue };
             while !group.wait_applied(last, Duration::from_millis(50)).await {

@@ -24,8 +24,10 @@ async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>)
         member.timing = Timing { heartbeat, election, patience: Duration::ZERO };
         member.start().await;
     }
+
     let founder = members[0].group().unwrap();
     founder.found(voters.into_iter().collect()).await.unwrap();
+
     // The configuration, and the first entry of the leader.
     assert!(founder.wait_applied(1, LIMIT).await, "{:?}", founder.status());
     (net, members)

@@ -68,6 +68,7 @@ async fn good_certificates() {
     let link = link(first.security());
     link.set_addresses(only(2, server.address()));
     assert_eq!(ask(&link, WHO, "").await.unwrap(), "1 in 7");
+
     let frames = futures::stream::iter((0..4).map(|n| Bytes::from(vec![n; 1 << 20])));
     let answer = link.upload(2, UPLOAD, Box::pin(frames)).await.unwrap();
     assert_eq!(answer, format!("4 {}", 6 << 20));
@@ -94,6 +95,7 @@ async fn certificates_and_a_secret() {
             Some(words) => is_denied(asked, words),
         }
     }
+
     let stats = server.stats();
     assert_eq!((stats.rejected_secret, stats.rejected_certificate, stats.admitted), (2, 1, 1));
 }
@@ -104,17 +106,20 @@ async fn bad_certificates() {
     let other = Authority::new();
     let second = good(&authority, 2);
     let server = serve(2, second.security()).await;
+
     let certificates = [
         ("a stranger's authority", Files::new(&authority, other.certify(&name(1), false))),
         ("another name", Files::new(&authority, authority.certify(&name(3), false))),
         ("expired", Files::new(&authority, authority.certify(&name(1), true))),
         ("trusts somebody else", Files::new(&other, authority.certify(&name(1), false))),
     ];
+
     for (count, (what, files)) in certificates.iter().enumerate() {
         let link = link(files.security());
         link.set_addresses(only(2, server.address()));
         let asked = ask(&link, ECHO, "x").await;
         assert!(matches!(asked, Err(cluster::CarryError::Denied { .. })), "{what}: {asked:?}");
+
         // The server may learn of it a moment later.
         let counted = async {
             while server.stats().rejected_certificate <= count as u64 {
@@ -123,6 +128,7 @@ async fn bad_certificates() {
         };
         tokio::time::timeout(LONG, counted).await.unwrap_or_else(|_| panic!("{what}: {:?}", server.stats()));
     }
+
     assert_eq!(server.stats().admitted, 0);
 }
 
@@ -229,6 +235,7 @@ fn files_that_cannot_be_used() {
     assert!(broken(&|paths| paths.ca = "/nowhere".into()).contains("[rpc] ssl-ca"));
     assert!(broken(&|paths| paths.cert = paths.key.clone()).contains("[rpc] ssl-cert"));
     assert!(broken(&|paths| paths.key = paths.ca.clone()).contains("[rpc] ssl-key"));
+
     // A key of another certificate.
     std::fs::write(&paths.key, authority.certify("x", false).1).unwrap();
     assert!(broken(&|_| {}).contains("ssl-cert and ssl-key"));

@@ -40,13 +40,16 @@ async fn a_member_that_dies() {
     let server = runtime.spawn(serve(2, secret())).await.unwrap();
     let link = link(secret());
     link.set_addresses(only(2, server.address()));
+
     let back = conversation(&link).await;
     let call = link.call(2, HANGS, Bytes::new(), LONG);
     let calling = tokio::spawn(call);
     let upload = tokio::spawn(link.upload(2, UPLOAD, stream::pending().boxed()));
+
     while server.stats().requests < 3 {
         tokio::task::yield_now().await;
     }
+
     runtime.shutdown_background();
     breaks(back).await;
     is_unreachable(calling.await.unwrap(), "");
@@ -62,6 +65,7 @@ async fn a_member_that_falls_silent() {
         LinkOptions { keepalive_interval, keepalive_timeout: Duration::from_secs(2), ..Default::default() };
     let link = Link::new(identity(1), secret(), options);
     link.set_addresses(only(2, relay.address));
+
     let back = conversation(&link).await;
     relay.fall_silent();
     breaks(back).await;
@@ -73,12 +77,15 @@ async fn a_caller_that_falls_silent() {
     let mut options = options();
     options.keepalive_interval = Duration::from_millis(30);
     options.keepalive_timeout = Duration::from_secs(2);
+
     let server = Server::start(options, identity(2), secret(), Arc::new(Echo)).await.unwrap();
     let relay = Relay::to(server.address()).await;
     let link = link(secret());
     link.set_addresses(only(2, relay.address));
+
     let _back = conversation(&link).await;
     assert_eq!(server.stats().connections, 1);
+
     relay.fall_silent();
     until("the connection to close", || server.stats().connections == 0).await;
 }
@@ -101,11 +108,13 @@ async fn a_dead_member_is_not_dialed_all_the_time() {
     for _ in 0..1000 {
         is_unreachable(ask(&link, ECHO, "x").await, "refused");
     }
+
     let stats = link.member_stats();
     let most = 1 + start.elapsed().as_millis() as u64 / 50;
     assert!((1..=most).contains(&stats[&2].dials), "{} dials of {most}", stats[&2].dials);
     assert_eq!((stats[&2].requests_failed, stats[&2].dials_failed), (1000, stats[&2].dials));
     assert!(stats[&2].error.as_deref().is_some_and(|error| error.contains("refused")));
+
     // As on news that the member is back.
     link.retry_now(2);
     is_unreachable(ask(&link, ECHO, "x").await, "refused");
@@ -132,13 +141,16 @@ async fn a_member_that_starts_again() {
     let address = server.address();
     let link = link(secret());
     link.set_addresses(only(2, address));
+
     let back = conversation(&link).await;
     ask(&link, ECHO, "x").await.unwrap();
     server.stop().await;
     breaks(back).await;
+
     for _ in 0..5 {
         is_unreachable(link.stream(2, FRAMES, stream::empty().boxed()).await.map(drop), "");
     }
+
     let options = options_on(&address.to_string());
     let server = Server::start(options, identity(2), secret(), Arc::new(Echo)).await.unwrap();
     let dials = link.member_stats()[&2].dials;
@@ -175,13 +187,16 @@ async fn addresses() {
     is_unreachable(ask(&link, ECHO, "x").await, "not known");
     link.set_addresses(only(2, format!("localhost:{}", second.address().port())));
     assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
+
     let mut both: BTreeMap<_, _> = only(2, format!("localhost:{}", second.address().port()));
     both.extend(only(3, third.address()));
     link.set_addresses(both);
     assert_eq!(link.call(3, ECHO, Bytes::new(), LONG).await.unwrap(), "");
+
     // Member 2 has the same address as before, so its connection was kept.
     assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
     assert_eq!(second.stats().admitted, 1);
+
     link.set_addresses(only(2, "no-such-host.invalid:1"));
     is_unreachable(ask(&link, ECHO, "x").await, "");
     is_unreachable(link.call(3, ECHO, Bytes::new(), LONG).await, "not known");
@@ -206,10 +221,12 @@ async fn an_address_that_is_taken() {
     let taken = Server::start(options_on(&address), identity(3), secret(), Arc::new(Echo)).await;
     let error = taken.unwrap_err();
     assert!(matches!(error, Error::Bind { .. }) && error.to_string().contains("[rpc] bind-address"));
+
     for nonsense in [":x", ":70000", "nonsense", ""] {
         let refused = Server::start(options_on(nonsense), identity(3), secret(), Arc::new(Echo)).await;
         assert!(refused.is_err(), "{nonsense}");
     }
+
     let all = Server::start(options_on(":0"), identity(3), secret(), Arc::new(Echo)).await.unwrap();
     let link = link(secret());
     link.set_addresses(only(3, format!("127.0.0.1:{}", all.address().port())));

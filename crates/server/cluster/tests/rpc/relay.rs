@@ -21,6 +21,7 @@ impl Relay {
         let sent = Arc::new(Mutex::new(Vec::new()));
         let (silent, heard) = watch::channel(false);
         let record = sent.clone();
+
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let far = TcpStream::connect(server).await.unwrap();
@@ -55,10 +56,12 @@ async fn copy(
             }
             read = from.read(&mut buffer) => read.unwrap_or(0),
         };
+
         if read == 0 {
             let _ = to.shutdown().await;
             return;
         }
+
         if let Some(record) = &record {
             record.lock().extend_from_slice(&buffer[..read]);
         }

@@ -29,8 +29,10 @@ async fn refusals_and_panics_cost_one_request() {
     let Err(CarryError::Refused(text)) = ask(&link, REFUSES, "").await else { panic!("not refused") };
     assert!(text.starts_with("no ä no ä ") && text.len() > 4000 && text.len() <= 4096);
     assert!(matches!(ask(&link, PANICS, "").await, Err(CarryError::Refused(_))));
+
     let refused = link.stream(2, REFUSES, stream::empty().boxed()).await;
     assert!(matches!(refused.err(), Some(CarryError::Refused(text)) if text == "no streams"));
+
     let mut panicking = link.stream(2, PANICS, stream::empty().boxed()).await.unwrap();
     assert!(matches!(panicking.next().await, Some(Err(CarryError::Refused(_)))));
     assert!(panicking.next().await.is_none());
@@ -69,6 +71,7 @@ async fn a_conversation() {
         send.unbounded_send(frame.clone()).unwrap();
         assert_eq!(back.next().await.unwrap().unwrap(), frame);
     }
+
     drop(send);
     assert!(back.next().await.is_none());
 }
@@ -138,6 +141,7 @@ async fn a_slow_reader_holds_up_the_sender() {
     let server = Server::start(options(), identity(2), secret(), receiver).await.unwrap();
     let link = link(secret());
     link.set_addresses(only(2, server.address()));
+
     let piece = Bytes::from(vec![7; PIECE]);
     let pieces = 256;
     let counter = sent.clone();
@@ -146,6 +150,7 @@ async fn a_slow_reader_holds_up_the_sender() {
     });
     let back = link.stream(2, FRAMES, frames.boxed()).await.unwrap();
     assert_eq!(back.filter(|frame| futures::future::ready(frame.is_ok())).count().await, pieces);
+
     // The window is 8 MiB, and both sides have buffers.
     let lead = lead.load(Relaxed);
     assert!((4..=64).contains(&lead), "the sender was {lead} pieces ahead of {pieces}");

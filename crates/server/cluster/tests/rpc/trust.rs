@@ -36,14 +36,17 @@ async fn a_server_that_only_pretends() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let link = link(secret());
     link.set_addresses(only(2, listener.local_addr().unwrap()));
+
     let pretender = async {
         let (mut stream, _) = listener.accept().await.unwrap();
         read_message(&mut stream).await;
         stream.write_all(&message(VERSION, 1, &[1; 32])).await.unwrap();
         read_message(&mut stream).await;
+
         let mut welcome = vec![2];
         welcome.extend_from_slice(&[0; 32]);
         stream.write_all(&message(VERSION, 3, &welcome)).await.unwrap();
+
         let mut rest = Vec::new();
         stream.read_to_end(&mut rest).await.unwrap();
         rest
@@ -61,10 +64,13 @@ async fn a_replay() {
     let link = link(secret());
     link.set_addresses(only(2, relay.address));
     ask(&link, ECHO, "move the money").await.unwrap();
+
     let recorded = relay.sent.lock().clone();
     assert!(recorded.windows(14).any(|bytes| bytes == b"move the money"));
+
     let answer = say(&server, &recorded).await;
     assert!(answer.contains("a different shared secret"), "{answer}");
+
     let stats = server.stats();
     assert_eq!((stats.admitted, stats.requests, stats.rejected_secret), (1, 1, 1));
 }
@@ -84,6 +90,7 @@ async fn a_server_of_another_version() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let link = link(secret());
         link.set_addresses(only(2, listener.local_addr().unwrap()));
+
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             read_message(&mut stream).await;
@@ -91,6 +98,7 @@ async fn a_server_of_another_version() {
             stream
         };
         let (asked, _stream) = tokio::join!(ask(&link, ECHO, "x"), server);
+
         match asked {
             Err(CarryError::Denied { why, .. }) if why == "too old" || why.contains("version 2") => {}
             other => panic!("{other:?}"),
@@ -108,15 +116,18 @@ async fn garbage() {
         &[255; 5000],
         b"FARAD\x00\x01\x00\xff\xff too long",
     ];
+
     for (count, bytes) in garbage.iter().enumerate() {
         let answer = say(&server, bytes).await;
         assert!(answer.contains("not the protocol"), "{answer}");
         assert_eq!(server.stats().rejected_other, count as u64 + 1);
     }
+
     // A well-formed hello with garbage in it is refused. A peer that hangs up in the middle is not.
     say(&server, &message(VERSION, 0, &[255; 100])).await;
     say(&server, b"FARAD\x00\x01").await;
     assert_eq!((server.stats().rejected_other, server.stats().admitted), (6, 0));
+
     let link = link(secret());
     link.set_addresses(only(2, server.address()));
     assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
@@ -130,9 +141,11 @@ async fn a_member_that_gives_up_is_not_refused() {
     let link = link(secret());
     link.set_addresses(only(2, relay.address));
     ask(&link, ECHO, "x").await.unwrap();
+
     let recorded = relay.sent.lock().clone();
     let hello = &recorded[..10 + usize::from(u16::from_be_bytes([recorded[8], recorded[9]]))];
     assert!(!say(&server, hello).await.is_empty(), "it is challenged");
+
     let stats = server.stats();
     assert_eq!((stats.rejected_secret, stats.rejected_other, stats.admitted), (0, 0, 1));
 }
@@ -157,10 +170,12 @@ async fn another_cluster() {
     is_denied(ask(&link, ECHO, "x").await, "another cluster, c1");
     assert_eq!(ask(&link, JOIN, "may I?").await.unwrap(), "may I?");
     assert_eq!((server.stats().rejected_cluster, server.stats().requests), (1, 1));
+
     // A caller that names no cluster must join first. That does not count as refused.
     identity.cluster.store(Arc::default());
     is_denied(ask(&link, ECHO, "x").await, "must join the cluster");
     assert_eq!(server.stats().rejected_cluster, 1);
+
     identity.cluster.store(Arc::new("c1".to_owned()));
     assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
     assert_eq!(link.member_stats()[&2].dials, 1);

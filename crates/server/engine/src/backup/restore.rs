@@ -53,6 +53,7 @@ pub fn restore(data_dir: &DataDir, server_id: &str, shards: u32, mut from: impl 
         let path = data_dir.path().display();
         return Err(permanent!("the data directory {path} is in use: restore into an empty one"));
     }
+
     let unfinished = data_dir.path().join(UNFINISHED);
     let made =
         make(&unfinished, member_id(server_id).unwrap_or_default(), shards, from).and_then(|version| {
@@ -61,6 +62,7 @@ pub fn restore(data_dir: &DataDir, server_id: &str, shards: u32, mut from: impl 
             fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
             data_dir.end_restore().map_err(Failure::transient)
         });
+
     // Nothing but this function reads it.
     let _ = fs::remove_dir_all(&unfinished);
     made
@@ -113,6 +115,7 @@ fn read_body(
             };
         }
     });
+
     result?;
     match read {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(Failure::permanent(DAMAGED)),
@@ -127,16 +130,19 @@ fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failur
     if dir.exists() {
         fs::remove_dir_all(dir).map_err(Failure::transient)?;
     }
+
     fs::create_dir(dir).map_err(Failure::transient)?;
     let state = State::open(dir.join("state")).map_err(Failure::transient)?;
     let mut writer = Writer { state: &state, me, batch: Batch::new(), shards: Vec::new() };
     read_body(from, |key, value| writer.take(key, value))?;
     writer.write()?;
+
     let mut shards = writer.shards;
     // A newer version may have written it.
     let mut catalog = load_catalog(&state).map_err(Failure::permanent)?;
     catalog.alerting_mut().abandon_queues();
     state.write(&changes(&mut catalog), false).map_err(Failure::transient)?;
+
     let mut version = catalog.version();
     let found = shard_count::stored(&state).map_err(Failure::transient)?;
     if let Some(found) = found.filter(|found| wanted != 0 && wanted != *found) {
@@ -146,6 +152,7 @@ fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failur
         shards = (0..wanted).map(|shard| (shard, index)).collect();
         version = version.max(RESHARDING_FORMAT);
     }
+
     state.flush().map_err(Failure::transient)?;
     // The logs continue after the checkpoints.
     let (log, _) = Log::open(dir.join("log"), Options::default()).map_err(Failure::transient)?;
@@ -172,6 +179,7 @@ impl Writer<'_> {
             Some((&CATALOG, key)) => (Family::Control, key),
             _ => return Err(Failure::permanent(DAMAGED)),
         };
+
         if family == Family::Checkpoints
             && let Some(shard) = shard_of(key).filter(|_| key[4..] == *POSITION)
         {
@@ -180,6 +188,7 @@ impl Writer<'_> {
             value = local_position(self.me, index).encode();
             self.shards.push((shard, index));
         }
+
         self.batch.put(family, key.to_vec(), value);
         if self.batch.bytes() >= BATCH_BYTES { self.write() } else { Ok(()) }
     }

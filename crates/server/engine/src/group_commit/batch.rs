@@ -40,6 +40,7 @@ impl Batch {
                 for ordinal in run.ordinals.iter_mut() {
                     *ordinal += first_line;
                 }
+
                 self.lines = self.lines.max(run.ordinals.last().map_or(0, |last| last + 1));
                 let at = self.last_runs.entry((shard, Arc::as_ptr(&run.origin).addr())).or_insert(lane.len());
                 if lane.get_mut(*at).is_some_and(|last| append(last, &run)) {
@@ -49,6 +50,7 @@ impl Batch {
                     lane.push(run);
                 }
             }
+
             if let Some(name) = name {
                 self.named
                     .entry(shard)
@@ -68,6 +70,7 @@ fn append(run: &mut SourceRun, more: &SourceRun) -> bool {
     if !run.fields.iter().map(|(name, _)| name).eq(more.fields.iter().map(|(name, _)| name)) {
         return false;
     }
+
     run.times.extend(&more.times);
     run.series.extend(&more.series);
     run.ordinals.extend(&more.ordinals);
@@ -95,6 +98,7 @@ mod tests {
                 assert_eq!(points.insert(ordinal, point), None, "ordinals are unique");
             }
         }
+
         points.into_values().collect()
     }
 
@@ -106,6 +110,7 @@ mod tests {
                 [Value::Float(1.5), Value::Int(ordinal.into()), Value::str("s")][chance.below(3) as usize]
                     .clone(),
             );
+
             lanes.entry(chance.below(3) as u32).or_default().push(SourceRun {
                 origin: origins[chance.below(2) as usize].clone(),
                 times: vec![chance.below(1000) as i64],
@@ -114,6 +119,7 @@ mod tests {
                 fields: vec![(if chance.one_in(5) { "rare" } else { "v" }.into(), column)],
             });
         }
+
         lanes.into_iter().collect()
     }
 
@@ -130,6 +136,7 @@ mod tests {
                 expected.extend(points_of(&write));
                 batch.add(write, None, drop);
             }
+
             let lanes = batch.into_points().lanes;
             assert_eq!(points_of(&lanes), expected);
             assert!(lanes.iter().map(|(_, runs)| runs.len()).sum::<usize>() < expected.len() * 2 / 3);

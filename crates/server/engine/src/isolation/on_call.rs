@@ -36,12 +36,14 @@ impl Engine {
             .as_ref()
             .and_then(|alone| alone.after)
             .is_some_and(|after| after < ISOLATION_TIMEOUT);
+
         let with_quorum = async {
             match self.linearizable().await {
                 Err(_) if will_isolate => self.linearizable().await,
                 result => result,
             }
         };
+
         tokio::select! {
             biased;
             _ = self.wait_isolated() => Ok(()),
@@ -58,15 +60,18 @@ impl Engine {
         if self.options().provisional.is_none() {
             return self.propose(command).await.map(drop);
         }
+
         // Only the provider of an external account knows its permissions.
         let user =
             user.filter(|user| self.catalog().user(&user.name).is_some_and(|own| own.hash == user.hash));
         let entry: Entry = (user.map(|user| user.name.clone()), encoded);
+
         let cluster = self.on_call.lock().await;
         if let Some(cluster) = &*cluster {
             cluster.change(command.clone()).await?;
             return self.propose(command).await.map(drop);
         }
+
         let index = self.propose(command).await?.index;
         let mut batch = Batch::new();
         batch.put(Family::Raft, [JOURNAL, &index.to_be_bytes()].concat(), wire::encode(&entry));
@@ -80,6 +85,7 @@ impl Engine {
         state
             .scan(Family::Raft, JOURNAL, |key, value| journal.push((key.to_vec(), value.to_vec())))
             .map_err(Failure::transient)?;
+
         for (key, value) in journal {
             let (user, command): Entry = wire::decode(&value)?;
             let command = Command::decode(&command).map_err(Failure::permanent)?;
@@ -87,6 +93,7 @@ impl Engine {
                 command,
                 Command::PutSilence { .. } | Command::PutZonedSilence { .. } | Command::EndSilence { .. }
             );
+
             let result = self.repeat(isolated, command, user.as_deref()).await;
             if is_silence || phase == Phase::Complete {
                 if let Err(why) = result {
@@ -96,6 +103,7 @@ impl Engine {
                     .map_err(Failure::transient)?;
             }
         }
+
         *cluster = (phase == Phase::Complete).then(|| self.membership.clone());
         Ok(())
     }

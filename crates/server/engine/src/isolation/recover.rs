@@ -25,6 +25,7 @@ impl Engine {
                 "this member belongs to a cluster with quorum, or to none".into(),
             ));
         }
+
         let others = self.membership.reachable();
         if !others.is_empty() {
             return Err(ClusterError::Invalid(format!(
@@ -32,6 +33,7 @@ impl Engine {
                 others.join(", ")
             )));
         }
+
         self.force_standalone.send_replace(true);
         let isolated = tokio::time::timeout(ISOLATION_TIMEOUT, self.wait_isolated()).await.map_err(|_| {
             self.force_standalone.send_replace(false);
@@ -40,12 +42,14 @@ impl Engine {
                     .into(),
             )
         })?;
+
         self.membership.set_write_target(WriteTarget::Paused);
         if let Err(why) = self.replace_with(&isolated).await {
             self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
             self.force_standalone.send_replace(false);
             return Err(ClusterError::Unavailable(why.into()));
         }
+
         isolated.stop(STOP_TIMEOUT).await;
         tracing::warn!(
             "this member is bootstrapping a new cluster from its own state; the old data moves to the directory named replaced"

@@ -54,6 +54,7 @@ impl Engine {
             Backfilling(shard::clock::wall() - since * 1_000_000_000).announce(&self.host, &*self.membership)
         };
         let cluster = self.cluster().map_err(Failure::permanent)?;
+
         let announcing = async {
             loop {
                 let round = tokio::time::sleep(SHORT_ROUND);
@@ -64,13 +65,16 @@ impl Engine {
                 round.await;
             }
         };
+
         let fork = isolated.catalog().alerting().rejoins.fork;
         let fork = fork.ok_or_else(|| permanent!("the data of the isolation has no journal"))?;
+
         // A member that has restarted does not know what became of its last attempts.
         let has_restarted = isolated.options().is_quiet();
         let in_flight = || isolated.catalog().alerting().possibly_in_flight(self.now(), |_| has_restarted);
         let mut doubted = in_flight();
         doubted.retain(|key, content| self.catalog().alerting().is_contradicted(key, content, fork));
+
         let points = tokio::select! {
             points = self.backfill_all(isolated, fork) => points?,
             never = announcing => never,
@@ -78,12 +82,14 @@ impl Engine {
         self.membership.set_write_target(WriteTarget::Cluster);
         tokio::join!(announce(), self.wait_for_events());
         self.merge_on_call(isolated, Phase::Complete).await?;
+
         let started = self.now() - self.started.elapsed().as_nanos() as i64;
         doubted.extend(
             in_flight()
                 .into_iter()
                 .filter(|(key, content)| self.catalog().alerting().is_superseded(key, content, started)),
         );
+
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
         Ok(Rejoined { points, differing: self.correct().await? })
     }
@@ -108,23 +114,28 @@ impl Engine {
             if is_last {
                 pause();
             }
+
             skip_purged(&isolated.host, &mut next);
             let logged = |shard| isolated.host.recovery.log.last_index(group(shard)).unwrap_or_default();
             let ends: Vec<u64> = (0..).map(logged).take(next.len()).collect();
             let upto: Vec<u64> =
                 next.iter().zip(&ends).map(|(next, end)| *end.min(&(next + ROUND_ENTRIES_MAX))).collect();
+
             if tokio::time::timeout(SETTLE_TIMEOUT, isolated.settle()).await.is_err() {
                 return Err(transient!("this member does not process the points that it accepted"));
             }
+
             if is_last || upto == ends {
                 // The cluster is about to catch up. From here on only it notifies.
                 isolated.host.replicated.finish_deliveries(IN_FLIGHT_TIMEOUT).await;
                 let _ = tokio::time::timeout(IN_FLIGHT_TIMEOUT, isolated.reports_passed()).await;
             }
+
             // First, because the others resume their deliveries after the merge.
             self.merge_on_call(isolated, Phase::Backfilling).await?;
             self.merge(isolated, fork, &mut merged).await?;
             self.membership.set_isolated(false);
+
             let shards = (0..)
                 .zip(next.clone().into_iter().zip(upto.clone()))
                 .filter(|(_, (next, upto))| next <= upto);
@@ -133,12 +144,14 @@ impl Engine {
             let left: u64 = ends.iter().zip(&next).map(|(end, next)| (end + 1).saturating_sub(*next)).sum();
             let has_doubled = || (0..).zip(&ends).map(|(shard, end)| logged(shard) - end).sum::<u64>() > left;
             let mut backfills = pin!(try_join_all(backfills));
+
             let mut is_outpaced = false;
             let mut available_at = Instant::now();
             let sent = loop {
                 if let Ok(sent) = tokio::time::timeout(SHORT_ROUND, &mut backfills).await {
                     break sent?;
                 }
+
                 if cluster.unavailable_shards().is_empty() {
                     available_at = Instant::now();
                     // Points arrive faster than they are backfilled, so waiting would only make the pause longer.
@@ -152,9 +165,11 @@ impl Engine {
             };
             points += sent.into_iter().sum::<u64>();
             next = upto.iter().map(|upto| upto + 1).collect();
+
             if is_last && upto == ends {
                 return Ok(points);
             }
+
             // Rounds that no longer get shorter would never end.
             is_last |= is_outpaced
                 || left >= left_before
@@ -189,9 +204,11 @@ impl Engine {
                 );
                 break;
             }
+
             if self.catalog().alerting().differing(me).next().is_none() {
                 break;
             }
+
             // A shard whose leader is changing may not have published its events yet.
             tokio::time::sleep(DIFFERENCE_CHECK_INTERVAL).await;
         }
@@ -217,6 +234,7 @@ impl Engine {
             let catalog = self.catalog();
             catalog.alerting().differing(me).map(|(topic, id)| format!("{id} ({topic})")).collect()
         };
+
         if !differing.is_empty() {
             let some: Vec<&str> = differing.iter().take(10).map(String::as_str).collect();
             tracing::warn!(
@@ -225,6 +243,7 @@ impl Engine {
                 "with the points of all members, these alerts differ from what this member reported while isolated: notifying receivers"
             );
         }
+
         let limits = self.host.replicated.outbox_limits();
         let now = self.host.recovery.clock.wall();
         self.membership.change(Command::EndRejoin { member: me, now, limits }).await?;

@@ -72,15 +72,19 @@ impl Engine {
         if id.is_empty() {
             id = uuid::Uuid::new_v4().to_string();
         }
+
         check_id(&id)?;
         // A deleted task may have had this id. Wait outside the lock, so that other tasks can change meanwhile.
         self.last_run_ended(&id).await;
         self.check_new(&id)?;
+
         if let Some(template) = &new.template_id {
             new.script = self.template_script(template, &new.script).await?;
         }
+
         require_script(&new.script)?;
         let twice = "both implicitly and explicitly";
+
         // Compile outside the lock too: a long script would delay the short ones.
         let functions = self.functions_for(&new.script).await;
         let checked =
@@ -88,6 +92,7 @@ impl Engine {
         let _guard = self.changing.lock().await;
         self.check_new(&id)?;
         self.check_task_memory(0, task_bytes(&new.script, &new.vars, &checked.dbrps))?;
+
         let task = task(&id, new, checked);
         let now = shard::clock::wall();
         let outcome = self.propose(Command::CreateTask { task, now }).await?;
@@ -114,6 +119,7 @@ impl Engine {
                 None => self.template_script(template, "").await?,
             };
         }
+
         require_script(&new.script)?;
         let functions = self.functions_for(&new.script).await;
         let twice = "both implicitly and explicitly";
@@ -122,6 +128,7 @@ impl Engine {
         if task.status == Status::Disabled {
             return Ok(Vec::new());
         }
+
         let (built, _) = self.prepare(&task, Before::Nothing).await?;
         self.check_start(&built)?;
         Ok([catalog::vars::undeclared(&task.script, task.vars.keys()), self.task_warnings(&built)].concat())
@@ -155,6 +162,7 @@ impl Engine {
         if change.status == Some(Status::Enabled) {
             self.last_run_ended(id).await;
         }
+
         let _guard = self.changing.lock().await;
         let before = self.stored_task(id)?;
         let new_id = change.id.clone().filter(|new| !new.is_empty() && *new != *before.id);
@@ -163,33 +171,39 @@ impl Engine {
             // Check before the task is stopped below.
             self.check_new(new)?;
         }
+
         self.follow_template(&before, &mut change).await?;
         let functions = match &change.script {
             Some(script) => self.functions_for(script).await,
             // Disabling a task must not wait for an unresponsive agent.
             None => self.functions(),
         };
+
         let patch = if change.redefines() {
             self.try_compile(|| patch(&before, change, &functions)).await??
         } else {
             patch(&before, change, &functions)?
         };
+
         let now = task_bytes(
             patch.script.as_ref().unwrap_or(&before.script),
             patch.vars.as_ref().unwrap_or(&before.vars),
             patch.dbrps.as_ref().unwrap_or(&before.dbrps),
         );
         self.check_task_memory(before.bytes(), now)?;
+
         let renamed = new_id.is_some();
         let runs = self.catalog().run(id).is_some();
         let stops = runs && (renamed || patch.status == Some(Status::Disabled));
         if stops {
             self.stop_task(id).await?;
         }
+
         if renamed {
             // Its topics are renamed too, so its pending events must be published first.
             self.last_run_ended(id).await;
         }
+
         let name = before.id.clone();
         let now = shard::clock::wall();
         let task = stored(self.propose(Command::UpdateTask { id: name, patch, now }).await?)?;
@@ -197,12 +211,14 @@ impl Engine {
             // Another member may have started it meanwhile.
             self.end_last_run(&task.id);
         }
+
         let starts = task.status == Status::Enabled && (stops || before.status == Status::Disabled || !runs);
         if starts {
             self.start_task(&task, Before::Nothing).await?;
         } else if task.status == Status::Disabled && !task.error.is_empty() {
             self.propose(Command::SetTaskError { id: task.id.clone(), error: String::new() }).await?;
         }
+
         self.stored_task(&task.id)
     }
 
@@ -240,9 +256,11 @@ impl Engine {
         let is_same = given.is_empty()
             || given == template.script
             || self.try_compile(|| is_same_script(given, &template.script)).await?;
+
         if is_same {
             return Ok(template.script.clone());
         }
+
         Err(TaskError::Invalid(format!(
             "the script of this task is that of template {id}: change the template, or leave out the script"
         )))
@@ -334,24 +352,29 @@ fn patch(before: &catalog::Task, change: TaskChange, functions: &Functions) -> R
         status: change.status,
         ..TaskPatch::default()
     };
+
     let script = change.script.filter(|script| !script.is_empty());
     if script.is_none() && change.vars.is_none() && change.dbrps.is_none() {
         return Ok(patch);
     }
+
     let text = script.as_deref().unwrap_or(&before.script);
     let vars = change.vars.as_ref().unwrap_or(&before.vars);
     let given = change.dbrps.filter(|dbrps| !dbrps.is_empty());
     let in_script = tick::parse(text).map(|program| !tick::dbrps(&program).is_empty()).unwrap_or(false);
+
     let dbrps = match (&given, in_script) {
         (Some(given), _) => given.clone(),
         (None, true) => Vec::new(),
         (None, false) => before.dbrps.clone(),
     };
     let checked = check(text, vars, &dbrps, functions, "implicitly and explicitly")?;
+
     // Omit unchanged values: another client may change them concurrently.
     patch.kind = Some(checked.kind).filter(|kind| *kind != before.kind);
     patch.dbrps = Some(checked.dbrps).filter(|dbrps| *dbrps != before.dbrps);
     patch.vars = change.vars;
+
     let template_id = change.template_id.map(|id| Some(id.as_str().into()));
     patch.template_id = template_id.filter(|id| *id != before.template_id);
     patch.script = script;

@@ -69,10 +69,12 @@ impl Engine {
         found.extend(input::misspelled_references(&evidence));
         found.extend(groups::absent_tags(&evidence));
         found.extend(groups::unmatched_joins(&evidence));
+
         for node in groups::shared_alerts(task) {
             let (rows, _) = self.shown(&task.id, node).await;
             found.extend(rows.iter().flatten().find_map(|row| groups::conflict(&task.names[node], row)));
         }
+
         found.extend(without_receiver(&self.catalog(), task));
         found.extend(self.unread_keys_of(task));
         found
@@ -86,6 +88,7 @@ fn without_receiver(catalog: &Catalog, task: &Task) -> Vec<String> {
         if alert.anonymous.is_some() || !node.children.is_empty() || node.definition.is_known_by_name() {
             return None;
         }
+
         let name = &alert.node;
         match alert.named.as_deref() {
             None => {

@@ -40,6 +40,7 @@ impl Engine {
         let id = id.clone();
         let published = self.host.published();
         let engine = self.weak.clone();
+
         tokio::spawn(async move {
             published.await;
             close(&engine, &id, &topics, index).await;
@@ -56,6 +57,7 @@ impl Engine {
         let catalog = self.catalog();
         let of_topics = catalog.topics().filter_map(|(topic, _)| Some((Task::of_topic(topic)?, Some(topic))));
         let inhibiting = catalog.inhibitors().iter().map(|(source, _)| (&*source.task, None));
+
         let ending = catalog.ending().keys().map(|id| (&**id, None));
         for (id, topic) in of_topics.chain(inhibiting).chain(ending) {
             let enabled = catalog.task(id).is_some_and(|task| task.status == Status::Enabled);
@@ -64,6 +66,7 @@ impl Engine {
                 left.entry(id.into()).or_default().extend(topic.cloned());
             }
         }
+
         drop(catalog);
         for (id, topics) in left {
             let index = self.catalog().ending().get(&id).copied().unwrap_or_default();
@@ -86,16 +89,19 @@ async fn close(engine: &Weak<Engine>, id: &Name, topics: &[Name], index: u64) {
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
+
         if engine.catalog().ending().get(id).is_some_and(|now| *now != index) {
             // Another member has ended that run, and the next one has stopped since.
             return;
         }
+
         let command = Command::EndTask { id: id.clone(), topics: topics.to_vec() };
         let Err(error) = engine.propose(command).await else { return };
         if engine.host.is_stopping() {
             // The next start does it.
             return;
         }
+
         tracing::warn!(task = &**id, %error, "cannot close the topics of a task that has stopped; retrying");
         drop(engine);
         tokio::time::sleep(RETRY_DELAY).await;
@@ -117,12 +123,14 @@ mod tests {
         let script = "dbrp \"db\".\"rp\"\nstream|from()|log()".to_owned();
         let task = NewTask { id: "t".into(), script, status: Status::Enabled, ..NewTask::default() };
         engine.create_task(task).await.unwrap();
+
         // As the control group brings it from the other member.
         let topics = vec![("main:t:alert2".into(), Vec::new())];
         let start = Command::StartTask { id: "t".into(), continues: None, definition: Vec::new(), topics };
         engine.propose(start).await.unwrap();
         engine.propose(Command::StopTask { id: "t".into() }).await.unwrap();
         assert!(!engine.ending.contains("t") && engine.catalog().ending().contains_key("t"));
+
         engine.last_run_ended("t").await;
         assert!(engine.catalog().ending().is_empty());
         assert_eq!(engine.catalog().topics().count(), 0);

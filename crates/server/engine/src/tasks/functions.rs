@@ -30,9 +30,11 @@ impl Engine {
             checked.map_err(|why| TaskError::Start(format!("node {name}: {why}")))?;
             used.push(udf.function());
         }
+
         if used.is_empty() {
             return Ok(());
         }
+
         for (id, functions) in self.membership.call_all(&GetFunctions).await.received {
             if let Some(missing) = used.iter().find(|used| !functions.iter().any(|known| known == *used)) {
                 let member =

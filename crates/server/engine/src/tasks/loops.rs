@@ -25,6 +25,7 @@ pub fn cycle(task: &Task, running: &[Arc<Task>]) -> Option<Vec<String>> {
         if into(task) {
             return Some(path.into_iter().chain([task.id.to_string()]).collect());
         }
+
         for other in running.iter().filter(|other| other.id != task.id && into(other)) {
             if !seen.contains(&&*other.id) {
                 seen.push(&other.id);

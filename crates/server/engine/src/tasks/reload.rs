@@ -31,6 +31,7 @@ impl Engine {
         self.ready().await.map_err(TaskError::unavailable)?;
         let one = self.changing.lock().await;
         self.wait_for_runs().await?;
+
         let task = self.stored_task(id)?;
         let Some(before) = self.running(id).filter(|_| !reset) else {
             drop(one);
@@ -40,6 +41,7 @@ impl Engine {
             let now = self.host.router.task(id);
             return Ok(now.map(|now| Reloaded::of(&now, &vec![None; now.names.len()])).unwrap_or_default());
         };
+
         let now = match self.try_start(&task, Before::Defined(&before)).await {
             Ok(now) => now,
             Err(error) => {
@@ -72,6 +74,7 @@ impl Engine {
         for (node, why) in self.missing_endpoints(&now) {
             tracing::error!(task = &*now.id, node = &*node, why, "a node cannot post any more");
         }
+
         self.commit_start(&before.id, start).await?;
         self.leave_topics(before, &now);
         Ok(())
@@ -106,9 +109,11 @@ impl Engine {
                 None => (topic.into(), Command::CloseTopic { topic: topic.into() }),
             })
             .collect();
+
         if commands.is_empty() {
             return;
         }
+
         let index = self.catalog().applied();
         let engine = self.weak.clone();
         let id = now.id.clone();
@@ -153,12 +158,14 @@ pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
     let same = |old: &AlertTopics, new: &AlertTopics| {
         node(now, new).and_then(|node| kept[node]).is_some_and(|from| Some(from) == node(before, old))
     };
+
     // With unchanged names, other receivers mean that they were edited, not that nodes have moved.
     let has_moved = old.iter().map(|old| &old.node).ne(new.iter().map(|new| &new.node));
     let routed = |old: &AlertTopics, new: &AlertTopics| {
         has_moved && (&old.handlers, &old.named) == (&new.handlers, &new.named)
     };
     let named = |old: &AlertTopics, new: &AlertTopics| old.node == new.node;
+
     let any = |_: &AlertTopics, _: &AlertTopics| true;
     for is_successor in [&same as &dyn Fn(&AlertTopics, &AlertTopics) -> bool, &routed, &named, &any] {
         new.retain(|new| {
@@ -166,6 +173,7 @@ pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
             found.inspect(|&at| pairs.push((old.remove(at), *new))).is_none()
         });
     }
+
     let topics =
         pairs.into_iter().filter_map(|(old, new)| Some((old.anonymous.clone()?, new.anonymous.clone()?)));
     let moved = topics.filter(|(from, to)| from != to);

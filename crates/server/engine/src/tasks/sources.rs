@@ -27,6 +27,7 @@ impl Engine {
         if tasks.values().all(|task| task.loopbacks.is_empty()) {
             return Ok(());
         }
+
         let running = self.host.router.tasks();
         let others = running.iter().filter(|task| !tasks.contains_key(&task.id));
         let all: Vec<Arc<Task>> = others.chain(tasks.values().copied()).cloned().collect();
@@ -42,15 +43,18 @@ impl Engine {
         if task.loopbacks.is_empty() {
             return Ok(());
         }
+
         let Some(cycle) = loops::cycle(task, &self.host.router.tasks()) else { return Ok(()) };
         let last = {
             let catalog = self.catalog();
             let revision = |id: &str| catalog.run(id).map_or(0, |run| run.revision);
             cycle.iter().all(|id| revision(id) <= revision(&task.id))
         };
+
         if !last {
             return Ok(());
         }
+
         self.stop_task(&task.id).await?;
         Err(TaskError::Start(loops::refusal(&cycle)))
     }

@@ -33,10 +33,12 @@ impl Engine {
         if self.catalog().template(&id).is_some() {
             return Err(TaskError::Invalid(Rejection::TemplateExists(id).to_string()));
         }
+
         let functions = self.functions_for(&script).await;
         let Checked { kind, .. } = self.try_compile(|| check(&script, &functions)).await??;
         let _guard = self.changing.lock().await;
         self.check_task_memory(0, script.len())?;
+
         let template = template(&id, kind, script);
         let command = Command::CreateTemplate { template, now: shard::clock::wall() };
         self.propose(command).await?;
@@ -49,6 +51,7 @@ impl Engine {
         let _check = self.begin_check().await?;
         let functions = self.functions_for(script).await;
         let Checked { dbrps, .. } = self.compile(|| check(script, &functions)).await?;
+
         let tasks: Vec<Arc<catalog::Task>> = self.catalog().tasks_of_template(id).cloned().collect();
         for task in tasks.iter().filter(|task| !changing.iter().any(|id| **id == *task.id)) {
             let adapted = self.adapt(task, script, &dbrps).await;
@@ -80,9 +83,11 @@ impl Engine {
         self.ready().await.map_err(TaskError::unavailable)?;
         let _guard = self.changing.lock().await;
         self.wait_for_runs().await?;
+
         let before = self.stored_template(id)?;
         let new_id = new_id.unwrap_or_else(|| id.to_owned());
         check_id(&new_id)?;
+
         let script = script.unwrap_or_else(|| before.script.clone());
         let functions = self.functions_for(&script).await;
         let Checked { kind, dbrps } = self.try_compile(|| check(&script, &functions)).await??;
@@ -91,10 +96,12 @@ impl Engine {
         let new_vars = |task: &catalog::Task| vars.get(&*task.id).filter(|vars| **vars != task.vars);
         let mut bytes_before = before.script.len() * scripts;
         let mut bytes = script.len() * scripts;
+
         for task in &stored {
             bytes_before += task_bytes("", &task.vars, &[]);
             bytes += task_bytes("", new_vars(task).unwrap_or(&task.vars), &[]);
         }
+
         self.check_task_memory(bytes_before, bytes)?;
         let mut tasks = Vec::new();
         let mut restarts = Vec::new();
@@ -108,21 +115,26 @@ impl Engine {
                     start = Some(prepared);
                 }
             }
+
             tasks.push(TemplateTask { id: task.id.clone(), modified: task.modified, start });
         }
+
         self.reject_cycles(restarts.iter().map(|restart| &restart.now))?;
         self.check_running(restarts.iter().map(|restart| &restart.now))?;
         self.check_disk_space()?;
+
         let template = template(&new_id, kind, script);
         let update = TemplateUpdate { id: id.into(), modified: before.modified, template, dbrps, tasks };
         let command = Command::UpdateTemplate { update, now: shard::clock::wall() };
         let index = self.propose(command).await?.index;
+
         // The runs have the new variables already.
         for (task, vars) in stored.iter().filter_map(|task| Some((task, new_vars(task)?))) {
             let patch = TaskPatch { vars: Some(vars.clone()), ..TaskPatch::default() };
             self.propose(Command::UpdateTask { id: task.id.clone(), patch, now: shard::clock::wall() })
                 .await?;
         }
+
         self.membership.settle(index, Settled::InForce).await;
         let mut reloaded = Vec::new();
         for Restart { before, now } in restarts {
@@ -130,15 +142,18 @@ impl Engine {
                 .as_ref()
                 .map_or_else(|| vec![None; now.names.len()], |before| kept_nodes(before, &now));
             reloaded.push((now.id.clone(), Reloaded::of(&now, &kept)));
+
             if let Some(before) = before {
                 self.leave_topics(&before, &now);
             }
+
             if let Err(error) = self.break_cycle(&now).await {
                 let id = now.id.clone();
                 let error = error.to_string();
                 self.propose(Command::SetTaskError { id, error }).await?;
             }
         }
+
         Ok((self.stored_template(&new_id)?, reloaded))
     }
 
@@ -154,10 +169,12 @@ impl Engine {
             let compiled = self.compile(|| compile_script(script, &task.vars, &functions)).await;
             return compiled.map(|_| None).map_err(not_started);
         }
+
         let mut task = catalog::Task { script: script.to_owned(), ..task.clone() };
         if !dbrps.is_empty() {
             task.dbrps = dbrps.to_vec();
         }
+
         let before = self.running(&task.id);
         let continued = before.as_deref().map_or(Before::Nothing, Before::Defined);
         let (now, start) = self.prepare(&task, continued).await?;
@@ -212,9 +229,11 @@ mod tests {
             tokio::task::block_in_place(|| Engine::open(Options::new(dir.path()), data_dir)).unwrap();
         let script = |end: &str| format!("dbrp \"db\".\"rp\"\nstream|from()|{end}");
         engine.create_template("t".into(), script("log()")).await.unwrap();
+
         let template_id = Some("t".into());
         let status = Status::Enabled;
         let new = NewTask { id: "a".into(), template_id, status, ..NewTask::default() };
+
         // Another member has read this, and starts it after the change.
         let before = engine.create_task(new).await.unwrap();
         engine.update_template("t", None, Some(script("httpOut('n')"))).await.unwrap();

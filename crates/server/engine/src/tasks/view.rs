@@ -78,6 +78,7 @@ impl TaskView {
         let running = Some(running);
         let lost = Vec::new();
         let built = OnceLock::new();
+
         TaskView {
             task,
             running,
@@ -276,6 +277,7 @@ impl Engine {
         let missing = Vec::new();
         let lost = Vec::new();
         let built = OnceLock::new();
+
         let mut view = TaskView {
             task,
             running,
@@ -288,6 +290,7 @@ impl Engine {
             failing_node,
             built,
         };
+
         if let (Some(running), Some((figures, missing))) = (&view.running, figures) {
             view.missing.clone_from(missing);
             let figures = figures.remove(&*view.task.id).unwrap_or_default();

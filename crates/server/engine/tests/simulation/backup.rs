@@ -15,6 +15,7 @@ fn a_backup_has_the_alerts_that_could_not_be_saved() {
             scene.write(1, &HOSTS, CRITICAL).await;
             scene.wait_for(&HOSTS, CRITICAL).await;
             scene.client(1).set_disk_full(true);
+
             let backup = scene.on(1, async |engine| {
                 let mut backup = engine.backup().await.unwrap();
                 let mut bytes = Vec::new();
@@ -24,9 +25,11 @@ fn a_backup_has_the_alerts_that_could_not_be_saved() {
                 bytes
             });
             let backup = backup.await;
+
             let dir = tempfile::tempdir().unwrap();
             let data_dir = DataDir::open(dir.path()).unwrap();
             engine::backup::restore(&data_dir, &uuid::Uuid::new_v4().to_string(), 0, &*backup).unwrap();
+
             let catalog = load_catalog(&State::open(data_dir.state_dir()).unwrap()).unwrap();
             assert_eq!(catalog.topic(TOPIC).unwrap().events(model::Level::Critical).count(), HOSTS.len());
             scene.story.close().await;

@@ -70,6 +70,7 @@ fn start_fleet(members: &[Client], writes: &Arc<AtomicU64>) -> JoinSet<()> {
             _ => identities(agent, Connects::ForEachWrite),
         };
         let first = tokio::time::Instant::now() + FLUSH_INTERVAL * agent / AGENTS_PER_MEMBER;
+
         fleet.spawn(async move {
             let mut flushes = interval_at(first, FLUSH_INTERVAL);
             loop {
@@ -101,6 +102,7 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
             let member = &members[0];
             let writes = Arc::default();
             let mut fleet = start_fleet(&members, &writes);
+
             let assert_batched = async || {
                 let before = entries(member).await;
                 writes.store(0, Relaxed);
@@ -109,8 +111,10 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
                 let writes = writes.load(Relaxed);
                 assert!(entries * 2 < writes, "{size} members: {entries} entries for {writes} writes");
             };
+
             sleep(FLUSH_INTERVAL).await;
             assert_batched().await;
+
             for connects in [Connects::Once, Connects::ForEachWrite] {
                 for (clients, round_trip) in [(1, 0), (1, 7), (1, 130), (8, 0), (8, 20)] {
                     let imports = (0..clients).map(|_| import(member, connects, TICK * round_trip));
@@ -121,6 +125,7 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
                     );
                 }
             }
+
             // A waiting client ends only the windows in which it writes.
             tokio::join!(assert_batched(), import(member, Connects::Once, TICK * 130));
             fleet.shutdown().await;
@@ -136,6 +141,7 @@ fn waiting_clients_queue_behind_each_other_only_under_overload() {
         for member in members.iter() {
             member.with_disk(|log, _| log.slow_down(TICK * 5));
         }
+
         let member = &members[0];
         for (clients, expected) in [(8, 8), (40, 9)] {
             let identity = identities(SHARED_ADDRESS, Connects::ForEachWrite);

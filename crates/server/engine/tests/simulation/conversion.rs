@@ -18,6 +18,7 @@ async fn start_together(with_data: &[u64]) -> Vec<Member> {
         client.ask(async |engine| engine.create_task(task).await.map(drop)).await.unwrap().unwrap();
         member.stop().await;
     }
+
     for member in &mut members {
         member.reconfigure(&cluster);
         member.start().await.unwrap();

@@ -115,18 +115,23 @@ fn checkpoints_follow_the_log_and_an_idle_cluster_writes_nothing() {
             options.log_segment_bytes = 8 << 20;
         })
         .await;
+
         let window =
             "stream|from().measurement('m').groupBy('host')|window().period(1h).every(1m)|median('v')";
         story.define_task("window", window).await.unwrap();
+
         let point = |host, second| format!("m,host=h{host} v={second}.5 {second}\n");
         let history = (0..50).flat_map(|second| (0..HOSTS).map(move |host| point(host, second)));
         write_lines(&members[0], "history".into(), history.collect()).await.unwrap();
         sleep(3 * SECOND).await;
+
         let cost = Cost::of(&members, fleet(&members, 50..60, point)).await;
         // A checkpoint is in both.
         assert!(cost.state_bytes * 3 <= cost.log_bytes, "{cost:?}");
+
         sleep(40 * SECOND).await;
         assert_eq!(Cost::of(&members, sleep(40 * SECOND)).await, Cost::default());
+
         let status = members[0].ask(async |engine| engine.cluster_status().await).await.unwrap();
         assert_eq!(status.shards.iter().map(|shard| shard.checkpoint_age_seconds).max(), Some(0));
         story.close().await;
@@ -142,6 +147,7 @@ fn an_alert_takes_one_flush_on_each_member() {
             format!("m,host=h{host} v={} {second}", if host % 5 == 0 && second % 2 == 0 { 99 } else { 1 })
         };
         fleet(&members, 0..2, flapping).await;
+
         let cost = Cost::of(&members, fleet(&members, 2..7, flapping)).await;
         until_delivered(&members[0], 7 * 20).await;
         assert!(cost.log_flushes <= 5 * 70, "{cost:?}");
@@ -156,6 +162,7 @@ fn an_alert_of_a_storm_takes_few_bytes() {
         let script =
             format!("{}.post('{}')", ALERT.replace(".topic('cost')", ""), story.receivers.url("script"));
         story.define_task("pager", &script).await.unwrap();
+
         let storm = async {
             let lines = (0..500).map(|host| format!("m,host=h{host} v=99 1\n"));
             write_lines(&members[0], "storm".into(), lines.collect()).await.unwrap();
@@ -175,12 +182,15 @@ fn events_that_change_nothing_take_one_entry_a_second_and_delay_no_change() {
         story.define_task("repeats", ALERT).await.unwrap();
         let firing = |host, second| format!("m,host=h{host} v=99 {second}");
         fleet(&members, 0..4, firing).await;
+
         let cost = Cost::of(&members, fleet(&members, 4..9, firing)).await;
         assert!(cost.control_entries <= 3 * 5, "{cost:?}");
+
         until_delivered(&members[0], 9 * HOSTS).await;
         for lines in ["m,host=h0 v=99 9", "m,host=h0 v=1 10"] {
             write_lines(&members[0], lines.into(), lines.into()).await.unwrap();
         }
+
         sleep(SECOND / 10).await;
         let level =
             members[0].ask(async |engine| engine.catalog().alerting().topics.level("cost", "m:host=h0"));
@@ -196,6 +206,7 @@ fn a_delayed_repeat_does_not_undo_a_resolve() {
             let (story, members) = open(size, whole_turns).await;
             story.define_task("repeats", ALERT).await.unwrap();
             fleet(&members, 0..4, |host, second| format!("m,host=h{host} v=99 {second}")).await;
+
             let firing = members[0].ask(async |engine| {
                 let selected = |host| alerting::record::Selected {
                     topic: "cost".into(),
@@ -203,8 +214,10 @@ fn a_delayed_repeat_does_not_undo_a_resolve() {
                     task: None,
                     level: model::Level::Critical,
                 };
+
                 let collected = engine.catalog().topic("cost").unwrap().collected();
                 assert!(collected < u64::from(4 * HOSTS), "no event is delayed");
+
                 engine
                     .resolve((0..HOSTS).map(selected).collect(), String::new(), String::new())
                     .await
@@ -225,15 +238,18 @@ fn frequent_events_of_one_alert_are_logged_as_a_count() {
         story.define_task("repeats", ALERT).await.unwrap();
         let firing = |write, second| format!("m,host=h0 v={} {}", 91 + write, second * HOSTS + write);
         fleet(&members[..1], 0..1, firing).await;
+
         let cost = Cost::of(&members, fleet(&members[..1], 1..4, firing)).await;
         until_delivered(&members[0], 4 * HOSTS).await;
         assert!(cost.control_entries <= 4, "{cost:?}");
+
         members[0].with_disk(|log, _| {
             let last = log.last_index(0).unwrap();
             let sizes: Vec<_> =
                 log.read(0, last - 2..last + 1).map(|entry| entry.unwrap().bytes.len()).collect();
             assert!(sizes.len() == 3 && sizes.iter().all(|bytes| *bytes < 1000), "{sizes:?}");
         });
+
         let time = async |engine: std::sync::Arc<engine::Engine>| {
             Some(engine.catalog().alerting().topics.latest("cost", "m:host=h0")?.state.time)
         };
@@ -248,19 +264,24 @@ fn writes_with_an_identity_are_merged_and_count_once() {
         for size in [1, 3] {
             let (mut story, members) = open(size, |_| ()).await;
             story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
+
             // Half of the hosts repeat one write.
             let lines = |host, second| format!("unkeyed,host=all value={host} {}", host % 2 * second);
             fleet(&members[..1], 0..1, lines).await;
+
             let cost = Cost::of(&members, fleet(&members[..1], 1..3, lines)).await;
             assert!(cost.data_entries < u64::from(HOSTS / 2), "{cost:?}");
+
             for member in &mut story.members {
                 member.kill(false).await;
             }
+
             story.restart_all().await.unwrap();
             let member = story.clients.lock()[0].clone();
             for lines in [lines(1, 2), lines(1, 3)] {
                 write_lines(&member, lines.clone(), lines).await.unwrap();
             }
+
             sleep(10 * SECOND).await;
             let shown = member.ask(async |engine| engine.endpoint(unkeyed::TASK, "n").await).await.flatten();
             let rows = shown.iter().flat_map(|(rows, _)| rows.iter().flatten());
@@ -277,15 +298,18 @@ fn a_recording_has_a_write_once_that_shares_an_entry_with_its_retry() {
         story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
         let lines = |host, second| format!("unkeyed,host=all value={} {second}", host / 2);
         fleet(&members, 0..3, lines).await;
+
         let recorded = members[0].ask(async |engine| {
             let jobs = jobs::Jobs::start(&engine).await;
             jobs.record_past("r".into(), unkeyed::TASK, 3600 * SECOND).await.unwrap();
             sleep(10 * SECOND).await;
         });
         recorded.await.unwrap();
+
         let mut reader = recording::StreamReader::open(story.members[0].dir().join("replay/r.srpl")).unwrap();
         let points = std::iter::from_fn(|| reader.next_point().unwrap().map(drop));
         assert_eq!(points.count() as u32, 3 * HOSTS / 2);
+
         drop(reader);
         story.close().await;
     });
@@ -301,10 +325,12 @@ fn quiet_groups_do_not_keep_the_log_of_a_busy_shard() {
         .await;
         story.define_task(unkeyed::TASK, unkeyed::SCRIPT).await.unwrap();
         sleep(40 * SECOND).await;
+
         for number in 0..100 {
             let line = format!("unkeyed,host=h text=\"{}\" 1", "x".repeat(10_000));
             write_lines(&members[0], number.to_string(), line).await.unwrap();
         }
+
         sleep(50 * SECOND).await;
         for member in &members {
             member.with_disk(|log, _| {

@@ -14,9 +14,11 @@ pub fn damage(dir: &Path) {
     let mut batch = Batch::new();
     let values =
         [0u8, 1, 2].map(|_| Vec::from_iter((0..2000).flat_map(|_| uuid::Uuid::new_v4().into_bytes())));
+
     for (key, value) in (0..).zip(&values) {
         batch.put(Family::Checkpoints, [0xfe, key], value.clone());
     }
+
     State::open(&dir).unwrap().write(&batch, true).unwrap();
     // Opening moves the write-ahead log into table files.
     drop(State::open(&dir).unwrap());
@@ -74,11 +76,13 @@ fn a_compaction_that_meets_the_damage_stops_no_write() {
     let mut batch = Batch::new();
     batch.put(Family::Control, "kept", "1");
     batch.put(Family::Checkpoints, [0xfe, 1], vec![0; 1 << 20]);
+
     let found = (0..1000).any(|_| {
         state.write(&batch, false).unwrap();
         state.damage().is_some()
     });
     assert!(found);
+
     state.discard(Family::Checkpoints, &dir.path().join("aside")).unwrap();
     state.verify(Family::Checkpoints).unwrap();
     assert_eq!((state.damage(), state.get(Family::Control, b"kept").unwrap()), (None, Some(b"1".to_vec())));

@@ -45,6 +45,7 @@ fn after_downtime_only_the_host_that_died_is_reported() {
             for member in 1..=members {
                 scene.kill(member).await;
             }
+
             // The start falls shortly before a count.
             let phase = Duration::from_nanos(wall() as u64 % INTERVAL.as_nanos() as u64);
             sleep(INTERVAL * 3 - phase - Duration::from_millis(members * 600)).await;
@@ -66,11 +67,14 @@ fn a_survivor_judges_its_own_hosts_and_the_cluster_continues_from_its_levels() {
         scene.kill_majority().await;
         scene.write_to(3, "beat", &["dies-later"], OK).await;
         beat(&scene, &["returns"], &[]).await;
+
         let expected = ["dies-later CRITICAL", "returns CRITICAL", "returns OK", "same-rack CRITICAL"];
         assert_eq!(notified(&scene), expected);
+
         scene.story.restart_all().await.unwrap();
         beat(&scene, &["returns"], &["elsewhere"]).await;
         assert_eq!(notified(&scene), expected);
+
         beat(&scene, &["returns", "same-rack"], &["elsewhere"]).await;
         assert_eq!(notified(&scene), [&expected[..], &["same-rack OK"]].concat());
         scene.story.close().await;
@@ -87,6 +91,7 @@ fn an_isolated_member_that_has_lost_its_traffic_reports_nobody() {
             scene.write_to(1, "beat", &HOSTS, OK).await;
             sleep(INTERVAL / 4).await;
         }
+
         assert!(scene.client(3).is_isolated().await);
         assert_eq!(notified(&scene), [""; 0]);
         scene.story.close().await;
@@ -116,6 +121,7 @@ fn a_quick_restart_does_not_postpone_a_long_deadman_without_traffic() {
         let mut scene =
             Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;
         let url = scene.story.receivers.url("deadman");
+
         scene
             .story
             .define_task(
@@ -124,11 +130,13 @@ fn a_quick_restart_does_not_postpone_a_long_deadman_without_traffic() {
             )
             .await
             .unwrap();
+
         // The counts are at 400 and 800 seconds.
         sleep(Duration::from_secs(700)).await;
         scene.kill(1).await;
         scene.start(1).await;
         assert_eq!(notified(&scene), [""; 0]);
+
         sleep(Duration::from_secs(110)).await;
         assert_eq!(notified(&scene), ["job CRITICAL"]);
         scene.story.close().await;

@@ -16,18 +16,22 @@ fn the_only_member_with_egress_delivers_everything_once_and_in_order() {
             for member in 1..=3 {
                 simulator::set_offline(member, member != online);
             }
+
             let host = HOSTS[online as usize];
             let started = Instant::now();
             for level in [CRITICAL, OK, WARNING] {
                 scene.write(1, &[host], level).await;
             }
+
             scene.wait_for(&[host], WARNING).await;
             until_async("all receivers", async || scene.story.check_receivers().await).await;
             assert!(started.elapsed() < Duration::from_secs(15), "virtual time");
+
             for receiver in ["script", "topic", "published"] {
                 assert_eq!(scene.story.receivers.levels(receiver, host), [CRITICAL, OK, WARNING]);
             }
         }
+
         scene.story.close().await;
     });
 }
@@ -39,12 +43,14 @@ fn the_status_names_the_member_and_the_receiver_until_it_can_connect_again() {
         let owner = scene.owner(1, TOPIC).await;
         simulator::set_offline(owner, true);
         scene.write(1, &["a"], CRITICAL).await;
+
         until_async("the warning", async || {
             let problems = scene.problems(owner % 3 + 1).await;
             problems.contains(&format!("m{owner} cannot connect to 127.0.0.1:"))
                 && problems.contains("cpu/topic")
         })
         .await;
+
         simulator::set_offline(owner, false);
         until_async("its end", async || !scene.problems(1).await.contains("cannot connect")).await;
         scene.story.close().await;
@@ -63,6 +69,7 @@ fn a_receiver_that_fails_for_everyone_gets_no_more_attempts_than_from_one_server
                 .define_handler(TOPIC, handler("dead", "post", json!({"url": server.url()})))
                 .await
                 .unwrap();
+
             scene.write(1, &["a"], CRITICAL).await;
             until("the first attempt", || !server.requests().is_empty()).await;
             sleep(Duration::from_secs(10)).await;
@@ -70,6 +77,7 @@ fn a_receiver_that_fails_for_everyone_gets_no_more_attempts_than_from_one_server
             assert!(!scene.problems(1).await.contains("cannot connect"));
             scene.story.close().await;
         }
+
         assert!(attempts[0] > 10 && attempts[1] <= attempts[0], "{attempts:?}");
     });
 }
@@ -84,6 +92,7 @@ fn retry_after_holds_for_the_next_owner_and_after_a_restart() {
             .define_handler(TOPIC, handler("busy", "post", json!({"url": server.url()})))
             .await
             .unwrap();
+
         let owner = scene.owner(1, TOPIC).await;
         let started = Instant::now();
         simulator::set_offline(owner, true);
@@ -111,14 +120,17 @@ fn an_event_is_not_dropped_because_the_receiver_refuses_the_substitutes() {
             Response::raw("").then_close(),
         ]);
         let server = Server::start(move |_| responses.lock().pop().unwrap_or(Response::status(200)));
+
         scene
             .story
             .define_handler(TOPIC, handler("picky", "post", json!({"url": server.url()})))
             .await
             .unwrap();
+
         for level in [CRITICAL, OK] {
             scene.write(1, &["a"], level).await;
         }
+
         until("five requests", || server.requests().len() == 5).await;
         let levels = Vec::from_iter(server.requests().iter().map(|request| request.json()["level"].clone()));
         assert_eq!(levels, [CRITICAL, CRITICAL, CRITICAL, CRITICAL, OK]);
@@ -136,12 +148,15 @@ fn a_routed_receiver_that_returns_gets_the_urgent_page_and_no_backlog() {
             scene.write(1, &HOSTS, level).await;
             sleep(Duration::from_secs(1)).await;
         }
+
         scene.write(1, &["urgent"], CRITICAL).await;
         receivers.set_delay(Duration::from_secs(1));
         receivers.set_down(false);
+
         let returned = Instant::now();
         receivers.wait_for("routed", &group_id("urgent"), CRITICAL).await;
         assert!(returned.elapsed() < Duration::from_secs(2), "virtual time");
+
         sleep(Duration::from_secs(10)).await;
         assert_eq!(receivers.accepted("routed").iter().filter(|one| one.level != OK).count(), 1);
         scene.story.close().await;

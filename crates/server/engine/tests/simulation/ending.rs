@@ -30,6 +30,7 @@ impl Story {
         if let Err(why) = self.repair().await {
             return vec![why];
         }
+
         let begun = Instant::now();
         let mut changed = begun;
         let mut seen = BTreeSet::new();
@@ -43,6 +44,7 @@ impl Story {
                     super::print(&format!("after {:.1?} of final checks: {first}", begun.elapsed()));
                 }
             }
+
             let is_late = changed.elapsed() >= LIMIT || begun.elapsed() >= END_TIMEOUT;
             if wrong.is_empty() || is_late {
                 self.log.note("ends".to_owned());
@@ -54,12 +56,14 @@ impl Story {
                 wrong.extend(super::excuses::unfounded());
                 return wrong;
             }
+
             if begun.elapsed() >= CORRECTION_TIMEOUT && Excuse::LateDuplicateErased.applies() {
                 self.erase_late_duplicates();
             }
             if begun.elapsed() >= CORRECTION_TIMEOUT && self.is_scattered {
                 self.reveal_hidden_changes(&mut reference).await;
             }
+
             tokio::time::sleep(POLL_INTERVAL.max(changed.elapsed() / 8)).await;
         }
     }
@@ -76,6 +80,7 @@ impl Story {
         self.log.note("all points are written".to_owned());
         self.remove();
         self.complete_removal().await?;
+
         // No member reads a checkpoint from here on, and their entries would hide a cluster that stalls when it is idle.
         self.members.iter().for_each(Member::stop_forcing_checkpoints);
         match &mut self.pager {
@@ -104,6 +109,7 @@ impl Story {
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             };
+
             if tokio::time::timeout_at(deadline, recovered).await.is_err() {
                 return Err(format!(
                     "{} has not recovered {RECOVERY_MAX:?} after the faults: {last}",
@@ -137,6 +143,7 @@ impl Story {
                 let removed = name(removed);
                 return Err(format!("{removed} is not removed after {LIMIT:?}; the last answer is {last:?}"));
             }
+
             let client = self.clients.lock().iter().find(|client| client.id != removed).cloned();
             let client = client.ok_or("no other member is left")?;
             let asked = client.ask(move |engine| async move { engine.remove_member(name(removed)).await });
@@ -144,6 +151,7 @@ impl Story {
             tokio::time::sleep(POLL_INTERVAL).await;
             self.end_removed().await;
         }
+
         self.log.note(format!("{} is removed", name(removed)));
         Ok(())
     }
@@ -159,6 +167,7 @@ impl Story {
             });
             ended.await;
         }
+
         let mut catalogs = Vec::new();
         for client in &clients {
             match catalog(client).await {
@@ -166,6 +175,7 @@ impl Story {
                 Err(why) => return vec![format!("{}: {why}", name(client.id))],
             }
         }
+
         let Some(client) = clients.first() else { return vec!["no member is left".to_owned()] };
         let rows = match rows(client).await {
             Ok(rows) => rows,
@@ -176,16 +186,19 @@ impl Story {
         let accepted =
             agreed.history().iter().map(|(_, change)| event_key(&change.id, change.time, change.level));
         let overtaken = rejoins.overtaken(&accepted.collect());
+
         let mut verdict = if self.is_unordered() {
             reference.compare_unordered(&rows, &self.sink.accepted(), &levels(&agreed), &overtaken)
         } else {
             reference.compare(&rows, &self.sink.accepted(), &rejoins.merged)
         };
         self.unkeyed.check(client, &mut verdict).await;
+
         let Verdict { mut wrong, excuses } = verdict.shortened();
         if wrong.is_empty() {
             wrong.extend(self.check_receivers().await.err());
         }
+
         for (client, catalog) in clients.iter().zip(&catalogs) {
             if *catalog != catalogs[0] {
                 wrong.push(format!(
@@ -195,6 +208,7 @@ impl Story {
                 ));
             }
         }
+
         if wrong.is_empty() {
             excuses.into_iter().for_each(Excuse::count);
         }
@@ -278,6 +292,7 @@ async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
         if engine.is_isolated() {
             return Err("it has not rejoined".to_owned());
         }
+
         let catalog = engine.catalog();
         if let Some(alert) = catalog.alerting().unsettled(engine::clock::wall()).pop() {
             return Err(format!("{alert:?} is not reconciled"));
@@ -285,6 +300,7 @@ async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
         if let Some((topic, handler)) = catalog.alerting().outbox.windows.keys().next() {
             return Err(format!("the handler {handler} of {topic} still has events"));
         }
+
         match catalog.deliveries().count() {
             0 => Ok(catalog.entries()),
             count => Err(format!("{count} alerts are not delivered")),

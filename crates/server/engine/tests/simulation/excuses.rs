@@ -54,6 +54,7 @@ impl Excuse {
             || [Fault::Join, Fault::Removal, Fault::FullDisk, Fault::BrokenEgress]
                 .iter()
                 .any(|fault| fault.times() > 0);
+
         match self {
             Excuse::PreviousLevelOfProvisional
             | Excuse::PreviousLevelAfterRejoin

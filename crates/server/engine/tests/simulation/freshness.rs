@@ -26,6 +26,7 @@ pub async fn with_timers() -> Scene {
             .await
             .unwrap();
     }
+
     story.define_handler("later", story.receivers.post("later")).await.unwrap();
     let mut tree = story.receivers.tree();
     tree["route"]["routes"][0]["repeat_interval"] = delay.into();
@@ -78,6 +79,7 @@ fn an_isolated_member_reminds_and_escalates_only_what_it_can_confirm() {
         sleep(Duration::from_secs(2)).await;
         assert_eq!((pages(&scene, "late"), pages(&scene, "Down")), ([1, 0, 1], [1, 0, 0]));
         assert!(scene.story.receivers.accepted("routed").last().unwrap().provisional);
+
         scene.write(3, &["late"], CRITICAL).await;
         renew().await;
         sleep(Duration::from_secs(2)).await;
@@ -105,6 +107,7 @@ fn a_group_with_hosts_on_both_sides_stays_open() {
         write(1, "m,dc=x,host=majority v=25 1700000002").await;
         write(3, "m,dc=x,host=minority v=5 1700000003").await;
         assert!(scene.story.receivers.accepted("routed").last().unwrap().hosts.is_empty());
+
         scene.settle().await;
         assert_eq!(scene.story.receivers.changes("routed", &group_id("x")), [CRITICAL]);
         scene.story.close().await;
@@ -121,6 +124,7 @@ fn the_rejoin_closes_the_groups_that_recovered_in_isolation_and_pages_nobody() {
         scene.write(3, &["old", "brief"], OK).await;
         sleep(DELAY).await;
         scene.settle().await;
+
         for host in ["old", "brief"] {
             assert_eq!(pages(&scene, host), [1, 0, 1], "{host}");
             assert_eq!(scene.story.receivers.levels("routed", &group_id(host)), [CRITICAL, CRITICAL, OK]);
@@ -151,17 +155,21 @@ fn a_member_that_dies_while_it_rejoins_delays_no_other_alert() {
         scene.story.isolate(3).await;
         scene.write(3, &["disputed"], CRITICAL).await;
         scene.wait_for(&["disputed"], CRITICAL).await;
+
         for level in [CRITICAL, OK] {
             scene.write(1, &["disputed"], level).await;
         }
+
         scene.story.renew_hardware();
         until_async("the merge", async || scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await)
             .await;
         scene.kill(3).await;
+
         for level in [CRITICAL, OK] {
             scene.write(1, &["other"], level).await;
             scene.story.receivers.wait_for("routed", &group_id("other"), level).await;
         }
+
         assert!(scene.on(1, async |engine| engine.catalog().is_rejoining(3)).await);
         scene.story.close().await;
     });
@@ -177,10 +185,12 @@ fn an_isolated_member_pages_again_for_an_alert_whose_recovery_it_has_withheld() 
         scene.story.define_tree(tree).await.unwrap();
         scene.story.prepare().await.unwrap();
         scene.kill_majority().await;
+
         for level in [CRITICAL, OK, CRITICAL] {
             scene.write(3, &["a"], level).await;
             sleep(Duration::from_secs(2)).await;
         }
+
         let actions =
             Vec::from_iter(service.requests().iter().map(|request| request.json()["event_action"].clone()));
         assert_eq!(actions, ["trigger", "trigger"]);
@@ -221,6 +231,7 @@ fn a_former_leader_that_is_cut_off_does_not_doubt_the_deliveries_of_a_member_tha
                 .ok()
         })
         .await;
+
         scene.story.receivers.set_down(true);
         scene.write(leader, &["a"], CRITICAL).await;
         sleep(Duration::from_secs(1)).await;
@@ -231,6 +242,7 @@ fn a_former_leader_that_is_cut_off_does_not_doubt_the_deliveries_of_a_member_tha
         scene.wait_for(&["a"], OK).await;
         scene.settle().await;
         scene.story.isolate(leader).await;
+
         let before = scene.story.receivers.levels("topic", "a");
         sleep(Duration::from_secs(40)).await;
         scene.settle().await;
@@ -253,6 +265,7 @@ fn a_reminder_is_corrected_after_an_isolated_member_crashed_while_it_sent_the_re
         scene.story.receivers.set_delay(Duration::ZERO);
         sleep(DELAY).await;
         assert_eq!(scene.story.receivers.changes("reminded", "a"), [CRITICAL, OK, CRITICAL]);
+
         scene.settle().await;
         let mut accepted = scene.story.receivers.accepted("reminded");
         let mut keys = std::collections::BTreeSet::new();

@@ -76,11 +76,13 @@ impl Story {
         if self.members.len() as u64 > self.cluster.founders || self.removed.is_some() {
             return Ok(());
         }
+
         if self.chance.one_in(2) {
             self.renew_hardware();
             self.restart_all().await?;
             self.catch_up().await;
         }
+
         let at = self.chance.below(self.members.len() as u64) as usize;
         let Some(client) = self.client() else { return Ok(()) };
         match tokio::time::timeout(ORDER_TIMEOUT, can_stop(&client, self.members[at].id)).await {
@@ -94,6 +96,7 @@ impl Story {
         if Fault::DamagedFile.times() > 0 {
             return Ok(());
         }
+
         let at = self.chance.below(self.members.len() as u64) as usize;
         let member = &mut self.members[at];
         Fault::DamagedFile.count();
@@ -111,6 +114,7 @@ impl Story {
         for member in self.members.iter() {
             simulator::set_offline(member.id, false);
         }
+
         for client in self.clients.lock().iter() {
             client.set_disk_full(false);
             client.with_disk(|log, state| {

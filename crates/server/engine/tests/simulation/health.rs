@@ -67,6 +67,7 @@ async fn check_member(client: &Client) -> Result<(), String> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
+
     let writes = async {
         tokio::time::sleep(HEALTHY_FOR).await;
         probe(client).await
@@ -129,6 +130,7 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
             for written in join_all(clients.iter().map(probe)).await {
                 written.unwrap();
             }
+
             assert!(begun.elapsed() < HEALTHY_FOR, "{:?}", begun.elapsed());
             until_async("the warning", async || {
                 status(relay)
@@ -138,6 +140,7 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
                     .any(|problem| problem.what.contains("relays their traffic"))
             })
             .await;
+
             assert!(!can_stop(one, relay.id).await);
             tokio::time::sleep(ISOLATED_AFTER * 2).await;
             for client in &clients {
@@ -147,6 +150,7 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
                     health(client).await
                 );
             }
+
             story.cluster.net.heal();
             until_async("the direct link", async || status(relay).await.problems.is_empty()).await;
         }
@@ -162,16 +166,20 @@ fn a_killed_leader_is_replaced_before_the_election_timeout() {
             let clients = story.clients.lock().clone();
             let killed = until_async("a leader", async || leader(&clients, group).await).await.id;
             story.members[killed as usize - 1].kill(false).await;
+
             let begun = Instant::now();
             let others: Vec<Client> = clients.into_iter().filter(|client| client.id != killed).collect();
             for written in join_all(others.iter().map(probe)).await {
                 written.unwrap();
             }
+
             // The timeout alone takes the lease of 900 ms and at least 500 ms more.
             assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
+
             story.restart_all().await.unwrap();
             assert!(story.catch_up().await);
         }
+
         story.write_all();
         end(story).await;
     });
@@ -192,6 +200,7 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
             assert!(!is_ready(&client).await);
             until_async("readiness", async || is_ready(&client).await).await;
         }
+
         // Writers of isolating clusters stay with one member, and these have new ids.
         story.writers.shutdown().await;
         story.cluster.alone_after = None;
@@ -224,9 +233,11 @@ fn a_follower_that_restarts_quickly_after_an_election_becomes_ready() {
             .await
             .unwrap()
             .unwrap();
+
         clients[2].ask(|engine| async move { engine.linearizable().await }).await.unwrap().unwrap();
         story.members[2].kill(false).await;
         story.restart_all().await.unwrap();
+
         let client = story.members[2].client().unwrap();
         until_async("readiness", async || is_ready(&client).await).await;
         story.close().await;
@@ -244,13 +255,17 @@ fn full_disks_are_reported_and_writes_fail_with_the_reason() {
             health.failures.is_empty() && health.warnings.iter().any(|why| why.contains("m1 cannot write"))
         })
         .await;
+
         until_async("a write", async || probe(&clients[1]).await.ok()).await;
         assert!(!can_stop(&clients[1], clients[2].id).await);
+
         for client in clients.iter() {
             client.set_disk_full(true);
         }
+
         let why = until_async("a failed write", async || probe(&clients[1]).await.err()).await;
         assert!(why.contains("cannot write to its disk"), "{why}");
+
         until_async("the failure", async || !health(&clients[1]).await.unwrap().failures.is_empty()).await;
         end(story).await;
     });
@@ -304,6 +319,7 @@ fn a_lost_shard_is_named_and_recovered_from_its_last_replica() {
         let plan = recover(&survivor, 0, false).await.unwrap();
         assert_eq!((&*plan.member, plan.source, plan.recovered), ("m3", RecoverySource::Voter, false));
         assert!(!health(&survivor).await.unwrap().failures.is_empty(), "a plan changes nothing");
+
         recover(&survivor, 0, true).await.unwrap();
         let warned = Health {
             failures: Vec::new(),
@@ -323,6 +339,7 @@ fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
         for shard in 0..SHARDS {
             assert_eq!(recover(&client, shard, true).await.unwrap().source, RecoverySource::Empty);
         }
+
         until_async("a healthy cluster", async || status(&client).await.healthy && is_ready(&client).await)
             .await;
         write(&client, 0, 0).await.unwrap();
@@ -330,6 +347,7 @@ fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
             (rows(&client).await.ok()?["visits"].len() == VISITORS as usize).then_some(())
         })
         .await;
+
         let asked = client.ask(|engine| async move {
             let published = engine.catalog().alerting().marks.taken_of(0).expect("it had events").index;
             (published, engine.disk().0.first_index(1).expect("it has a log"))
@@ -351,9 +369,11 @@ fn a_firing_alert_resolves_after_its_shard_restarted_empty() {
             asked.await.expect("it runs")
         };
         assert!(firing().await > 0);
+
         for shard in 0..SHARDS {
             recover(&client, shard, true).await.unwrap();
         }
+
         let calm =
             |host| format!("cpu,dc=d{},host=h{host} value=1i,number=0i 1700000200\n", host % DATA_CENTERS);
         let lines: String = (0..WRITERS * points::HOSTS).map(calm).collect();
@@ -375,10 +395,12 @@ fn a_member_with_a_full_disk_forwards_writes_for_the_shards_that_it_led() {
         })
         .await;
         let others: Vec<Client> = clients.iter().filter(|client| client.id != full.id).cloned().collect();
+
         full.set_disk_full(true);
         for shard in 0..SHARDS as usize {
             until_async("a new leader", async || leader(&others, Some(shard)).await).await;
         }
+
         probe(&full).await.unwrap();
         full.set_disk_full(false);
         story.close().await;
@@ -393,6 +415,7 @@ fn members_that_return_empty_without_quorum_are_listed_once() {
         for at in 0..2 {
             scene.story.wipe(at).await.unwrap();
         }
+
         let survivor = scene.client(3);
         until_async("the advice", async || {
             status(&survivor)
@@ -402,6 +425,7 @@ fn members_that_return_empty_without_quorum_are_listed_once() {
                 .any(|problem| problem.advice.contains("empty data directory"))
         })
         .await;
+
         assert_eq!(status(&survivor).await.members.len(), 3);
         scene.story.close().await;
     });

@@ -48,6 +48,7 @@ fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recov
         let mut scene = Scene::open(3).await;
         scene.story.receivers.set_down(true);
         scene.write(3, &HOSTS, CRITICAL).await;
+
         let survivor = scene.client(3);
         until_async("the pending notifications", async || {
             let pending = survivor.ask(|engine| async move {
@@ -56,12 +57,14 @@ fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recov
             pending.await == Some(HOSTS.len())
         })
         .await;
+
         scene.kill_majority().await;
         scene.story.receivers.set_down(false);
         scene.wait_for(&HOSTS, CRITICAL).await;
         scene.write(3, &HOSTS, OK).await;
         scene.wait_for(&HOSTS, OK).await;
         scene.settle().await;
+
         for host in HOSTS {
             assert_eq!(scene.story.receivers.changes("script", host), [CRITICAL, OK], "{host}");
         }
@@ -127,6 +130,7 @@ fn an_orderly_restart_in_a_pair_repeats_no_notification() {
         scene.write(survivor, &HOSTS, OK).await;
         scene.wait_for(&HOSTS, OK).await;
         scene.settle().await;
+
         for host in HOSTS {
             assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK], "{host}");
         }
@@ -152,19 +156,24 @@ fn the_last_member_stops_without_waiting_for_a_commit() {
         let held = scene.story.receivers.hold_next("slow");
         scene.write(owner, &["h0"], CRITICAL).await;
         until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
+
         for member in [other, other % 3 + 1] {
             scene.kill(member).await;
         }
+
         drop(held);
         until_async("a report that cannot be committed", async || {
             scene.on(owner, |engine| async move { !engine.deliverer.unreported().is_empty() }).await
         })
         .await;
+
         let stopped = tokio::time::timeout(LIMIT / 2, scene.story.members[owner as usize - 1].stop()).await;
         assert!(stopped.is_ok(), "the shutdown waits for its limit, in simulated time");
+
         scene.story.restart_all().await.unwrap();
         scene.write(owner, &["h0"], OK).await;
         scene.settle().await;
+
         let mut levels = scene.story.receivers.levels("slow", "h0");
         // The delivery was not recorded, so it may be repeated.
         levels.dedup();
@@ -179,14 +188,17 @@ fn a_member_that_returns_does_not_repeat_what_another_has_in_flight() {
         let (mut scene, owner, other) = with_slow_receiver().await;
         scene.story.members[owner as usize - 1].stop().await;
         scene.story.list_clients();
+
         let held = scene.story.receivers.hold_next("slow");
         scene.write(other, &["h0"], CRITICAL).await;
         until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
         scene.story.restart_all().await.unwrap();
+
         for member in [other, owner] {
             until_async("the member to own its topic", async || scene.owner(member, TOPIC).await == owner)
                 .await;
         }
+
         drop(held);
         scene.write(owner, &["h0"], OK).await;
         scene.settle().await;
@@ -221,6 +233,7 @@ fn an_old_level_from_an_isolated_member_is_corrected_although_the_response_to_th
         let mut scene = Scene::open(3).await;
         let isolated = scene.owner(1, "main:t:alert2").await % 3 + 1;
         scene.story.isolate(isolated).await;
+
         let held = scene.story.receivers.hold_next("script");
         scene.write(isolated, &["h0"], WARNING).await;
         until("a delivery in flight", || !scene.story.receivers.awaits_held()).await;
@@ -356,15 +369,18 @@ fn the_loopback_points_of_a_backfill_count_once() {
         scene.story.define_task("writer", writer).await.unwrap();
         scene.story.define_task("reader", reader).await.unwrap();
         scene.story.prepare().await.unwrap();
+
         for member in 1..=3 {
             (1..=3)
                 .filter(|other| *other != member)
                 .for_each(|other| scene.story.cluster.net.cut(member, other, true));
         }
+
         for member in 1..=3 {
             scene.client(member).until_isolated().await;
             scene.write(member, &HOSTS, OK).await;
         }
+
         scene.story.cluster.net.heal();
         scene.rejoin().await;
         wait_for_count(&scene, "t", 3 * HOSTS.len()).await;
@@ -382,13 +398,16 @@ fn a_slow_member_rejoins_while_points_keep_coming() {
             scene.write(3, &HOSTS, level).await;
             scene.wait_for(&HOSTS, level).await;
         }
+
         for other in [1, 2] {
             scene.story.cluster.net.slow_down(3, other, Duration::from_millis(60));
         }
+
         scene.client(3).with_disk(|log, _| log.slow_down(Duration::from_millis(20)));
         scene.story.restart_all().await.unwrap();
         let has_rejoined = AtomicBool::new(false);
         let mut points = 4 * HOSTS.len();
+
         let load = async {
             while !has_rejoined.load(Relaxed) {
                 scene.write(3, &["busy"], if points % 40 < 20 { CRITICAL } else { OK }).await;
@@ -396,15 +415,18 @@ fn a_slow_member_rejoins_while_points_keep_coming() {
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
         };
+
         let rejoin = async {
             until_async("the rejoin", async || !scene.client(3).is_isolated().await).await;
             has_rejoined.store(true, Relaxed);
         };
         tokio::join!(load, rejoin);
         scene.settle().await;
+
         for host in HOSTS {
             assert_eq!(scene.story.receivers.levels("script", host), [CRITICAL, OK, CRITICAL, OK], "{host}");
         }
+
         wait_for_count(&scene, "t", points).await;
         scene.story.close().await;
     });
@@ -478,6 +500,7 @@ fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_i
             write_lines(&client, key.to_owned(), line).await.unwrap();
             scene.wait_for(&["h"], level).await;
         }
+
         scene.settle().await;
         let mut keys = BTreeSet::new();
         let mut distinct = scene.story.receivers.accepted("script");
@@ -495,6 +518,7 @@ fn a_backlog_that_was_delivered_in_isolation_needs_no_correction() {
         for level in [CRITICAL, OK, CRITICAL] {
             scene.write(3, &["h"], level).await;
         }
+
         let survivor = scene.client(3);
         until_async("the pending notifications", async || {
             let pending = survivor.ask(|engine| async move {
@@ -503,6 +527,7 @@ fn a_backlog_that_was_delivered_in_isolation_needs_no_correction() {
             pending.await == Some(3)
         })
         .await;
+
         scene.kill_majority().await;
         scene.story.receivers.set_down(false);
         until("the backlog", || scene.story.receivers.levels("script", "h").len() == 3).await;
@@ -521,9 +546,11 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
             let writer = full % 3 + 1;
             scene.client(full).set_disk_full(true);
             scene.write(writer, &[host], CRITICAL).await;
+
             for receiver in ["script", "topic", "published", "escalated"] {
                 scene.story.receivers.wait_for(receiver, host, CRITICAL).await;
             }
+
             scene.write(writer, &[host], OK).await;
             scene.wait_for(&[host], OK).await;
             tokio::time::sleep(ISOLATED_AFTER * 3).await;
@@ -531,6 +558,7 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
             scene.assert_changes(host, &[CRITICAL, OK]);
             assert!(!scene.story.receivers.accepted("script").iter().any(|one| one.provisional));
         }
+
         scene.story.close().await;
     });
 }
@@ -559,6 +587,7 @@ fn a_cluster_with_round_trips_of_300_ms_forms_alerts_and_rejoins() {
         let mut cluster = super::scenes::cluster(3, store::Sync::Always, Some(Duration::from_secs(10)));
         cluster.checkpoint_interval = Duration::from_secs(10);
         cluster.net.set_latency(Duration::from_millis(150));
+
         let chance = test_support::chance::Chance::new;
         let mut scene =
             Scene::of(super::story::Story::open(cluster, chance(1), chance(2)).await.unwrap()).await;

@@ -155,12 +155,14 @@ impl Member {
         if self.life.is_some() {
             return Ok(());
         }
+
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name(name(self.id)).enable_all();
         let runtime = simulator::in_group(self.id, || builder.build());
         let runtime = runtime.map_err(|error| error.to_string())?;
         let options = self.options();
         let path = self.dir.path().to_owned();
+
         let opened = runtime.spawn(async move {
             let data_dir = DataDir::open(path).map_err(|error| error.to_string())?;
             let opened = tokio::task::block_in_place(|| Engine::open(options, data_dir));
@@ -170,6 +172,7 @@ impl Member {
         });
         let opened = opened.await.map_err(|error| error.to_string()).flatten();
         let opened = opened.map_err(|why| format!("{} does not start: {why}", name(self.id)));
+
         match opened {
             Ok(engine) => {
                 // Gossip begins with the stored cluster, of which a member may have learned just before it was killed.
@@ -222,17 +225,20 @@ impl Member {
         // First of all it falls silent: nobody may hear of anything that it loses.
         self.cluster.net.leave(self.id);
         super::coverage::Path::ProcessEnded.count();
+
         let mut deliveries = engine.host.replicated.deliverer.unreported();
         deliveries.extend(engine.catalog().deliveries());
         let states = deliveries.iter().map(|delivery| &delivery.event.state);
         self.cluster.unreported.lock().extend(states.map(|state| (state.id.clone(), state.time)));
         runtime.shutdown_background();
+
         if power_off {
             // In this order: the log wakes the threads that wait for a flush, and nothing that they save may last.
             let (log, state) = engine.disk();
             state.simulated().power_off();
             log.power_off();
         }
+
         // Its threads wait for space, and must end.
         engine.disk().1.simulated().is_full.store(false, Relaxed);
         Some(engine)
@@ -249,6 +255,7 @@ impl Member {
                 engine = used;
                 std::thread::sleep(Duration::from_millis(1));
             }
+
             while let Some(file) = open_file(&dir) {
                 assert!(begun.elapsed() < LIMIT, "a killed member still has {} open", file.display());
                 std::thread::sleep(Duration::from_millis(2));
@@ -298,11 +305,13 @@ impl Member {
         options.server.hostname = name(self.id);
         options.server.cluster_id = uuid::Uuid::from_u64_pair(1, self.id).to_string();
         options.cluster = (!self.cluster.is_alone()).then(|| self.cluster_options(uuid));
+
         options.alone = self.cluster.alone_after.map(|after| Alone {
             after: Some(after),
             log_bytes_max: 1 << 30,
             options: Arc::new(move |data_dir| Ok(options_in(data_dir.path(), sync))),
         });
+
         (self.cluster.tune)(&mut options);
         options
     }
@@ -319,6 +328,7 @@ impl Member {
             version: catalog::version::advertise("test"),
             started: shard::clock::wall() / 1_000_000,
         };
+
         let Cluster { net, cards, founders, replace_after, .. } = &self.cluster;
         ClusterOptions {
             name,

@@ -127,6 +127,7 @@ fn simulate(body: impl Future<Output = ()>) {
         let format = fmt::layer().with_timer(fmt::time::uptime()).with_ansi(false).with_thread_names(true);
         format.with_writer(std::io::stderr).with_filter(filter)
     });
+
     // A global filter disables the libraries' spans at no cost.
     let only_coverage = log.is_none().then(coverage::targets);
     tracing_subscriber::registry().with(coverage::layer()).with(log).with(only_coverage).init();
@@ -147,9 +148,11 @@ fn play(seed: u64, reference: &str) {
             Ok(()) => story.end(&Reference::decode(reference)).await,
             Err(why) => vec![why],
         };
+
         if !wrong.is_empty() {
             story.note_groups().await;
         }
+
         print(&story.log.text());
         print(&coverage::line());
         assert!(wrong.is_empty(), "{}", wrong.join("\n    "));
@@ -171,6 +174,7 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
         };
         seeds.map(|seed| (*seed, test.run(*seed, &reference))).inspect(announce).collect::<Vec<_>>()
     };
+
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut outcomes: Vec<_> = std::thread::scope(|scope| {
         let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
@@ -189,22 +193,27 @@ fn a_cluster_with_faults_ends_like_a_single_server_without() {
     let first = variable("FARAD_SEED").unwrap_or(0);
     let mut outcomes = run_all(&test, &Vec::from_iter(first..first + count));
     let coverage = |outcomes: &[(u64, Outcome)]| Coverage::of(outcomes.iter().map(|(_, one)| &*one.output));
+
     while (SEEDS_DEFAULT..SEEDS_FULL).contains(&count) && !coverage(&outcomes).unreached().is_empty() {
         outcomes.extend(run_all(&test, &Vec::from_iter(first + count..first + count + KINDS)));
         count += KINDS;
     }
+
     for (seed, outcome) in outcomes.iter().filter(|(_, outcome)| !outcome.has_passed || count == 1) {
         print(&format!("FARAD_SEED={seed}:\n{}", outcome.output));
     }
+
     let coverage = coverage(&outcomes);
     print(&coverage.table());
     let total = |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, one)| time(one)).sum::<Duration>();
     let virtual_time = total(|one| one.virtual_time);
     let real_time = total(|one| one.real_time);
     print(&format!("{count} seeds took {virtual_time:.0?} of virtual time and {real_time:.1?} of real time"));
+
     let failed: Vec<u64> =
         outcomes.iter().filter(|(_, one)| !one.has_passed).map(|(seed, _)| *seed).collect();
     assert!(failed.is_empty(), "these seeds failed; FARAD_SEED repeats one: {failed:?}");
+
     let unreached = coverage.unreached();
     assert!(count < SEEDS_DEFAULT || unreached.is_empty(), "no seed has reached {unreached:?}");
 }
@@ -230,11 +239,13 @@ fn light_load() {
             cluster.checkpoint_interval = Duration::from_secs(10);
             let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
             story.define_tasks().await.unwrap();
+
             let client = story.members[0].client().unwrap();
             for number in 0..300 {
                 writers::write(&client, 0, number).await.unwrap();
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
+
             test_support::until_async("all notifications", async || story.check_receivers().await).await;
             story.close().await;
         });

@@ -72,6 +72,7 @@ impl SimNetwork {
             let cluster = known.remove(&me).map(|(_, cluster)| cluster).unwrap_or_default();
             known.insert(me, (about, cluster));
         }
+
         let seen = Mutex::default();
         let forgotten = Mutex::default();
         let changes = watch::Sender::new(0);
@@ -83,25 +84,30 @@ impl SimNetwork {
         let mut seen = self.seen.lock();
         let mut now = Vec::new();
         let cards = self.cards.0.lock();
+
         let is_linked = |one, other| self.net.reaches(one, other) && self.net.reaches(other, one);
         for (id, (about, cluster)) in cards.iter().filter(|(id, _)| **id != self.me) {
             if self.forgotten.lock().contains(&(*id, about.started)) {
                 continue;
             }
+
             let failed = failures.entry(*id).or_insert(FAILURES_MAX);
             // Like gossip, it also probes through the others.
             let reached = cards.keys().any(|via| is_linked(self.me, *via) && is_linked(*via, *id));
             *failed = if reached { 0 } else { *failed + 1 };
+
             let alive = *failed < FAILURES_MAX;
             let before = seen.iter().find(|seen| seen.about.id == *id);
             let since =
                 before.filter(|before| before.alive == alive).map_or(about.started, |seen| seen.since);
+
             if alive || before.is_some() {
                 let about = about.clone();
                 let cluster = cluster.clone();
                 now.push(Seen { about, cluster, alive, left: false, since });
             }
         }
+
         if *seen != now {
             *seen = now;
             self.changes.send_modify(|changes| *changes += 1);

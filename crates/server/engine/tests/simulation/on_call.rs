@@ -38,6 +38,7 @@ fn they_hold_alerts_through_a_restart_and_the_rejoin() {
         scene.story.receivers.wait_for("later", "unattended", CRITICAL).await;
         scene.rejoin().await;
         sleep(DELAY).await;
+
         for host in ["old", "silenced", "new"] {
             assert_eq!(pages(&scene, host), [1, 0, 1], "{host}");
         }
@@ -55,9 +56,11 @@ fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
             admin: false,
             permissions: [Permission::OnCall].into(),
         };
+
         for name in ["kept", "deleted"] {
             scene.on(3, async move |engine| engine.create_user(user(name)).await).await.unwrap();
         }
+
         scene.story.isolate(3).await;
         scene.on(1, async |engine| engine.delete_user("deleted").await).await.unwrap();
         for name in ["kept", "deleted"] {
@@ -68,12 +71,14 @@ fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
                 .await
                 .unwrap();
         }
+
         scene.write(3, &["a"], CRITICAL).await;
         scene.wait_for(&["a"], CRITICAL).await;
         acknowledge(&scene, "a").await;
         for level in [OK, CRITICAL] {
             scene.write(3, &["a"], level).await;
         }
+
         scene.settle().await;
         let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;
         assert_eq!(Vec::from_iter(catalog.silences().iter().map(|one| &*one.spec.id)), ["kept"]);
@@ -108,10 +113,12 @@ fn an_acknowledgement_does_not_hold_a_later_occurrence_whose_points_lag_behind_t
         fire(&scene, 1, &["a"]).await;
         scene.story.isolate(3).await;
         acknowledge(&scene, "a").await;
+
         // Each point is a second later.
         for level in [OK; 60].into_iter().chain([CRITICAL]) {
             scene.write(1, &["a"], level).await;
         }
+
         scene.rejoin().await;
         sleep(DELAY).await;
         let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;

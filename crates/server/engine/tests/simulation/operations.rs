@@ -30,6 +30,7 @@ impl Story {
         let delay = Duration::from_millis(self.chance.below(500));
         let whose = if of_router { "router" } else { "shards" };
         self.log.note(format!("{} frees the series of its {whose} in {delay:?}", name(client.id)));
+
         self.orders.spawn(async move {
             tokio::time::sleep(delay).await;
             let done = client.ask(move |engine| async move {
@@ -53,12 +54,14 @@ impl Story {
             2 => (Operation::ToggleHandler(self.receivers.post(SPARE)), "creates or deletes a handler"),
             _ => (Operation::ToggleSilence, "begins or ends a silence"),
         };
+
         match operation {
             Operation::ToggleTask => Fault::TaskToggle.count(),
             Operation::EditTask(_) => Fault::TaskEdit.count(),
             Operation::ToggleHandler(_) => Fault::HandlerToggle.count(),
             Operation::ToggleSilence => Fault::SilenceToggle.count(),
         }
+
         self.log.note(format!("{} {what}", name(client.id)));
         self.orders.spawn(async move {
             let done = client.ask(|engine| async move { perform(&engine, operation).await });
@@ -77,6 +80,7 @@ async fn perform(engine: &Engine, operation: Operation) -> Result<(), TaskError>
             catalog.alerting().unsettled(engine::clock::wall()).pop().is_some(),
         )
     };
+
     match operation {
         Operation::ToggleTask if has_task => engine.delete_task(SPARE).await.map(drop),
         Operation::ToggleTask => {

@@ -95,6 +95,7 @@ fn is_retracted_before_first_window(deliveries: &[(String, String)], position: u
     let [before, after] = [&deliveries[..position], &deliveries[position + 1..]]
         .map(|part| Vec::from_iter(part.iter().map(read).filter(|((of, ..), ..)| *of == id)));
     let first_of_cluster = after.iter().find(|(.., event)| event["provisional"] != true);
+
     id.starts_with("windows/")
         && level == OK
         && is_correction(idempotency_key)
@@ -108,14 +109,17 @@ impl Reference {
         let dir = tempfile::tempdir().expect("a folder");
         let sink = Sink::start(200);
         let member = Member::open(dir.path()).await;
+
         let receivers = Receivers::start();
         for (id, script) in points::scripts(&format!("http://{}/", sink.address), &receivers.url("script")) {
             member.engine.create_task(points::task(id, &script)).await.expect("the tasks are good");
         }
+
         for writer in 0..WRITERS {
             let all: String = (0..BODIES).map(|number| points::body(writer, number)).collect();
             member.write(&all).await;
         }
+
         member.write(&points::probe()).await;
         member.delivered().await;
         let mut rows = Rows::new();
@@ -123,6 +127,7 @@ impl Reference {
             let (shown, _) = member.engine.endpoint(task, endpoint).await.expect("the endpoint is there");
             rows.insert(endpoint.to_owned(), sorted(shown.iter().flatten().map(|row| &**row)));
         }
+
         let events =
             sink.accepted().iter().map(read).map(|(key, _, event)| (key, event.to_string())).collect();
         let levels = levels(&member.engine.catalog());
@@ -150,6 +155,7 @@ impl Reference {
                 catalog.history().iter().any(|(_, change)| *change.id == ***id && change.time >= time);
             found.get(*id) != self.levels.get(*id) && !has_event
         };
+
         changed_at
             .into_iter()
             .filter(is_hidden)
@@ -234,12 +240,14 @@ impl Reference {
                 verdict.wrong.push(format!("{id} was notified as {level} at {time}, when it was {expected}"));
             }
         }
+
         let fired = self.events.keys().filter(|(.., level)| level != OK);
         for (id, level) in fired.map(|(id, _, level)| (id, level)).collect::<BTreeSet<_>>() {
             let of_alert: Vec<_> = arrived.iter().filter(|(of, ..)| of == id).collect();
             if of_alert.iter().any(|(.., notified)| notified == level) {
                 continue;
             }
+
             let mut queued = overtaken.iter().filter(|(of, _, queued)| (of, queued) == (id, level));
             if queued.any(|(_, time, _)| of_alert.iter().any(|(_, later, _)| later > time)) {
                 verdict.excuses.push(Excuse::OvertakenBeforeBackfill);
@@ -266,6 +274,7 @@ impl Reference {
         let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
         let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
         let mut repeated: Vec<EventKey> = Vec::new();
+
         // Each explains the previous level of one notification.
         let mut merged = merged.clone();
         for (key, idempotency_key, event) in deliveries.iter().map(read) {
@@ -276,6 +285,7 @@ impl Reference {
                 verdict.accept(Excuse::PreviousLevelOfProvisional, &["previousLevel"], &event, expected);
                 expected["provisional"] = true.into();
             }
+
             if let Some(expected) =
                 expected.as_mut().filter(|_| found.contains_key(&key) || is_correction(idempotency_key))
             {
@@ -285,21 +295,25 @@ impl Reference {
                     verdict.accept(Excuse::RepeatWithoutData, &["data", "details"], &event, expected);
                 }
             }
+
             // During a rejoin the previous level is one that the receiver may have from an isolated member. If that is
             // unknown, the notification is presented as a change from or to OK.
             let previous = &event["previousLevel"];
             let unknown = if key.2 == "OK" { "CRITICAL" } else { "OK" };
             let is_possible =
                 |(id, _, level): &EventKey| *id == key.0 && (previous == level || previous == unknown);
+
             // What a member sent just before its isolation is not provisional. It shows in the merge, or in a repetition.
             let differs = expected.as_ref().is_some_and(|expected| expected["previousLevel"] != *previous);
             let explains =
                 |earlier: &EventKey| differs && found.contains_key(earlier) && is_possible(earlier);
             let has_both_sides = provisional.iter().chain(&repeated).any(is_possible)
                 || merged.extract_if(.., explains).next().is_some();
+
             if let Some(expected) = expected.as_mut().filter(|_| has_both_sides) {
                 verdict.accept(Excuse::PreviousLevelAfterRejoin, &["previousLevel"], &event, expected);
             }
+
             let (id, time, level) = &key;
             if found.contains_key(&key) {
                 verdict.excuses.push(Excuse::Duplicate);
@@ -308,6 +322,7 @@ impl Reference {
             {
                 verdict.excuses.push(Excuse::OutOfOrder);
             }
+
             let is_wrong = expected.as_ref() != Some(&event);
             if is_wrong
                 && (is_provisional
@@ -321,6 +336,7 @@ impl Reference {
             } else if is_wrong {
                 verdict.wrong.push(format!("the event {event} came instead of {expected:?}"));
             }
+
             let before = found.insert(key.clone(), idempotency_key);
             repeated.extend(before.map(|_| key));
             if before.is_some_and(|before| {
@@ -330,10 +346,12 @@ impl Reference {
                 verdict.wrong.push(format!("{event} came under the keys {before:?} and {idempotency_key}"));
             }
         }
+
         let arrived = |id: &str| -> Vec<_> {
             let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| of == id);
             arrived.map(|((_, time, level), _, event)| (time, level, event["provisional"] == true)).collect()
         };
+
         for key @ (id, time, _) in self.events.keys().filter(|key| !found.contains_key(*key)) {
             if provisional.iter().any(|(of, later, _)| of == id && later > time) {
                 // A pending notification is dropped once an isolated member has sent a later one.
@@ -344,6 +362,7 @@ impl Reference {
                 verdict.wrong.push(format!("the event {key:?} has not come: {:?}", arrived(id)));
             }
         }
+
         for (id, level) in misjudged {
             let last = self.events.keys().rfind(|(of, ..)| *of == id).map(|(.., level)| level);
             if last != Some(&level) {

@@ -49,17 +49,21 @@ impl Pager {
         let receiver = Server::start(move |request| receiving.lock().receive(request));
         let rules = Rules::draw(receiver.url(), story.receivers.tree(), &chance);
         judge.lock().model().endpoints = rules.endpoints();
+
         for (topic, handler) in rules.handlers(&chance) {
             story.define_handler(topic, handler).await?;
         }
+
         story.define_tree(rules.tree(false, &chance)).await?;
         for (rule, (task, _)) in RULES.into_iter().enumerate() {
             story.define_task(task, &rules.script(rule, &chance)).await?;
         }
+
         let clients = story.clients.clone();
         let log = story.log.clone();
         let has_homes = story.cluster.alone_after.is_some();
         let team = Arc::new(Team { judge, rules, clients, chance, log, has_homes });
+
         Ok(Pager {
             team,
             is_stopping: Arc::default(),
@@ -118,6 +122,7 @@ impl Pager {
         let deadline = TICK * (DELAY + 2 * RETRY + 2) as u32;
         team.log.note("the cluster has recovered".to_owned());
         team.judge.lock().is_calm = true;
+
         let steps = async {
             self.replicated().await;
             sleep(deadline).await;
@@ -131,6 +136,7 @@ impl Pager {
             sleep(deadline).await;
         };
         let is_stuck = timeout(LIMIT, steps).await.is_err();
+
         let judge = team.judge.lock();
         let stuck = is_stuck
             .then(|| format!("a step does not end; alerts with wrong levels: {:?}", judge.replicating()));
@@ -165,6 +171,7 @@ fn view(engine: &Engine) -> View {
         let (task, topic) = RULES[rule];
         let catalog = engine.catalog();
         let topics = &catalog.alerting().topics;
+
         // A recovered alert gives way to a later one with its ID.
         let latest = topics.latest(topic, &host_name(host)).map_or(0, |alert| alert.state.time);
         (
@@ -174,12 +181,14 @@ fn view(engine: &Engine) -> View {
                 .map_or((0, latest), |alert| (alert.level() as u8, alert.state.time)),
         )
     };
+
     let ids = (0..RULES.len()).flat_map(|rule| (0..HOSTS).map(move |host| (rule, host)));
     let endpoints = |(rule, host): (usize, usize)| {
         let catalog = engine.catalog();
         let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
         listed.filter(|(_, one)| *one.key.task == *RULES[rule].0 && *one.key.id == *host_name(host)).count()
     };
+
     let replicated = &engine.host.replicated;
     View {
         member: replicated.me,

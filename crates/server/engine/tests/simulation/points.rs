@@ -123,6 +123,7 @@ pub fn body(writer: u64, number: u64) -> String {
         writeln!(lines, "cpu,dc=d{dc},host=h{host} value={value}i,number={number}i {time}")
             .expect("strings take all");
     }
+
     for visitor in 0..VISITORS {
         writeln!(lines, "visits,host=v{writer}-{number}-{visitor} value=1i {time}")
             .expect("strings take all");

@@ -43,6 +43,7 @@ impl Posts {
             *served.requests.lock().entry(key).or_default() += 1;
             if served.is_stalled.load(Relaxed) { Response::never() } else { Response::status(200) }
         });
+
         let mut cluster = cluster(3, Sync::Always, None);
         cluster.checkpoint_interval = Duration::from_secs(3600);
         let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
@@ -101,6 +102,7 @@ fn planned_changes_of_leaders_repeat_no_post() {
             posts.scene.start(member).await;
             sleep(QUIET_PERIOD).await;
         }
+
         posts.write(1).await;
         posts.wait_for_requests(posts.points).await;
         posts.transfer_all().await;

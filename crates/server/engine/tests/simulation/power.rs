@@ -48,6 +48,7 @@ impl Story {
         for client in clients.iter().filter(|_| self.cluster.sync != store::Sync::Always) {
             self.is_reordered |= client.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
         }
+
         loop {
             Fault::Blackout.count();
             self.log.note("all members lose their power, and start again".to_owned());
@@ -59,15 +60,18 @@ impl Story {
                 // A member does not flush while it stalls.
                 self.unkeyed.note_blackout(interval + Duration::from_millis(STALL_MAX));
             }
+
             for (member, engine) in self.members.iter().zip(engines) {
                 if let Some(engine) = engine {
                     member.close(engine).await;
                 }
             }
+
             if self.cluster.sync != store::Sync::Always {
                 self.writers.shutdown().await;
                 self.write_all();
             }
+
             self.restart_all().await?;
             if !self.chance.one_in(3) {
                 return Ok(());
@@ -83,19 +87,24 @@ impl Story {
         if !self.catch_up().await {
             return Err("the replicas do not catch up although all members run".to_owned());
         }
+
         let at = self.chance.below(self.members.len() as u64) as usize;
         let id = self.members[at].id;
+
         // The control group may be changing its voters, and then needs a majority of the old ones, too.
         if !can_stop(&self.members[at].client().ok_or("it does not run")?, id).await {
             return Ok(());
         }
+
         Fault::PowerFailureWithUnflushedWrites.count();
         self.log.note(format!("{} loses its power, and what was not flushed", name(id)));
         self.members[at].kill(true).await;
         self.list_clients();
+
         if !self.catch_up().await {
             return Err(format!("the others do not go on without {}", name(id)));
         }
+
         self.log.note(format!("{} starts again", name(id)));
         self.members[at].start().await?;
         self.list_clients();
@@ -112,6 +121,7 @@ impl Story {
         for (shard, group) in self.groups().await {
             goals[shard as usize] = group.last_index.max(goals[shard as usize]);
         }
+
         while begun.elapsed() < LIMIT {
             self.end_removed().await;
             let voters = self.clients.lock().len().min(REPLICAS);
@@ -121,12 +131,14 @@ impl Story {
                     && group.voters.len() >= voters
                     && group.applied >= goals[*shard as usize]
             };
+
             let replicas = |shard| groups.iter().filter(move |(of, _)| *of == shard);
             let all_have =
                 (0..SHARDS).all(|shard| replicas(shard).count() >= 2 && replicas(shard).all(has_caught_up));
             if all_have && self.has_placed(voters).await {
                 return true;
             }
+
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         false

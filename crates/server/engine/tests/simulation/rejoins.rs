@@ -27,12 +27,14 @@ impl Rejoins {
         else {
             return seen;
         };
+
         let catalog = rejoining.catalog();
         for delivery in catalog.deliveries() {
             let state = &delivery.event.state;
             seen.queued
                 .insert(event_key(&state.id, state.time, state.level), [engine.host.replicated.me].into());
         }
+
         for report in catalog.alerting().reports_after(0) {
             let Report::Alert { alert, entries, .. } = report else { continue };
             let receivers = catalog.alerting().log.receivers();

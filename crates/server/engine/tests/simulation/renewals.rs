@@ -25,6 +25,7 @@ async fn resend(member: &Client, seconds: u64) {
             level: Level::Critical,
         };
         let alert = Arc::new(event(state, Level::Ok, TagSet::new([("n", number.to_string())]), Vec::new()));
+
         let until = engine::clock::wall() + 4 * interval.as_nanos() as i64;
         member
             .ask(async move |engine| engine.receive_alerts(vec![(alert, until)]).await)
@@ -50,6 +51,7 @@ fn renewals_are_logged_together_and_outlast_their_owner() {
             .unwrap();
         let other = members.iter().find(|member| member.id != owner).unwrap();
         resend(other, 20).await;
+
         let renewals = async {
             for _ in 0..15 {
                 resend(other, 20).await;
@@ -57,10 +59,12 @@ fn renewals_are_logged_together_and_outlast_their_owner() {
         };
         let cost = Cost::of(&members, renewals).await;
         assert!((1..=5).contains(&cost.control_entries), "{cost:?}");
+
         story.members[owner as usize - 1].kill(false).await;
         story.restart_all().await.unwrap();
         sleep(Duration::from_secs(55)).await;
         assert_eq!(level_changes(other).await, ALERTS);
+
         sleep(Duration::from_secs(260)).await;
         assert_eq!(level_changes(other).await, 2 * ALERTS);
         story.close().await;
@@ -75,12 +79,14 @@ fn a_restart_expires_no_alert_whatever_the_interval_of_its_sender() {
             for _ in 0..3 {
                 resend(&members[0], seconds).await;
             }
+
             // The last renewal before the first deadline.
             let _ = tokio::time::timeout(Duration::from_secs(1), resend(&members[0], seconds)).await;
             story.members[0].kill(false).await;
             story.restart_all().await.unwrap();
             sleep(Duration::from_secs(4 * seconds - 10)).await;
             assert_eq!(level_changes(&story.members[0].client().unwrap()).await, ALERTS, "every {seconds} s");
+
             let client = story.members[0].client().unwrap();
             let expiry = client.ask(async |engine| engine.expiry_of(&engine.catalog(), "0")).await.unwrap();
             assert!(expiry > Some(engine::clock::wall()));

@@ -81,6 +81,7 @@ fn a_single_server_applies_no_change_before_it_is_durable() {
         let is_applied =
             async || client.ask(async |engine| engine.catalog().silences().get("s").is_some()).await;
         client.set_disk_full(true);
+
         let silenced = client.ask(async |engine| engine.put_silence(silence("s"), None).await);
         let (silenced, ()) = tokio::join!(silenced, async {
             tokio::time::sleep(WATCH_TIME).await;
@@ -129,6 +130,7 @@ async fn cast(story: &Story) -> Parts {
         let place = places.first().filter(|_| is_placed)?;
         let leader = client(place.leader)?;
         let role = status(&leader).await.shards[0].group.role;
+
         let mut others = place.replicas.iter().copied().filter(|id| *id != place.leader);
         let voter = others.clone().find(is_busy).filter(|_| role == Role::Leader)?;
         let follower = client(others.find(|id| *id != voter)?)?;
@@ -213,6 +215,7 @@ fn a_leader_that_has_missed_its_removal_loses_its_shard() {
         let mut story = open(3, Sync::Always).await;
         story.define_tasks().await.unwrap();
         story.join().await.unwrap();
+
         let Parts { shard, leader, voter, next, .. } = cast(&story).await;
         lead_control_group(&next).await;
         story.cluster.net.block_groups(0..=0, [leader.id]);
@@ -236,6 +239,7 @@ fn members_wait_for_a_founder_that_went_away() {
         story.members[0].kill(false).await;
         story.list_clients();
         story.join().await.unwrap();
+
         let begun = Instant::now();
         while begun.elapsed() < WATCH_TIME * 4 {
             for client in &clients[1..] {
@@ -244,6 +248,7 @@ fn members_wait_for_a_founder_that_went_away() {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+
         story.restart_all().await.unwrap();
         story.define_tasks().await.unwrap();
         story.write_all();
@@ -388,6 +393,7 @@ fn a_retried_write_is_not_acknowledged_before_its_original_is_flushed() {
         let client = story.members[0].client().expect("it runs");
         client.with_disk(|log, _| log.slow_down(FLUSH_TIME));
         assert!(tokio::time::timeout(WATCH_TIME, write(&client, 0, 0)).await.is_err());
+
         write(&client, 0, 0).await.unwrap();
         story.black_out().await.unwrap();
         let client = story.members[0].client().expect("it runs");
@@ -409,6 +415,7 @@ fn a_member_that_restarts_in_isolation_after_a_power_failure_has_all_tasks() {
         for id in 1..=3 {
             story.cut_off(id);
         }
+
         story.black_out().await.unwrap();
         let clients = story.clients.lock().clone();
         for client in clients {

@@ -100,6 +100,7 @@ impl Story {
         if !self.catch_up().await {
             return Err("the shards do not come to their places".to_owned());
         }
+
         let clients = self.clients.lock().clone();
         for client in &clients {
             let is_current = || async {

@@ -86,6 +86,7 @@ impl Story {
             "{} members begin with {:?}, checkpoints every {:?}, shards move after {:?}",
             cluster.founders, cluster.sync, cluster.checkpoint_interval, cluster.replace_after
         ));
+
         let mut story = Story {
             log,
             sink: Sink::start(200),
@@ -104,9 +105,11 @@ impl Story {
             is_scattered: false,
             is_reordered: false,
         };
+
         for at in 0..story.members.len() {
             story.members[at].start().await?;
         }
+
         story.list_clients();
         Ok(story)
     }
@@ -136,10 +139,12 @@ impl Story {
         if self.is_scattered {
             self.isolate(self.hardware.below(self.cluster.founders) + 1).await;
         }
+
         self.write_all();
         self.unkeyed.start(&self.clients, &self.chance);
         pager.start();
         self.pager = Some(pager);
+
         let begun = Instant::now();
         while !self.writers.is_empty() && begun.elapsed() < FAULTS_MAX {
             if self.cluster.is_alone() {
@@ -147,12 +152,14 @@ impl Story {
             } else {
                 self.happen().await?;
             }
+
             self.wear_out();
             self.pause().await;
             while let Some(done) = self.writers.try_join_next() {
                 done.map_err(|error| error.to_string())?;
             }
         }
+
         if checks_health { self.check_health().await } else { Ok(()) }
     }
 
@@ -224,15 +231,18 @@ impl Story {
                 for (view, (shard, place)) in status.shards.iter().zip(catalog.places()) {
                     lines.push(format!("shard {shard}: {place:?}, {:?}", view.group));
                 }
+
                 let late: BTreeMap<_, u32> =
                     catalog.deliveries().fold(BTreeMap::new(), |mut late, delivery| {
                         *late.entry(delivery.topic.clone()).or_default() += 1;
                         late
                     });
+
                 for (topic, count) in late {
                     let owner = catalog.owner(catalog::Duty::Topic(&topic));
                     lines.push(format!("{count} alerts of {topic} are not delivered by {owner:?}"));
                 }
+
                 for (name, topic) in catalog.topics().filter(|_| is_first) {
                     for state in topic.events(model::Level::Ok) {
                         let id = &state.id;
@@ -245,9 +255,11 @@ impl Story {
                         lines.push(format!("{id} in {name}: {} at {}, {log:?}", state.level, state.time));
                     }
                 }
+
                 lines.extend(engine.stats().lanes.iter().map(|lane| format!("{lane:?}")));
                 lines
             });
+
             for line in seen.await.into_iter().flatten() {
                 // Members have names here, and no UUIDs.
                 let line = line.replace("00000000-0000-0000-0000-00000000000", "m");
@@ -272,6 +284,7 @@ impl Story {
         if !self.places(false).is_empty() && !self.chance.one_in(6) {
             return;
         }
+
         let (fault, how) =
             if power_off { (Fault::PowerFailure, "loses its power") } else { (Fault::Kill, "is killed") };
         fault.count();
@@ -308,6 +321,7 @@ impl Story {
         if one == other {
             return;
         }
+
         let breaking = self.chance.one_in(2);
         let how = if breaking { ", connections break" } else { "" };
         let cut = |from, to| self.cluster.net.cut(from, to, breaking);
@@ -389,6 +403,7 @@ impl Story {
         if self.members.len() as u64 > self.cluster.founders {
             return Ok(());
         }
+
         let mut member = Member::new(self.members.len() as MemberId + 1, &self.cluster);
         Fault::Join.count();
         self.log.note(format!("{} joins", name(member.id)));
@@ -403,13 +418,16 @@ impl Story {
         if self.removed.is_some() || self.members.len() as u64 <= self.cluster.founders {
             return;
         }
+
         let at = self.chance.below(self.members.len() as u64) as usize;
         let (Some(client), removed) = (self.client(), self.members[at].id) else { return };
         self.removed = Some(removed);
+
         let log = self.log.clone();
         let removed = name(removed);
         Fault::Removal.count();
         log.note(format!("{} is to remove {removed}", name(client.id)));
+
         self.orders.spawn(async move {
             let name = removed.clone();
             let done = client.ask(|engine| async move { engine.remove_member(name).await }).await;

@@ -37,6 +37,7 @@ async fn write_for_a_while(story: &Story) {
         let line =
             |cpu| format!("cpu,cpu=cpu{cpu},host=h{host} user={}.25,system=1.5,idle=80.75\n", number % 90);
         let lines: String = (0..LINES).map(line).collect();
+
         writes.spawn(async move {
             write_unkeyed(&client, engine::Client::new(host, None), lines)
                 .await
@@ -52,10 +53,12 @@ async fn measure(members: u64) {
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     story.define_task("t", SCRIPT).await.unwrap();
     sleep(PLACEMENT_TIME).await;
+
     // Defines the series, and lets the commit window grow.
     write_for_a_while(&story).await;
     let before = story.cluster.net.traffic();
     write_for_a_while(&story).await;
+
     let busy = story.cluster.net.traffic();
     sleep(Duration::from_secs(SECONDS)).await;
     let idle = (story.cluster.net.traffic().0 - busy.0) / SECONDS;

@@ -168,6 +168,7 @@ fn a_lost_and_a_doubled_write_are_found() {
     let hosts = ledger.attempt(0);
     ledger.acknowledge(hosts.clone());
     ledger.attempt(0);
+
     let passes = [0, 1, 2, 3].map(|counted| {
         let mut verdict = Verdict::default();
         ledger.compare(&hosts.clone().map(|host| (host, counted)).into(), &mut verdict);

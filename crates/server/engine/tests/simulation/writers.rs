@@ -37,12 +37,14 @@ pub async fn write_all((writer, home): (u64, Option<MemberId>), chance: Chance, 
                     elapsed.to_string()
                 }
             };
+
             if last.is_empty() && begun.elapsed() >= SILENCE {
                 log.note(format!("writer {writer} cannot write body {number} for {SILENCE:?}: {why}"));
                 last = why;
             }
             tokio::time::sleep(Duration::from_millis(5 + chance.below(20))).await;
         }
+
         if log.note_written(writer, number) {
             tokio::time::sleep(Duration::from_millis(chance.below(30))).await;
         }

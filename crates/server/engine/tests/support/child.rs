@@ -47,6 +47,7 @@ impl Killable {
             .spawn()
             .expect("start a process");
         let requests = child.stdin.take().expect("it is piped");
+
         let answers = BufReader::new(child.stdout.take().expect("it is piped"));
         let mut member = Killable { child, requests, answers };
         (member.try_answer()? == "ready").then_some(member)

@@ -68,9 +68,11 @@ fn respond(request: &Request, state: &mut State) -> Response {
         state.queries.push(Query { path, authorization, query, now: now.as_second() });
         (status, text) =
             if state.answers.is_empty() { (200, "\r\n".into()) } else { state.answers.remove(0) };
+
         if state.silent {
             return Response::never();
         }
+
         if state.endless {
             let head = Response::raw("HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
             return head.then_repeat(vec![b'x'; 1 << 16], Duration::ZERO);
@@ -81,5 +83,6 @@ fn respond(request: &Request, state: &mut State) -> Response {
             (status, text) = state.others.remove(0);
         }
     }
+
     Response::new(status, &[("X-Influxdb-Version", &state.version)], text)
 }

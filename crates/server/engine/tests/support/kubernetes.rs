@@ -45,10 +45,12 @@ fn respond(request: &Request, deployment: &mut Deployment) -> Response {
         } else {
             status = 409;
         }
+
         if deployment.silent {
             return Response::never();
         }
     }
+
     let version = deployment.version;
     let replicas = deployment.replicas;
     let text =

@@ -69,6 +69,7 @@ impl Member {
         options.deliveries.backoff_min = Duration::from_millis(20);
         options.deliveries.backoff_max = Duration::from_millis(100);
         change(&mut options);
+
         let data_dir = DataDir::open(dir).map_err(|error| error.to_string())?;
         let opened = tokio::task::block_in_place(|| Engine::open(options, data_dir));
         let engine = opened.map_err(|error| error.to_string())?;

@@ -46,6 +46,7 @@ impl Member {
                 done.unwrap_or_else(|error| panic!("task {id}: {error}"));
             }
         };
+
         match op {
             Op::Write(lines) => self.write(lines).await,
             Op::Define(id, script) => self.define(id, script).await,
@@ -77,6 +78,7 @@ impl Member {
                 seen.rows.insert(format!("{}/{endpoint}", task.id), rows);
             }
         }
+
         let catalog = self.engine.catalog();
         for (name, topic) in catalog.topics().filter(|(_, topic)| topic.level() > Level::Ok) {
             let states = topic.events(Level::Info).map(|state| format!("{state:?}"));

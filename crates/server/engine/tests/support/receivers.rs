@@ -55,11 +55,13 @@ impl Receivers {
             if let Some((_, gate)) = gate {
                 let _ = gate.recv();
             }
+
             let event = request.json();
             let mut state = served.lock();
             if state.is_down {
                 return Response::status(500);
             }
+
             let event = if event["groupKey"].is_null() { event } else { routed_event(&event, request) };
             let text = |name: &str| event[name].as_str().expect("a string").to_owned();
             let time: jiff::Timestamp = text("time").parse().expect("a timestamp");
@@ -73,6 +75,7 @@ impl Receivers {
                 provisional: event["provisional"] == true,
                 hosts: serde_json::from_value(event["hosts"].clone()).unwrap_or_default(),
             });
+
             let delay = state.delay;
             drop(state);
             std::thread::sleep(delay);
@@ -190,6 +193,7 @@ impl Receivers {
                 alerts.insert(state.id.clone(), state.level);
             }
         }
+
         let mut violations = Vec::new();
         let routed = catalog.routes().map(|_| "routed");
         for receiver in ["script", "topic", "published", "escalated", "grouped"].into_iter().chain(routed) {
@@ -203,6 +207,7 @@ impl Receivers {
                 }
             }
         }
+
         if routed.is_some() {
             violations.extend(self.inexact_groups(catalog));
         }
@@ -220,6 +225,7 @@ impl Receivers {
                 .or_default()
                 .insert(tag("host").to_owned(), state.level.name().to_owned());
         }
+
         let last: BTreeMap<_, _> =
             self.accepted("routed").into_iter().map(|one| (one.id, one.hosts)).collect();
         groups
@@ -238,10 +244,12 @@ fn routed_event(body: &Value, request: &Request) -> Value {
         .clone()
         .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
         .collect();
+
     // An isolated member keeps a group open although the alerts that it knows have ended.
     let is_kept_open = body["status"] == "firing" && firing.clone().next().is_none();
     let levels = firing.filter_map(level).chain(is_kept_open.then_some(Level::Critical));
     let nanos = request.header("idempotency-key").and_then(|key| key.rsplit('-').nth(1)?.parse().ok());
+
     json!({
         "id": group_id(body["groupLabels"]["dc"].as_str().unwrap_or_default()),
         "level": levels.max().unwrap_or(Level::Ok).name(),
@@ -288,6 +296,7 @@ pub fn prometheus_alert(now: Time, start: i64, end: i64) -> Vec<(Arc<Event>, Tim
     } else {
         (Level::Critical, Level::Ok, start, 0)
     };
+
     let state =
         EventState { id: "Down".into(), message: "Down".into(), details: "".into(), time, duration, level };
     let event = catalog::received::event(state, previous, TagSet::new([("alertname", "Down")]), Vec::new());

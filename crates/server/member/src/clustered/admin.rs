@@ -40,6 +40,7 @@ impl Member {
             catalog.places().map(|(shard, place)| (shard, place.clone())).collect();
         let log_bytes =
             self.host.recovery.log.stats().segment_bytes / u64::from(self.host.options.shards.max(1));
+
         let shard = |(shard, place): (u32, catalog::ShardPlace)| {
             let replica = self.replica(shard);
             let mut view = replica.map(|replica| self.shard_view(&replica)).unwrap_or_default();
@@ -49,6 +50,7 @@ impl Member {
             view.preferred_leader = self.uuid_of(place.leader);
             view
         };
+
         let members = self.member_views();
         ClusterStatus {
             state: if cluster.is_some() { State::Initialized } else { State::Uninitialized },
@@ -89,14 +91,17 @@ impl Member {
         let mut add = |name: &str, supported, reachable| {
             members.insert(name.to_owned(), MemberVersion { name: name.to_owned(), supported, reachable });
         };
+
         for member in catalog.members() {
             add(&member.name, member.supported_version(), false);
         }
+
         for seen in self.network.seen() {
             if seen.alive && catalog.removed(seen.about.id).is_none() {
                 add(&seen.about.name, version::split(&seen.about.version).1, true);
             }
         }
+
         add(&self.options.name, version::SUPPORTED, true);
         members.into_values().collect()
     }
@@ -119,6 +124,7 @@ impl Member {
         let exposed_handlers = &self.host.options.exposed_handlers;
         let quorum = self.control.status().confirmed_leader().is_some();
         let own_start = wall() / NANOS - self.age().as_secs().cast_signed();
+
         let mut views: Vec<MemberView> = catalog
             .members()
             .map(|member| {
@@ -140,17 +146,20 @@ impl Member {
                 MemberView { status, since, ..self.member_view(member) }
             })
             .collect();
+
         if let Some(itself) = views.iter_mut().find(|view| view.this) {
             itself.exposed_handlers.clone_from(exposed_handlers);
             itself.influxdb = self.host.effects.influx_views();
             itself.unusable_services = unusable_services;
             itself.alone.clone_from(&self.host.isolation.lock());
         }
+
         let newcomers = seen.iter().filter(|seen| {
             seen.alive
                 && catalog.member(seen.about.id).is_none()
                 && catalog.member_named(&seen.about.name).is_none()
         });
+
         views.extend(newcomers.map(|seen| MemberView {
             id: seen.about.uuid.clone(),
             name: seen.about.name.clone(),
@@ -163,6 +172,7 @@ impl Member {
             version: version::split(&seen.about.version).0.to_owned(),
             ..MemberView::default()
         }));
+
         if catalog.member(self.me()).is_none() {
             views.push(MemberView {
                 status: MemberStatus::Joining,
@@ -193,6 +203,7 @@ impl Member {
         let lag = |(id, matched): (&MemberId, &Option<u64>)| {
             (self.uuid_of(*id), last.saturating_sub(matched.unwrap_or_default()))
         };
+
         GroupView {
             term: status.term,
             leader: status.confirmed_leader().map(|id| self.uuid_of(id)),
@@ -246,6 +257,7 @@ impl Member {
             ("too_old", stats.rejected_too_old),
             ("twin", stats.rejected_twin),
         ]);
+
         GossipView {
             packets_in: stats.packets_in,
             packets_out: stats.packets_out,
@@ -295,6 +307,7 @@ impl Member {
         if self.cluster_id().is_none() {
             return Err(ClusterError::Unavailable(self.waiting_for()));
         }
+
         let topic = Topic { kind: kind::JOIN, group: 0 };
         let ask = Join::Ask { address: self.options.rpc_advertise.clone() };
         let response = self.network.call_address(address, topic, wire::encode(&ask), COMMAND_TIMEOUT).await;
@@ -303,6 +316,7 @@ impl Member {
                 "{error}; is a server with [cluster] enabled and the same shared-secret running there?"
             ))
         })?;
+
         match wire::decode(&response).map_err(|why| ClusterError::Unavailable(why.into()))? {
             Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
                 Err(ClusterError::Invalid(format!(
@@ -332,11 +346,13 @@ impl Member {
                 "the last member of a cluster cannot be removed; stop it instead".into(),
             ));
         }
+
         if self.is_seen(id) {
             let status = catalog::MemberStatus::Leaving;
             self.change(&Command::SetMemberStatus { id, status, now: wall() })
                 .await
                 .map_err(cluster_error)?;
+
             let begun = Instant::now();
             while self.is_assigned_shards(id) || self.is_seen(id) && self.has_replicas(id).await {
                 if begun.elapsed() >= LEAVE_TIMEOUT {
@@ -348,6 +364,7 @@ impl Member {
                 tokio::time::sleep(LEAVE_POLL_INTERVAL).await;
             }
         }
+
         self.change(&Command::RemoveMember { id, now: wall() }).await.map_err(cluster_error)?;
         self.network.forget(id);
         Ok(())
@@ -377,11 +394,13 @@ impl Member {
             }
             Some(shard) => (group(shard), self.query_leader(shard).await),
         };
+
         let leader = leader
             .ok_or_else(|| ClusterError::Unavailable("the group has no leader at the moment".into()))?;
         if to == Some(leader) {
             return Ok(());
         }
+
         let response = if leader == self.me() {
             self.transfer_group(number, to).await
         } else {
@@ -406,6 +425,7 @@ impl Member {
 /// misses short restarts, and it cannot change without quorum.
 fn effective_status(member: &catalog::Member, gossiped: Option<&Seen>, quorum: bool) -> (MemberStatus, i64) {
     use catalog::MemberStatus::{Alive, Down, Leaving};
+
     let committed = member.status_since / NANOS;
     let gone = if gossiped.is_some_and(|seen| seen.left) { MemberStatus::Left } else { MemberStatus::Down };
     match (member.status, gossiped) {

@@ -41,6 +41,7 @@ impl Member {
             .replica(shard)
             .and_then(|replica| replica.intake.with(|open| open.sequencer.directory.clone()));
         let directory = directory.ok_or_else(|| transient!("the shard is being restored"))?;
+
         // Each write keeps its original identity.
         let sender = Sender::new(shard, 0);
         tokio::select! {
@@ -62,17 +63,20 @@ async fn send_all(
     let mut sent = VecDeque::new();
     let mut bytes = 0;
     let mut points = 0;
+
     loop {
         let read = tokio::task::block_in_place(|| {
             let records = log.by_ref().take(READ_BATCH_MAX);
             records.map(|record| read(record, &mut decoder, known)).collect::<Result<Vec<_>, _>>()
         })?;
+
         if read.is_empty() {
             while let Some(first) = sent.pop_front() {
                 wait_for_ack(first).await?;
             }
             return Ok(points);
         }
+
         for logged in read.into_iter().flatten() {
             points += logged.entry.points() as u64;
             let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity));
@@ -104,11 +108,13 @@ fn read(
     let Content::Proposal(proposal) = entry.map_err(Failure::permanent)?.content else {
         return Ok(None);
     };
+
     let header = Some(proposal.kind).filter(|kind| *kind == kind::POINTS);
     let Some(header) = header.and_then(|_| Header::read(&proposal.bytes)) else { return Ok(None) };
     if is_loopback(header.sender) {
         return Ok(None);
     }
+
     let entry = decoder.decode_logged(&proposal.bytes[HEADER..], known).map_err(Failure::permanent)?;
     Ok(Some(LoggedWrite { identity: (header.sender, header.number), bytes: proposal.bytes.len(), entry }))
 }

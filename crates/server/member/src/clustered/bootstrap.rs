@@ -84,6 +84,7 @@ impl Member {
         if self.is_bootstrapping() {
             return Ok(true);
         }
+
         for rival in others.iter().filter(|other| !has_data || sorts_first(other)) {
             if self.call_join(rival.about.id, &Join::Founds).await? {
                 return Err(transient!("waiting for {} to bootstrap the cluster", rival.about.name));
@@ -99,6 +100,7 @@ impl Member {
         let attempt = uuid::Uuid::new_v4().as_u64_pair().0;
         let candidate = Founder { id: self.me(), name: self.options.name.clone(), attempt };
         block_in_place(|| self.promise.grant(&candidate))?;
+
         let requests = others.iter().map(|other| async {
             let promised = self.call_join(*other, &Join::WaitFor(candidate.clone())).await;
             let promised =
@@ -107,16 +109,19 @@ impl Member {
             promised
                 .map_err(|why| why.context(format!("{name} does not let this member bootstrap the cluster")))
         });
+
         if let Err(why) = try_join_all(requests).await {
             if !may_have_bootstrapped {
                 block_in_place(|| self.promise.release(&candidate))?;
             }
             return Err(why);
         }
+
         match self.control.found(BTreeSet::from([self.me()])).await {
             Ok(()) | Err(RaftError::Founded(_)) => {}
             Err(error) => return Err(Failure::transient(error)),
         }
+
         // The version rises first, so that a member that fails right after joining cannot keep the cluster outdated.
         let version = crate::version::current(&self.host, self).attainable().max(catalog::version::OLDEST);
         let command = Command::Found {
@@ -126,9 +131,11 @@ impl Member {
             member: self.catalog_entry(),
             now: wall(),
         };
+
         for command in [Command::RaiseVersion { version }, command] {
             self.change(&command).await.map_err(|why| why.context("cannot bootstrap the cluster yet"))?;
         }
+
         tracing::info!(cluster = id, "bootstrapped the cluster");
         self.set_cluster_id(id);
         Ok(())
@@ -170,6 +177,7 @@ impl Member {
             Promise { state, candidate: Mutex::default() }.grant(&founder)?;
             data_dir.replace_at_next_open().map_err(Failure::transient)
         };
+
         if !*self.host.restart.borrow() {
             if let Err(why) = block_in_place(replace) {
                 return format!("the new member cannot leave its own, empty cluster: {why}");
@@ -177,6 +185,7 @@ impl Member {
             tracing::info!(address, "leaving this member's empty cluster to join another one");
             self.host.restart.send_replace(true);
         }
+
         "the new member restarts to leave its own, empty cluster; add it again".to_owned()
     }
 
@@ -208,13 +217,16 @@ impl Member {
                 "this member belongs to no cluster yet: {name} was about to bootstrap it when it went down, and may have accepted points since; start {name} again, with an empty data directory if its disk is lost"
             );
         }
+
         let seen = self.network.seen();
         let alive: Vec<String> =
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.name.clone()).collect();
+
         let expected = self.options.bootstrap_expect;
         if expected == 0 && alive.is_empty() {
             return "this member belongs to no cluster yet and does not bootstrap one ([cluster] bootstrap-expect = 0): add it with kapacitorctl member add, run against a member of the cluster".to_owned();
         }
+
         if alive.len() + 1 < expected {
             return format!(
                 "this member belongs to no cluster yet: {} of {expected} members have found each other ({}); start the others, check [cluster] peers and shared-secret",
@@ -222,6 +234,7 @@ impl Member {
                 std::iter::once(self.options.name.clone()).chain(alive).collect::<Vec<_>>().join(", ")
             );
         }
+
         "this member is joining the cluster; try again in a moment".to_owned()
     }
 }

@@ -46,6 +46,7 @@ pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) ->
     let mut bytes = 0;
     let mut batch = Changes::default();
     let mut remaining = changes.0.into_iter().flat_map(|change| change.cut(PART_BYTES)).peekable();
+
     while let Some(change) = remaining.next() {
         bytes += change.bytes();
         batch.0.push(change);
@@ -57,6 +58,7 @@ pub async fn send(group: &Group, (base, index): (u64, u64), changes: Changes) ->
             bytes = 0;
         }
     }
+
     let end = End { nonce, first: first.unwrap_or_default(), parts, base, index };
     let (_, response) = propose(kind::CHECKPOINT, crate::wire::encode(&end)).await?;
     Ok(response.is_empty())
@@ -72,12 +74,14 @@ pub fn read(log: &Log, shard: u32, end: &End, at: u64) -> Result<Batch, Failure>
         if proposal.kind != kind::CHECKPOINT_PART {
             continue;
         }
+
         let part: Part = crate::wire::decode(&proposal.bytes)?;
         if part.nonce == end.nonce {
             changes.0.extend(part.changes.0);
             parts += 1;
         }
     }
+
     if parts != end.parts {
         return Err(permanent!("it has {parts} parts of {}", end.parts));
     }

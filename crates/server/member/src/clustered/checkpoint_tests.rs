@@ -44,6 +44,7 @@ impl Leader {
         let log = Arc::new(Log::open(data_dir.log_dir(), store::Options::default()).unwrap().0);
         let state = Arc::new(State::open(data_dir.state_dir()).unwrap());
         let backlog = Arc::new(Backlog::new(1 << 20, 1));
+
         let recovery = Recovery {
             settings: Settings {
                 shards: 4,
@@ -57,6 +58,7 @@ impl Leader {
             clock: Arc::new(Clock::default()),
             tasks: Tasks::new(4, pipeline::Server::default),
         };
+
         let statuses = Arc::new(ShardStatuses::new(4));
         let worker = Arc::new(Worker::new(Arc::new(recovery), Arc::new(Nowhere), backlog.clone(), statuses));
         let feed = Arc::new(Feed::new(SHARD, worker, backlog, 0));
@@ -66,11 +68,13 @@ impl Leader {
         let timing = Timing::default();
         let spool = dir.path().join("snapshots");
         let options = Options { me: ME, group: group(SHARD), timing, sync: false, spool, joins: false };
+
         let security = Security::new(Some("a secret of a member that is alone in its tests"), None).unwrap();
         let link = Link::new(Identity::new(ME, "alone", "cluster"), security, LinkOptions::default());
         let raft = Group::start(options, log, state.clone(), Arc::new(link), machine).await.unwrap();
         raft.found(BTreeSet::from([ME])).await.unwrap();
         assert!(raft.wait_applied(0, Duration::from_secs(20)).await);
+
         let replica = Replica::new(Arc::new(GroupJournal(raft.clone())), feed, Arc::new(Clock::default()));
         let replica = GroupReplica::new(Arc::new(replica), raft, saved);
         let leader = Leader { replica, state, _dir: dir };
@@ -120,16 +124,20 @@ fn position(index: u64) -> Position {
 async fn checkpoints_after_a_lost_one_are_rejected_until_the_shard_is_restored() {
     let leader = Leader::new().await;
     leader.save(1, 0, 10).await;
+
     // The one from 10 to 20 is lost.
     leader.save(1, 20, 30).await;
     assert_eq!(leader.saved(), (10, vec![10]));
     assert!(!leader.replica.intake.is_open(), "the shard must be led anew");
     assert!(leader.replica.saved.has_missed_one());
+
     leader.save(1, 10, 30).await;
     assert_eq!(leader.saved(), (10, vec![10]), "that generation has a hole");
+
     leader.lead().await;
     leader.save(1, 10, 30).await;
     assert_eq!(leader.saved(), (10, vec![10]), "it was made before the shard was led anew");
+
     leader.save(2, 10, 40).await;
     assert_eq!(leader.saved(), (40, vec![10, 40]));
     assert!(leader.replica.intake.is_open() && !leader.replica.saved.has_missed_one());
@@ -139,19 +147,23 @@ async fn checkpoints_after_a_lost_one_are_rejected_until_the_shard_is_restored()
 async fn a_replica_that_missed_a_checkpoint_accepts_a_full_one() {
     let leader = Leader::new().await;
     leader.save(1, 0, 10).await;
+
     // Simulates a checkpoint from another member, which has those at 20 and 30; this member has the one at 10.
     let other = State::open(leader._dir.path().join("other")).unwrap();
     let mut changes = Changes::default();
     for index in [20_u64, 30].iter() {
         changes.set(&index.to_be_bytes(), b"changed".to_vec());
     }
+
     changes.set(POSITION, position(30).encode());
     other.write(&changes.into_batch(SHARD), false).unwrap();
     let held = leader.replica.hold_checkpoints().await;
     let mut first = Box::pin(leader.replica.save_full(&other));
     assert!(futures::poll!(first.as_mut()).is_pending(), "another checkpoint is on its way");
+
     let second = leader.replica.save_full(&other).now_or_never();
     assert_eq!(second, Some(Ok(())), "the first serves whoever asks again");
+
     drop(held);
     first.await.unwrap();
     assert_eq!(leader.saved(), (30, vec![20, 30]), "nothing of the old one is left");
@@ -167,6 +179,7 @@ async fn a_value_may_be_longer_than_an_entry_of_the_log() {
     changes.set(POSITION, position(10).encode());
     leader.replica.save(new_checkpoint(1, 0, 10, changes)).await;
     assert_eq!(leader.saved().0, 10);
+
     let saved = |key: &[u8]| SavedShard::new(&leader.state, SHARD).value(key).unwrap();
     assert!(saved(b"long") == Some(value), "it is the same");
     assert_eq!(saved(b"short"), Some(b"1".to_vec()));

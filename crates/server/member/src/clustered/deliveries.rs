@@ -58,6 +58,7 @@ pub(super) fn serve(member: &Arc<Member>) {
         member.replicated().deliverer.pause(pause);
         Vec::new()
     });
+
     calls.serve(&delegator, |delegator, TakeAttempt(number)| async move {
         delegator.offered.lock().remove(&number)
     });
@@ -90,6 +91,7 @@ impl Delegator {
         };
         let call = Deliver { owner: member.me(), attempt: uuid::Uuid::new_v4().as_u64_pair().0 };
         self.offered.lock().insert(call.attempt, attempt);
+
         let response = tokio::select! {
             response = member.membership().call(peer, &call, timeout.saturating_add(CALL_TIMEOUT)) => response.ok(),
             () = self.abandoned(&member, peer, call.attempt) => None,

@@ -35,6 +35,7 @@ impl Encoder {
             self.known + new.len() as u32 - 1
         });
         let last = new.split_off(new.len() - new.len() % SERIES_MAX);
+
         let mut frames = Vec::with_capacity(1);
         for series in new.chunks(SERIES_MAX) {
             let definitions =
@@ -42,6 +43,7 @@ impl Encoder {
             frames.push(frame(0, (0, 0), &definitions));
             self.known += series.len() as u32;
         }
+
         (entry.first_series, entry.new_series) = (self.known, last);
         swap_series(&mut entry.runs, &mut columns);
         frames.push(frame(*number, *identity, entry));
@@ -84,6 +86,7 @@ mod tests {
             runs: vec![SourceRun { origin, times, series, ordinals, fields: Vec::new() }],
             ..Entry::default()
         };
+
         Write {
             number: 1,
             identity: (1, 1),
@@ -107,6 +110,7 @@ mod tests {
             let encoded = encoder.encode(&mut write);
             let mut found = Vec::new();
             assert_eq!((encoded.len(), encoder.is_outdated_by(&write)), (frames, is_outdated));
+
             for frame in encoded {
                 let entry = decoder.decode(&frame[HEADER..], defined.len() as u32).unwrap();
                 defined.extend(entry.new_series.iter().map(|one| one.tags.get("host").unwrap().to_owned()));
@@ -114,6 +118,7 @@ mod tests {
                     entry.runs.iter().flat_map(|run| &run.series).map(|at| defined[*at as usize].clone()),
                 );
             }
+
             assert_eq!(found, hosts.map(|host| host.to_string()).collect::<Vec<_>>());
         }
     }

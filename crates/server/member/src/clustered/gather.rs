@@ -47,6 +47,7 @@ pub(super) fn serve(member: &Arc<Member>) {
         member,
         |member, GetCrashes(shard)| async move { member.host.recovery.crashes.of_shard(shard) },
     );
+
     calls.serve(member, |member, SaveShards| async move {
         member.host.checkpoint(None).await;
         let led = member.host.led().into_iter();
@@ -67,9 +68,11 @@ impl Member {
                 timeout_at(deadline, self.host.checkpoint(None)),
                 self.membership().call_all(&SaveShards)
             );
+
             for (shard, index) in saved.values().flatten() {
                 wanted.entry(shard).and_modify(|wanted| *wanted = index.max(*wanted));
             }
+
             let arrived = async {
                 for (replica, index) in
                     wanted.iter().filter_map(|(shard, index)| Some((self.replica(*shard)?, index)))
@@ -78,10 +81,12 @@ impl Member {
                     while replica.saved.get().0 < *index && changed.changed().await.is_ok() {}
                 }
             };
+
             if timeout(CALL_TIMEOUT, arrived).await.is_ok() {
                 return;
             }
         }
+
         tracing::warn!("a backup has an older state of some shards: their last checkpoint did not arrive");
     }
 
@@ -97,6 +102,7 @@ impl Member {
         let mut crashes = Vec::new();
         let majority = Instant::now() + CRASHES_QUORUM_TIMEOUT;
         let mut limit = majority;
+
         while let Ok(Some(response)) = timeout_at(limit, responses.next()).await {
             if let Ok(response) = response {
                 crashes.extend(response);
@@ -106,6 +112,7 @@ impl Member {
                 limit = majority.min(Instant::now() + CRASHES_GRACE_PERIOD);
             }
         }
+
         self.host.recovery.crashes.hear(replica.shard, crashes);
     }
 }

@@ -17,6 +17,7 @@ impl Member {
         let shard = replica.shard;
         let last_post = effects.last_post_index(shard);
         let is_needed = || replica.intake.is_open() && replica.saved.get().0 < last_post;
+
         let saved = async {
             while is_needed() {
                 sleep(POLL_INTERVAL).await;

@@ -54,10 +54,12 @@ impl Member {
                 .map(|(replica, _)| replica.shard)
                 .collect()
         };
+
         // A leader accepts no points until its catalog is up to date.
         let is_current = *self.current.borrow();
         let is_damaged = self.host.recovery.state.damage().is_some();
         let relayed = |id| Some((id, self.carrier.via(id)?));
+
         let mut report = Report {
             accepting: shards(&|replica, status| self.accepts_points(replica, status)),
             catching_up: shards(&|_, status| {
@@ -68,6 +70,7 @@ impl Member {
             isolated: *self.isolated.borrow(),
             relays: self.probed_peers().into_iter().filter_map(relayed).collect(),
         };
+
         // A replica is closed for a while after a start or a reset, although its group counts on it.
         let is_closed = |(shard, place): &(u32, &ShardPlace)| {
             place.voters.contains(&self.me()) && replicas.iter().all(|(replica, _)| replica.shard != *shard)
@@ -84,6 +87,7 @@ impl Member {
             waiting.remove(&replica.shard);
             return is_open && status.stalled.is_none();
         }
+
         let now = (status.applied_index, Instant::now());
         let (applied, since) = waiting.entry(replica.shard).or_insert(now);
         if *applied != now.0 {
@@ -144,6 +148,7 @@ impl Member {
             unavailable.into_iter().filter(is_lost).collect()
         };
         self.observations.lock().lost = lost;
+
         if !self.observations.lock().was_complete {
             let is_complete = self.incomplete().is_none();
             self.observations.lock().was_complete |= is_complete;
@@ -173,18 +178,21 @@ impl Member {
             let observations = self.observations.lock();
             (observations.reports.clone(), observations.lost.clone())
         };
+
         let mut details = Details {
             lost_shards,
             returned_empty: self.returned_empty(),
             awaited_upgrade: self.awaited_upgrade(),
             ..Details::default()
         };
+
         for (id, report) in reports {
             let groups = (0..self.host.options.shards).map(Some).chain([None]);
             details
                 .failing_replicas
                 .insert(self.uuid_of(id), groups.filter(|shard| !report.works(*shard)).collect());
             details.disk_failures.extend(report.disk_failure.map(|error| (self.uuid_of(id), error)));
+
             for (to, via) in report.relays {
                 let mut ends = [self.uuid_of(id), self.uuid_of(to)];
                 ends.sort();
@@ -212,6 +220,7 @@ impl Member {
             let is_total = unavailable.len() == self.host.options.shards as usize;
             let (lost, leaderless): (Vec<u32>, Vec<u32>) =
                 unavailable.iter().partition(|shard| self.is_lost(**shard));
+
             let reasons = if is_total { &mut health.failures } else { &mut health.warnings };
             if !lost.is_empty() {
                 reasons.push(format!("lost: {}; see kapacitorctl status", shard_list(&lost)));
@@ -220,6 +229,7 @@ impl Member {
                 reasons.push(format!("no leader accepts points for {}", shard_list(&leaderless)));
             }
         }
+
         if !*self.backfill_done.borrow() || matches!(*self.write_target.borrow(), WriteTarget::Paused) {
             health
                 .warnings
@@ -244,6 +254,7 @@ impl Member {
         if !is_isolated && (!*self.current.borrow() || self.status_of(me) == Some(MemberStatus::Down)) {
             return Some(self.why_not_current());
         }
+
         let control = self.control.status();
         if !is_isolated
             && self.wanted_voters(&control).contains(&me)
@@ -251,10 +262,12 @@ impl Member {
         {
             return Some("this member does not vote in the control group yet".to_owned());
         }
+
         // The catalog may not have the placement for a new member yet, so it is computed here.
         let Some(wanted) = self.wanted_places() else {
             return Some("the shards are not placed yet".to_owned());
         };
+
         let places: BTreeMap<u32, ShardPlace> =
             self.catalog().places().map(|(shard, place)| (shard, place.clone())).collect();
         let report = self.report();
@@ -266,6 +279,7 @@ impl Member {
             let has_quorum = has_majority(&place.voters, |id| self.catalog().is_available(id));
             self.replica(*shard).is_some() && (is_isolated || !has_quorum || report.is_up_to_date(*shard))
         };
+
         let mine =
             (0..).zip(wanted).filter(|(_, (replicas, _))| replicas.contains(&me)).map(|(shard, _)| shard);
         let mut missing: Vec<u32> = mine.filter(|shard| !has(shard)).collect();
@@ -273,6 +287,7 @@ impl Member {
             // Without quorum, the replicas of members that are down cannot move here.
             missing.retain(|shard| places.get(shard).is_some_and(|place| place.replicas.contains(&me)));
         }
+
         (!missing.is_empty()).then(|| format!("this member is still receiving {}", shard_list(&missing)))
     }
 
@@ -300,10 +315,12 @@ impl Member {
                 && (shard.is_some() || group.fatal.is_none())
                 && others.count() >= group.quorum()
         };
+
         let mut reasons = Vec::new();
         if !survives(&status.control, None) {
             reasons.push("the control group would have no quorum".to_owned());
         }
+
         let failing = status.shards.iter().filter(|view| !survives(&view.group, Some(view.shard)));
         let failing: Vec<u32> = failing.map(|view| view.shard).collect();
         if !failing.is_empty() {
@@ -318,6 +335,7 @@ impl Member {
         let name = self.name_of(id);
         let mut reasons = self.quorums_lost_without(id, &status);
         let catalog = self.catalog();
+
         // During a change of voters a group needs a majority of both the old and the new ones.
         let control = self.control.status();
         let is_placed = |((_, place), (replicas, _)): ((u32, &ShardPlace), (Vec<MemberId>, MemberId))| {
@@ -325,13 +343,16 @@ impl Member {
         };
         let is_settled = control.has_voters(&self.wanted_voters(&control))
             && self.wanted_places().is_some_and(|wanted| catalog.places().zip(wanted).all(is_placed));
+
         if !is_settled && self.is_seen(id) {
             reasons.push("replicas or votes are being moved".to_owned());
         }
+
         let view = status.members.iter().find(|view| view.id == uuid);
         if view.and_then(|view| view.alone.as_ref()).is_some_and(|isolation| isolation.until.is_none()) {
             reasons.push(format!("{name} has points from an isolation that it has not backfilled"));
         }
+
         let relayed = status.details.relays.iter().filter(|(_, via)| **via == uuid);
         reasons.extend(relayed.map(|((one, other), _)| {
             format!("{name} relays between {}", list(&[status.name(one), status.name(other)], "and"))

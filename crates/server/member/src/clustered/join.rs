@@ -43,11 +43,13 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
         if member.ended.borrow().is_some() || *member.host.restart.borrow() {
             return;
         }
+
         member.sample_refusals();
         if let Some(why) = member.removal_reason().or_else(|| member.replicated().unreadable.get().cloned()) {
             member.shut_down(why);
             return;
         }
+
         let pause = match member.cluster_id() {
             Some(id) => {
                 member.set_cluster_id(&id);
@@ -67,6 +69,7 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
                 STATUS_POLL_INTERVAL
             }
         };
+
         drop(member);
         limits::pulse(pause).await;
     }
@@ -86,15 +89,18 @@ pub async fn monitor_quorum(member: Arc<Member>) {
         if has_disk_failure {
             writable_since = Instant::now();
         }
+
         // A full disk hides the leader, although the others may have quorum. That is no reason to continue in isolation.
         *member.lost.lock() =
             lost.map(|since| since.max(writable_since)).filter(|_| member.cluster_id().is_some());
+
         // The leader gives the topics of a member with a full disk to others. It accepts writes for as long as it can.
         let can_take_over = |id: MemberId| member.is_seen(id) && member.is_fit_to_lead(id);
         let is_stalled = has_disk_failure && member.probed_peers().into_iter().any(can_take_over);
         if is_stalled {
             member.replicated().set_delivering(false);
         }
+
         let has_recovered = std::mem::replace(&mut was_stalled, is_stalled) && !is_stalled;
         let current = *member.current.borrow();
         if current
@@ -115,6 +121,7 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.current.send_replace(true);
             member.host.spawn(resume_deliveries(member.clone()));
         }
+
         let slept = Instant::now();
         // A member that is up to date wakes only with the heartbeats.
         limits::pulse(if current && leader { STATUS_POLL_INTERVAL } else { STATUS_POLL_INTERVAL / 2 }).await;
@@ -142,6 +149,7 @@ async fn resume_deliveries(member: Arc<Member>) {
     };
     tokio::join!(merged, super::deliveries::fetch_pauses(&member));
     member.reclaim_topics().await;
+
     if *member.current.borrow() && !member.is_stopping() {
         member.replicated().set_delivering(true);
     }
@@ -186,11 +194,13 @@ impl Member {
         while begun.elapsed() < BACKFILL_TIMEOUT && !self.catalog().is_available(self.me()) {
             tokio::time::sleep(STATUS_POLL_INTERVAL).await;
         }
+
         let index = {
             let catalog = self.catalog();
             let alerting = catalog.alerting();
             let is_own = |topic| catalog.is_owner(self.me(), catalog::Duty::Topic(topic));
             let queued = alerting.outbox.lanes.iter().filter(|(_, lane)| !lane.pending.is_empty());
+
             // What the interim owner has planned is known only to it.
             let planned = alerting.log.receivers().iter().filter(|(id, _)| alerting.may_need_plans(**id));
             let has_pending = queued
@@ -199,6 +209,7 @@ impl Member {
                 .any(is_own);
             has_pending.then(|| catalog.applied())
         };
+
         if let Some(index) = index {
             self.settle_all(index, Settled::Released).await;
             self.catch_up().await;
@@ -278,10 +289,12 @@ impl Member {
                 && (&known.version, &known.roles, &known.name)
                     == (&member.version, &member.roles, &member.name)
         });
+
         if is_current {
             self.check_removed().await;
             return;
         }
+
         if let Err(error) = self.change(&Command::PutMember { member, now: wall() }).await {
             tracing::warn!(%error, "cannot announce this member's address to the cluster");
         }
@@ -292,6 +305,7 @@ impl Member {
         if self.control.status().confirmed_leader().is_some() || self.age() < ANNOUNCE_INTERVAL * 3 {
             return;
         }
+
         let others: Vec<MemberId> =
             self.network.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in others {
@@ -332,26 +346,31 @@ impl Member {
             self.shut_down(why.clone());
             return Err(Failure::Permanent(why));
         }
+
         if !in_cluster.is_empty() {
             return self.join_through(in_cluster.iter().map(|seen| seen.about.id).collect()).await;
         }
+
         // A member that knows a cluster ID, or votes in a group, never bootstraps another cluster.
         if !self.identity.cluster.load().is_empty()
             || !self.control.status().voters.is_empty() && !self.is_only_voter()
         {
             return Ok(());
         }
+
         self.check_promise().await?;
         let expected = self.options.bootstrap_expect;
         if expected == 0 || members.len() + 1 < expected {
             return Err(Failure::Transient(self.waiting_for()));
         }
+
         // Peers that are only slow to start may have a cluster already.
         let sees_no_peer = members.is_empty()
             && self.options.peers.iter().any(|peer| *peer != self.options.gossip_advertise);
         if expected == 1 && sees_no_peer && self.age() < DISCOVERY_TIMEOUT {
             return Err(transient!("looking for a cluster among the peers before bootstrapping one"));
         }
+
         let others: Vec<MemberId> = members.iter().map(|seen| seen.about.id).collect();
         if self.is_first_candidate(&members).await? { self.bootstrap(own, &others).await } else { Ok(()) }
     }
@@ -411,14 +430,17 @@ impl Member {
             let namesake = catalog.member_named(&newcomer.name).map(|member| member.id);
             (cluster, removed, namesake.filter(|id| *id != newcomer.id))
         };
+
         if let Some(name) = removed {
             return Joined::Refused(format!(
                 "this member, {name}, was removed from the cluster: empty its data directory to join as a new member"
             ));
         }
+
         if cluster.shards != shards {
             return Joined::Refused(shard_count::refusal(cluster.shards, shards));
         }
+
         if let Some(namesake) = namesake
             && self.is_seen(namesake)
         {
@@ -427,11 +449,13 @@ impl Member {
                 newcomer.name
             ));
         }
+
         let uuid = newcomer.uuid.clone();
         if self.status_of(newcomer.id) == Some(MemberStatus::Leaving) {
             // It has lost its vote and asks whether it is removed. Registering it again would cancel the removal.
             return Joined::Welcome { cluster: cluster.id, uuid };
         }
+
         match self.change(&Command::PutMember { member: newcomer, now: wall() }).await {
             Ok(_) => Joined::Welcome { cluster: cluster.id, uuid },
             Err(Failure::Permanent(why)) => Joined::Refused(why),

@@ -22,10 +22,12 @@ impl Member {
         let gossiped =
             move |member: &Member| member.network.seen().into_iter().find(|seen| seen.about.id == id);
         let catalog = self.catalog();
+
         // An outdated cluster has no deliveries in flight.
         let Some(before) = gossiped(self).filter(|seen| !seen.left && !catalog.is_outdated()) else {
             return;
         };
+
         let owned = |topic: &str| catalog.is_owner(id, Duty::Topic(topic));
         let mut in_flight = catalog.alerting().possibly_in_flight(self.host.recovery.clock.wall(), owned);
         let member = self.clone();
@@ -35,6 +37,7 @@ impl Member {
                 gossiped(&member).is_some_and(|seen| seen.alive && seen.about.started == before.about.started)
             };
             let returned = async { while !has_returned() && changes.changed().await.is_ok() {} };
+
             // Without quorum, this member cannot tell who is gone, nor what receivers have.
             if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
             {
@@ -57,6 +60,7 @@ impl Member {
             outcome: Outcome::Uncertain(Content { revision, ..content }),
         };
         let doubts = in_flight.into_iter().map(doubt).collect();
+
         for results in sized_parts(doubts, PlanResult::bytes) {
             let command = Command::RecordPlans { member, results, now, limits };
             retry_until_applied(self.membership(), command, "doubts about deliveries").await;

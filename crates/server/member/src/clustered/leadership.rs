@@ -58,6 +58,7 @@ pub async fn supervise(member: Arc<Member>, replica: Arc<GroupReplica>) {
     let mut current = member.current.subscribe();
     let mut isolated = member.isolated.subscribe();
     let mut state = Supervision::default();
+
     while member.holds(&replica) {
         reconcile(&member, &replica, &mut state).await;
         tokio::select! {
@@ -85,12 +86,14 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
     if is_isolated {
         replica.step_down();
     }
+
     // Its followers would keep a leader that accepts no points.
     if (is_isolated || !member.is_fit_to_lead(member.me()))
         && replica.group.status().confirmed_leader().is_some()
     {
         member.transfer_leadership(&replica.group).await;
     }
+
     let status = replica.group.status();
     if is_isolated || status.role != Role::Leader {
         replica.step_down();
@@ -101,15 +104,18 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         }
         return;
     }
+
     if member.options.is_witness() {
         // The others must be voters before they can lead.
         move_replicas(member, replica, &status, state);
         return member.yield_if_witness(&replica.group).await;
     }
+
     if member.catalog().is_outdated() {
         // A running shard would write entries and checkpoints that the cluster's version lacks.
         return;
     }
+
     let leads = state.led.is_some_and(|(term, _)| term == status.term) && replica.intake.is_open();
     if !leads {
         replica.intake.close();
@@ -119,6 +125,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
             // The leader has lost its quorum.
             return;
         }
+
         member.collect_crashes(replica).await;
         match supervisor::lead(&member.host, &replica.replica, member.was_down(replica.shard)).await {
             Ok(term) => state.led = Some((term, Instant::now())),
@@ -126,6 +133,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         }
         state.failures = 0;
     }
+
     // After a restart the catalog may be older than the shard. Tasks missing from it would stop and lose their state. Points
     // wait until the tasks run.
     let is_current = *member.current.borrow();
@@ -141,6 +149,7 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         }
         return;
     }
+
     supervisor::reconcile(&member.host, &replica.replica, &mut state.runs).await;
     move_replicas(member, replica, &status, state);
     transfer_to_preferred(member, replica, &status, state).await;
@@ -151,11 +160,13 @@ async fn bootstrap_group(member: &Member, replica: &GroupReplica, status: &Statu
     if !status.voters.is_empty() || status.term > 0 {
         return;
     }
+
     let place = member.catalog().place(replica.shard).cloned();
     let Some(place) = place.filter(|place| place.voters.is_empty()) else { return };
     if place.founders.first() != Some(&member.me()) {
         return;
     }
+
     let voters: BTreeSet<MemberId> = place.founders.iter().copied().collect();
     // `status` may not reflect an earlier bootstrap yet.
     if let Err(error) = replica.group.found(voters).await
@@ -195,6 +206,7 @@ async fn cannot_lead(member: &Member, replica: &GroupReplica, state: &mut Superv
         }
         member.transfer_leadership(&replica.group).await;
     }
+
     tokio::time::sleep(Duration::from_millis(50)).await;
 }
 
@@ -208,6 +220,7 @@ fn move_replicas(
     if state.moving.as_ref().is_some_and(|moving| !moving.is_finished()) {
         return;
     }
+
     let Some(place) = member.catalog().place(replica.shard).cloned() else {
         return;
     };
@@ -215,6 +228,7 @@ fn move_replicas(
     if wanted.is_empty() || is_placed(status, &wanted) && place.voters == place.replicas {
         return;
     }
+
     let member = member.clone();
     let replica = replica.clone();
     let status = status.clone();
@@ -246,6 +260,7 @@ async fn change_voters(
         }
         tracing::info!(shard = replica.shard, member = member.name_of(id), "a new replica has caught up");
     }
+
     // A departing leader transfers leadership first; its successor completes the change.
     if !wanted.contains(&member.me()) {
         let stay = || wanted.intersection(voters);
@@ -256,16 +271,20 @@ async fn change_voters(
             let both = wanted.union(voters).copied().collect();
             replica.group.set_voters(both).await.map_err(Failure::transient)?;
         }
+
         member.checkpoint_posts(replica).await;
         return replica.group.hand_over(next, TRANSFER_TIMEOUT).await.map_err(Failure::transient);
     }
+
     if !status.has_voters(wanted) {
         replica.group.set_voters(wanted.clone()).await.map_err(Failure::transient)?;
     }
+
     // Remove learners that never caught up and are no longer wanted.
     for &id in replica.group.status().learners.difference(wanted) {
         replica.group.remove_learner(id).await.map_err(Failure::transient)?;
     }
+
     let command = Command::ShardVoters { shard: replica.shard, voters: wanted.iter().copied().collect() };
     member.change(&command).await.map(drop)
 }
@@ -281,17 +300,20 @@ async fn transfer_to_preferred(
     if !settled(state.led.map(|(_, since)| since)) || !settled(state.transferred_at) {
         return;
     }
+
     let place: Option<ShardPlace> = member.catalog().place(replica.shard).cloned();
     let Some(next) = place.map(|place| place.leader).filter(|next| *next != member.me()) else { return };
     let ready = status.voters.contains(&next) && member.status_of(next) == Some(MemberStatus::Alive);
     if !ready || !member.is_seen(next) || !member.is_ready_to_lead(next, replica.shard) {
         return;
     }
+
     state.transferred_at = Some(Instant::now());
     // An isolated member accepts no points for the cluster, and a rejoining one is busy.
     if !member.has_rejoined(next).await {
         return;
     }
+
     member.checkpoint_posts(replica).await;
     if let Err(error) = replica.group.hand_over(next, TRANSFER_TIMEOUT).await {
         tracing::info!(shard = replica.shard, to = member.name_of(next), %error, "leadership stays here for now");

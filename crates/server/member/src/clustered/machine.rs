@@ -99,10 +99,12 @@ impl ControlMachine {
                 Content::Blank => {}
             }
         }
+
         // After a power failure the log is replayed only once a leader says what is committed. A member that restarts in
         // isolation has no leader, and would drop the points of a task that it lacks.
         let is_migration = entries.first().is_some_and(is_migrated);
         let saves_later = is_alert_traffic(&commands) && !is_migration;
+
         let apply = || {
             self.replicated.apply(position.id.index, &commands, saves_later, |catalog| {
                 if is_migration {
@@ -111,9 +113,11 @@ impl ControlMachine {
                 self.replicated.store.set_applied(position);
             })
         };
+
         let is_quick = bytes <= INLINE_BYTES_MAX
             && commands.iter().all(|(_, command)| command.publishes_events() || command.is_report());
         let applied = if saves_later && is_quick { apply() } else { block_in_place(apply) };
+
         let mut responses = vec![Bytes::new(); entries.len()];
         for (offset, applied) in offsets.into_iter().zip(applied) {
             responses[offset] = wire::encode(&applied.map_err(String::from));
@@ -167,10 +171,12 @@ impl SnapshotSource for CatalogSource {
         let entries = catalog.entries();
         let position = self.replicated.store.positions().applied.unwrap_or_default();
         drop(catalog);
+
         let mut out = BufWriter::new(out);
         for (key, value) in entries {
             write_pair(&mut out, &key, &value)?;
         }
+
         out.flush()?;
         Ok(position)
     }
@@ -191,6 +197,7 @@ mod tests {
         let runtime = tokio::runtime::Handle::current();
         let deliverer =
             Deliverer::new(Default::default(), handlers, tokio::sync::mpsc::channel(1).0, runtime);
+
         let replicated = ReplicatedState::new(
             1,
             Catalog::new(),
@@ -216,6 +223,7 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let machine = open(&DataDir::open(dir.path()).unwrap());
             machine.apply_all(&[entry(1, harmless())]).unwrap();
+
             let error =
                 machine.apply_all(&[entry(2, command), entry(3, harmless())]).unwrap_err().to_string();
             assert!(error.contains("entry 2") && error.contains(&format!("up to {SUPPORTED}")), "{error}");

@@ -35,11 +35,13 @@ impl Membership for Member {
             let write_target = member.write_target.subscribe();
             host.spawn(async move { sender.run(&member, write_target).await });
         }
+
         for sender in &self.loopback_senders {
             let sender = sender.clone();
             let member = self.clone();
             host.spawn(async move { sender.run_to_cluster(&member).await });
         }
+
         host.spawn(join::join_cluster(Arc::downgrade(&self), host.options.server.cluster_id.clone()));
         host.spawn(shards::reconcile_replicas(self.clone()));
         host.spawn(shards::track_addresses(self.clone()));
@@ -67,12 +69,14 @@ impl Membership for Member {
         let Points { lanes, directories, mut named } = points;
         let clock = self.host.recovery.clock.now();
         let limit = self.host.options.write_timeout;
+
         // The other shards keep working, and the client need not wait for one that cannot respond.
         let is_routed = !*self.isolated.borrow();
         let (lost, lanes): (Lanes, Lanes) =
             lanes.into_iter().partition(|(shard, _)| is_routed && self.is_lost(*shard));
         let is_from_task = identity.is_some_and(|(sender, _)| is_loopback(sender));
         let senders = if is_from_task { &self.loopback_senders } else { &self.senders };
+
         let sent = lanes.into_iter().map(|(shard, runs)| {
             let directory = directories[shard as usize].clone();
             directory.lock().note_written(&runs, clock);
@@ -82,6 +86,7 @@ impl Membership for Member {
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
             (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())
         });
+
         // Last, because the error says that the other shards have accepted their points.
         let lost =
             lost.into_iter().map(|(shard, _)| (shard, ready(Err(WriteError::Lost(shard))).boxed().shared()));
@@ -100,6 +105,7 @@ impl Membership for Member {
             if timeout_at(deadline, current.wait_for(|current| *current)).await.is_err() {
                 return Err(Failure::Transient(self.why_not_current()));
             }
+
             let waited = timeout_at(deadline, backfill_done.wait_for(|done| *done)).await.map(drop);
             waited.map_err(|_| {
                 transient!("another member is backfilling the points that it accepted while isolated")

@@ -15,6 +15,7 @@ impl Member {
         if !catalog.is_outdated() {
             return Ok(());
         }
+
         for peer in seen.iter().filter(|peer| peer.alive && !peer.cluster.is_empty()) {
             let (_, supported) = split(&peer.about.version);
             if supported < OLDEST && catalog.removed(peer.about.id).is_none() {
@@ -25,9 +26,11 @@ impl Member {
                      start them with this release. See docs/manual/operate/upgrade.md",
                     peer.about.name
                 );
+
                 if let Err(error) = self.forget_unused_shard_count() {
                     tracing::warn!(%error, "empty the data directory before you start the old release on it");
                 }
+
                 self.shut_down(why.to_string());
                 return Err(why);
             }
@@ -49,6 +52,7 @@ impl Member {
         if !self.catalog().is_outdated() {
             return None;
         }
+
         let missing = self.versions().into_iter().filter(|member| !member.reachable);
         let names: Vec<String> = missing.map(|member| member.name).collect();
         (!names.is_empty()).then(|| {

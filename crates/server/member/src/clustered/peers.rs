@@ -74,10 +74,12 @@ pub async fn probe_all(member: Arc<Member>) {
             member.carrier.set_route(id, None);
             member.record_report(id, None);
         }
+
         while tasks.try_join_next().is_some() {}
         for id in peers {
             probes.entry(id).or_insert_with(|| tasks.spawn(probe(member.clone(), id)));
         }
+
         member.assess();
         if seen.borrow_and_update().has_changed() {
             member.replicated().members_changed.send_replace(());
@@ -95,11 +97,13 @@ async fn probe(member: Arc<Member>, id: MemberId) {
             relays.retain(|relay| {
                 *relay != id && Some(*relay) != current && member.carrier.via(*relay).is_none()
             });
+
             let skipped = round * RELAYS_MAX % relays.len().max(1);
             relays.rotate_left(skipped);
             let relays: Vec<MemberId> = current.into_iter().chain(relays).take(RELAYS_MAX).collect();
             let path = member.carrier.explore(id, &relays).await;
             direct_responses = if path == Path::Direct { direct_responses + 1 } else { 0 };
+
             let next = match path {
                 Path::Via(relay) => Some(relay),
                 Path::Direct if direct_responses < DIRECT_RESPONSES_MIN && member.fetch_report(id).await => {
@@ -107,10 +111,12 @@ async fn probe(member: Arc<Member>, id: MemberId) {
                 }
                 Path::Direct | Path::None => None,
             };
+
             if next != current {
                 member.reroute(id, next);
             }
         }
+
         limits::pulse(PROBE_INTERVAL).await;
     }
 }

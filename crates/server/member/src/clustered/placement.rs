@@ -34,6 +34,7 @@ pub async fn place(member: Arc<Member>) {
             };
             since = Some((status.term, begun));
             member.yield_if_witness(&member.control).await;
+
             if member.disk_failure().is_some() {
                 member.transfer_leadership(&member.control).await;
             }
@@ -41,11 +42,13 @@ pub async fn place(member: Arc<Member>) {
                 tracing::debug!(%why, "cannot reconcile the cluster; retrying");
             }
         }
+
         tokio::select! {
             () = limits::pulse(POLL_INTERVAL) => continue,
             _ = defined.changed() => {}
             _ = seen.changed() => {}
         }
+
         // Debounce: one change often triggers more.
         tokio::time::sleep(POLL_INTERVAL / 10).await;
     }
@@ -73,10 +76,12 @@ impl Member {
                 _ => {}
             }
         }
+
         for (id, status) in changes {
             if status == MemberStatus::Down {
                 self.watch_late_deliveries(id);
             }
+
             let now = self.host.recovery.clock.wall();
             self.propose_as_leader(&Command::SetMemberStatus { id, status, now }).await?;
             tracing::info!(
@@ -139,11 +144,13 @@ impl Member {
         let wanted = self.wanted_voters(status);
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
         let present = |id: &&MemberId| self.is_seen(**id);
+
         let known: BTreeSet<MemberId> = status.voters.union(&status.learners).copied().collect();
         for &id in members.difference(&known).filter(present) {
             self.control.add_learner(id, CATCH_UP_TIMEOUT).await.map_err(Failure::transient)?;
             tracing::info!(member = self.name_of(id), "a member has caught up with the control group");
         }
+
         if !wanted.is_empty()
             && !status.has_voters(&wanted)
             && wanted.iter().all(|id| known.contains(id) || self.is_seen(*id))
@@ -157,14 +164,17 @@ impl Member {
                 };
                 return self.control.hand_over(next, CATCH_UP_TIMEOUT).await.map_err(Failure::transient);
             }
+
             self.control.set_voters(wanted.clone()).await.map_err(Failure::transient)?;
             let names: Vec<String> = wanted.iter().map(|id| self.name_of(*id)).collect();
             tracing::info!(voters = names.join(", "), "the voters of the control group have changed");
+
             // Demoted voters that remain members become learners.
             for &id in members.difference(&wanted).filter(present) {
                 self.control.add_learner(id, CATCH_UP_TIMEOUT).await.map_err(Failure::transient)?;
             }
         }
+
         for &id in status.learners.difference(&members) {
             self.control.remove_learner(id).await.map_err(Failure::transient)?;
         }
@@ -179,9 +189,11 @@ impl Member {
             let first = || (0..cluster.shards).map(|_| (vec![self.me()], self.me())).collect();
             (cluster.epoch, self.places(), self.wanted_places().unwrap_or_else(first))
         };
+
         if wanted == current || wanted.iter().any(|(replicas, _)| replicas.is_empty()) {
             return Ok(());
         }
+
         self.propose_as_leader(&Command::Place { epoch, shards: wanted }).await?;
         tracing::info!(epoch = epoch + 1, "updated the shard placement");
         Ok(())

@@ -55,8 +55,10 @@ impl Member {
                 Proposed::Retry(why) => last = why,
                 Proposed::NotLeader(_) => {}
             }
+
             self.leader_changed(RETRY_DELAY).await;
         }
+
         Err(Failure::Transient(self.no_quorum().unwrap_or(last)))
     }
 
@@ -67,6 +69,7 @@ impl Member {
                 // The notifications that this member sent while isolated must be merged first.
                 let _ = self.isolated.subscribe().wait_for(|isolated| !isolated).await;
             }
+
             let leader = self.control_leader();
             tokio::select! {
                 proposed = self.propose_once(command) => if let Proposed::Done(done) = proposed {
@@ -83,6 +86,7 @@ impl Member {
         if !command.is_about_membership() && self.catalog().is_outdated() {
             return Proposed::Retry(self.why_not_current());
         }
+
         let Some(leader) = self.control_leader() else {
             return Proposed::Retry("the control group has no leader".into());
         };
@@ -91,6 +95,7 @@ impl Member {
         if leader == self.me() {
             return self.propose_here(body).await;
         }
+
         match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
             Ok(response) => wire::decode(&response).unwrap_or_else(|why| Proposed::Unknown(why.into())),
             Err(
@@ -111,11 +116,13 @@ impl Member {
                 let _ = submitted.send(self.control.propose(proposal(command)).boxed());
             }
         }
+
         let proposed = async { proposed.await.map_err(|_| ProposeError::Stopped)?.await };
         // A leader without quorum would otherwise block until quorum returns.
         let Ok(proposed) = tokio::time::timeout(RESPONSE_TIMEOUT, proposed).await else {
             return Proposed::Unknown(format!("no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"));
         };
+
         match proposed {
             Ok((_, response)) => match wire::decode(&response) {
                 Ok(done) => Proposed::Done(done),
@@ -139,6 +146,7 @@ impl Member {
             }
             self.leader_changed(RETRY_DELAY).await;
         }
+
         let why = self.no_quorum().unwrap_or_else(|| "the control group did not respond in time".into());
         Err(ClusterError::Unavailable(why))
     }
@@ -206,12 +214,14 @@ impl Member {
         if status.voters.is_empty() {
             return Some(self.waiting_for());
         }
+
         let catalog = self.catalog();
         let name = |id: &MemberId| {
             catalog.member(*id).map_or(format!("member {id:x}"), |member| member.name.to_string())
         };
         let missing: Vec<String> = status.voters.iter().filter(|id| !self.is_seen(**id)).map(name).collect();
         let needed = status.voters.len() / 2 + 1;
+
         Some(if missing.is_empty() {
             "the control group is electing a leader; try again in a moment".to_owned()
         } else {

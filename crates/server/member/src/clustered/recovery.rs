@@ -114,6 +114,7 @@ impl Member {
         let members: BTreeSet<MemberId> = self.catalog().members().map(|member| member.id).collect();
         let is_live = |id: &MemberId| self.is_seen(*id) || self.status_of(*id) == Some(MemberStatus::Alive);
         let live: BTreeSet<MemberId> = members.iter().copied().filter(is_live).collect();
+
         let upgraded = self.probed_peers();
         if let Some(id) = live.iter().find(|id| **id != self.me() && !upgraded.contains(id)) {
             let name = self.name_of(*id);
@@ -121,6 +122,7 @@ impl Member {
                 "{name} runs a build that cannot recover shards: upgrade it first"
             )));
         }
+
         let (states, looped) = self.replica_states(shard, &live).await?;
         if let Some(id) = place.voters.iter().find(|id| live.contains(id) && !states.contains_key(id)) {
             let name = self.name_of(*id);
@@ -128,6 +130,7 @@ impl Member {
                 "{name} has not opened its replica of shard {shard}: see its log"
             )));
         }
+
         let best = states.iter().max_by_key(|(id, state)| (state.last, place.voters.contains(id), **id));
         let unplaced = || {
             ClusterError::Unavailable(format!("shard {shard} is not placed on a live member yet; try again"))
@@ -137,6 +140,7 @@ impl Member {
             |id: &MemberId, state: &ReplicaState| state.electorates.iter().any(|voters| voters.contains(id));
         let candidate =
             states.iter().filter(|(id, state)| votes(id, state)).max_by_key(|(_, state)| state.last);
+
         // A voter that has reset its replica does not vote until a leader has refilled it.
         let has_log = |id: MemberId| states.get(&id).is_some_and(|state| state.last.is_some());
         let has_quorum = |voters: &BTreeSet<MemberId>| has_majority(voters, has_log);
@@ -146,6 +150,7 @@ impl Member {
                 "shard {shard} is not lost: it has a leader, or can elect one"
             )));
         }
+
         let voters = best.electorates.iter().flatten().chain(&place.voters).copied();
         let down: BTreeSet<MemberId> =
             voters.filter(|id| members.contains(id) && !live.contains(id)).collect();
@@ -156,6 +161,7 @@ impl Member {
             }
             Some(_) => (RecoverySource::Partial, "all points that this replica had not copied yet"),
         };
+
         let plan = ShardRecovery {
             shard,
             member: self.name_of(source),
@@ -164,11 +170,13 @@ impl Member {
             removes: down.iter().map(|id| self.name_of(*id)).collect(),
             recovered: confirmed,
         };
+
         if confirmed {
             for id in down {
                 let now = self.host.recovery.clock.wall();
                 self.change(&Command::RemoveMember { id, now }).await.map_err(cluster_error)?;
             }
+
             let term = states.values().map(|state| state.term).max().unwrap_or_default() + 1;
             tracing::warn!(
                 shard,
@@ -176,6 +184,7 @@ impl Member {
                 loses,
                 "recovering a lost shard on an operator's command"
             );
+
             let published = self.catalog().alerting().marks.last_taken_index(shard);
             let empty_after = best.last.is_none().then(|| published.max(looped) + 1);
             self.restart_shard(source, ForceVoter { shard, term, empty_after }).await?;
@@ -189,6 +198,7 @@ impl Member {
         } else {
             self.membership().call(source, &call, CALL_TIMEOUT).await.map_err(cluster_error)?
         };
+
         let begun = Instant::now();
         while is_forced && begun.elapsed() < RESTART_TIMEOUT {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -197,6 +207,7 @@ impl Member {
                 return Ok(());
             }
         }
+
         let name = self.name_of(source);
         let shard = call.shard;
         Err(ClusterError::Unavailable(format!("{name} has not restarted shard {shard}: see its log")))

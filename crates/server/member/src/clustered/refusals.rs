@@ -53,10 +53,13 @@ mod tests {
         refusals.sample(start, counts(0));
         refusals.sample(start + SAMPLE_INTERVAL / 2, counts(7));
         assert_eq!(refusals.recent(&counts(7)), Counts::from([("secret".to_owned(), 7)]));
+
         refusals.sample(start + SAMPLE_INTERVAL, counts(7));
         assert_eq!(refusals.recent(&counts(8)), Counts::from([("secret".to_owned(), 8)]));
+
         refusals.sample(start + SAMPLE_INTERVAL * 2, counts(8));
         assert_eq!(refusals.recent(&counts(8)), Counts::from([("secret".to_owned(), 1)]));
+
         refusals.sample(start + SAMPLE_INTERVAL * 3, counts(8));
         assert_eq!(refusals.recent(&counts(8)), Counts::new());
     }

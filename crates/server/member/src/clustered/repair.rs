@@ -27,11 +27,13 @@ impl Member {
         if let Some(why) = self.no_quorum() {
             return Err(Failure::transient(why));
         }
+
         let status = self.status().await;
         let reasons = self.quorums_lost_without(self.me(), &status);
         if !reasons.is_empty() {
             return Err(transient!("without them, {}", reasons.join("; ")));
         }
+
         // Until the catalog has the new voters, a group may also need a majority of the old ones.
         let is_changing = |view: &ShardView| {
             let voters =
@@ -39,6 +41,7 @@ impl Member {
             voters.len() != view.group.voters.len()
                 || voters.iter().any(|id| !view.group.voters.contains(&self.uuid_of(*id)))
         };
+
         if status.shards.iter().any(is_changing) {
             return Err(transient!("the voters of a shard are changing"));
         }

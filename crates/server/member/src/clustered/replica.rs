@@ -117,6 +117,7 @@ impl Journal for GroupJournal {
         async {
             // Confirms leadership with a quorum.
             self.0.read_index().await.map_err(Failure::transient)?;
+
             // Any entry in the log may still commit, including unacknowledged writes that senders will retry. New entries
             // must build on all of them.
             let last = self.0.last_entry().await.map_err(Failure::transient)?;
@@ -157,12 +158,14 @@ impl ShardMachine {
         if end.index <= saved {
             return Ok(None);
         }
+
         if end.base != saved && end.base != FULL {
             return Err(permanent!(
                 "it follows the checkpoint at {}, this member has the one at {saved}",
                 end.base
             ));
         }
+
         checkpoint::read(&self.log, self.feed.shard, end, at).map(Some)
     }
 
@@ -173,10 +176,12 @@ impl ShardMachine {
         let Some(batch) = tokio::task::block_in_place(|| self.read_checkpoint(end, at))? else {
             return Ok(false);
         };
+
         while let Err(error) = tokio::task::block_in_place(|| self.state.write(&batch, true)) {
             tracing::error!(shard, %error, "cannot write a checkpoint; the shard waits on this member until it can be written");
             tokio::time::sleep(RETRY_DELAY).await;
         }
+
         let position = SavedShard::new(&self.state, shard).position().map_err(Failure::transient)?;
         self.saved.set(position.unwrap_or_default());
         Ok(true)
@@ -187,6 +192,7 @@ impl ShardMachine {
             Ok(end) => self.save_checkpoint(&end, entry.id.index).await,
             Err(why) => Err(why),
         };
+
         accepted.unwrap_or_else(|why| {
             let shard = self.feed.shard;
             tracing::error!(
@@ -264,6 +270,7 @@ impl SnapshotSource for CheckpointSource {
         let mut out = BufWriter::new(out);
         let mut written = Ok(());
         let mut position = Position::default();
+
         self.state
             .scan(Family::Checkpoints, &prefix, |key, value| {
                 let key = &key[prefix.len()..];
@@ -275,6 +282,7 @@ impl SnapshotSource for CheckpointSource {
                 }
             })
             .map_err(io::Error::other)?;
+
         written?;
         out.flush()?;
         Ok(position)
@@ -299,10 +307,12 @@ pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
             other => other?,
         }
+
         let length = u32::from_le_bytes(length);
         if length > VALUE_MAX {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "a value of a snapshot is too long"));
         }
+
         let mut bytes = Vec::new();
         from.by_ref().take(length.into()).read_to_end(&mut bytes)?;
         if bytes.len() != length as usize {
@@ -310,6 +320,7 @@ pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -
         }
         Ok(Some(bytes))
     }
+
     while let Some(key) = next(&mut from)? {
         let value = next(&mut from)?.ok_or(io::ErrorKind::UnexpectedEof)?;
         each(key, value);

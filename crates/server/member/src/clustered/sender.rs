@@ -47,6 +47,7 @@ impl Sender {
             if unacked.is_empty() {
                 self.wait_for_write().await;
             }
+
             let before = unacked.front().map(|write| write.number);
             let target = write_target.borrow_and_update().clone();
             let ended = tokio::select! {
@@ -58,6 +59,7 @@ impl Sender {
                 Ended::Lost => None,
             };
             unacked.retain(|write| !write.is_abandoned());
+
             if before != unacked.front().map(|write| write.number) {
                 backoff.reset();
             }
@@ -93,6 +95,7 @@ impl Sender {
                 leader => leader.and(member.replica(self.shard)).map(|replica| replica.replica.clone()),
             },
         };
+
         match own {
             Some(replica) => self.local(&replica, unacked).await,
             None => Ended::NotLeading(None),
@@ -114,6 +117,7 @@ impl Sender {
                 }
                 offered += 1;
             }
+
             tokio::select! {
                 biased;
                 Some(response) = pending.next() => match response {
@@ -141,6 +145,7 @@ impl Sender {
             Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
             Err(_) => return Ended::Lost,
         };
+
         let mut encoder = Encoder::default();
         let mut sent = 0;
         loop {
@@ -152,6 +157,7 @@ impl Sender {
                 }
                 sent += 1;
             }
+
             tokio::select! {
                 biased;
                 ack = acks.next() => {
@@ -219,6 +225,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
     let Some(mut session) = replica.intake.session() else { return };
     let mut decoder = Decoder::new();
     let mut pending: FuturesOrdered<_> = FuturesOrdered::new();
+
     // The frame that waits for capacity. Committed writes are acknowledged meanwhile.
     let mut next: Option<Bytes> = None;
     loop {
@@ -262,12 +269,14 @@ fn take(
     let (Some(number), Some(sender), Some(own)) = (word(0), word(1), word(2)) else {
         return Err(permanent!("a frame is too short"));
     };
+
     let mut entry = decoder.decode(&frame[HEADER..], session.known()).map_err(Failure::permanent)?;
     let series = std::mem::take(&mut entry.new_series);
     let closed = |NotAccepted| transient!("the intake is closed");
     if number == 0 {
         return replica.intake.define(session, &series).map(|()| None).map_err(closed);
     }
+
     let response = replica.intake.offer(session, (sender, own), &series, &mut entry);
     Ok(Some((number, response.map_err(closed)?)))
 }

@@ -65,6 +65,7 @@ impl Receiver for Service {
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
         let member = self.member(from, topic);
         let service = Service(self.0.clone());
+
         // A leader that has missed its own removal would keep its followers through the streams that are open.
         let received =
             received.take_while(move |_| std::future::ready(!service.is_barred(from, topic))).boxed();
@@ -103,19 +104,23 @@ impl Member {
             let catalog = self.catalog();
             (catalog.member(from).is_some(), catalog.removed(from).is_some(), catalog.cluster().is_some())
         };
+
         if is_member || topic.kind == kind::JOIN {
             return Ok(());
         }
+
         let in_group = || {
             let status = self.groups.get(topic.group).map(|group| group.status()).unwrap_or_default();
             // A shard may have been recovered without a removed voter, which must not revive the old group.
             let is_barred = is_removed && topic.group != 0;
             !is_barred && (status.voters.contains(&from) || status.learners.contains(&from))
         };
+
         let is_new = || !is_removed && (!has_cluster || self.is_seen_in_cluster(from));
         if (Groups::handles(topic.kind) || topic.kind == kind::RELAY) && (in_group() || is_new()) {
             return Ok(());
         }
+
         tracing::debug!(from, kind = topic.kind, "refused a caller that is not a member");
         Err(transient!("you are not a member of this cluster"))
     }
@@ -210,6 +215,7 @@ impl Member {
         if let Some(cluster) = self.cluster_id() {
             return Joined::Welcome { cluster, uuid: self.uuid.clone() };
         }
+
         let join = Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards };
         let topic = Topic { kind: kind::JOIN, group: 0 };
         let response = self.network.call_address(address, topic, wire::encode(&join), SETTLE_TIMEOUT).await;
@@ -238,6 +244,7 @@ impl Member {
                 }
             }
         });
+
         let (here, others) =
             tokio::join!(self.host.settle(index, wanted), futures::future::join_all(requests));
         here && others.into_iter().all(|settled| settled)
@@ -251,11 +258,13 @@ impl Member {
         if !status.leads() {
             return Err(transient!("this member does not lead that group any more; try again"));
         }
+
         let best = || {
             let others = status.voters.iter().filter(|id| **id != self.me() && self.is_seen(**id));
             others.copied().max_by_key(|id| status.followers.get(id).copied().flatten())
         };
         let to = to.or_else(best).ok_or_else(|| transient!("no other voting member is available"))?;
+
         if let Some(replica) = self.replica_of(number) {
             self.checkpoint_posts(&replica).await;
         }

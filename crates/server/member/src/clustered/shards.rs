@@ -98,6 +98,7 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
     let log = recovery.log.clone();
     let state = recovery.state.clone();
     let machine = ShardMachine { feed: feed.clone(), saved: saved.clone(), log, state };
+
     let options = raft::Options {
         me: member.me(),
         group: group(shard),
@@ -106,6 +107,7 @@ async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupRepli
         spool: super::spool(host),
         joins,
     };
+
     let carrier = member.carrier.clone();
     let log = recovery.log.clone();
     let state = recovery.state.clone();
@@ -160,6 +162,7 @@ async fn force_voter(member: &Member, ForceVoter { shard, term, empty_after }: F
         checkpoint.set(POSITION, position.encode());
         recovery.state.write(&checkpoint.into_batch(shard), true).map_err(Failure::transient)
     });
+
     if let Err(why) = forced.await.map_err(Failure::permanent).flatten() {
         tracing::error!(shard, %why, "cannot recover a lost shard from this member's replica");
     }
@@ -198,19 +201,23 @@ impl Member {
                 gossip_addresses.push(member.gossip.clone());
             }
         }
+
         self.network.set_members(gossip_addresses);
         // An address from gossip is more recent than the one in the catalog.
         for seen in self.network.seen().iter().filter(|seen| seen.alive) {
             let rpc = seen.about.rpc.clone();
             addresses.insert(seen.about.id, Address { name: host(&rpc), rpc });
         }
+
         addresses.remove(&self.me());
         self.network.set_addresses(addresses);
         let seen = self.network.seen();
+
         let gone = |id: &MemberId| self.catalog().removed(*id).is_some();
         for id in seen.iter().map(|seen| seen.about.id).filter(gone) {
             self.network.forget(id);
         }
+
         let alive: BTreeSet<MemberId> =
             seen.iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in alive.difference(before) {
@@ -267,11 +274,13 @@ impl Member {
         if !reasons.is_empty() {
             return reasons.join("; ");
         }
+
         let catalog = self.catalog();
         let Some(place) = catalog.place(shard) else { return format!("shard {shard} is not placed yet") };
         let gone = place.voters.iter().filter(|id| !self.is_seen(**id));
         let gone: Vec<String> =
             gone.filter_map(|id| catalog.member(*id)).map(|member| member.name.to_string()).collect();
+
         if gone.is_empty() {
             format!("shard {shard} has not responded")
         } else {
@@ -288,6 +297,7 @@ impl Member {
     /// members that hold a replica, since they can supply a hint.
     pub fn leader_of(&self, shard: u32, hint: Option<MemberId>) -> Option<MemberId> {
         static TURN: AtomicUsize = AtomicUsize::new(0);
+
         let own = self.replica(shard).and_then(|replica| replica.group.status().known_leader());
         let own = own.filter(|leader| self.is_seen(*leader));
         let hint = hint.filter(|id| *id != self.me() && self.is_seen(*id));

@@ -64,11 +64,13 @@ impl Sender {
             let _ = done.send(Err(error));
             return wait;
         }
+
         let mut queue = self.queue.lock();
         // Timed-out writes must not accumulate while there is no leader.
         while queue.writes.front().is_some_and(Write::is_abandoned) {
             queue.writes.pop_front();
         }
+
         queue.last += 1;
         let number = queue.last;
         let identity = identity.unwrap_or((self.sender, number));
@@ -109,9 +111,11 @@ fn too_large(entry: &Entry) -> Option<WriteError> {
         Data::Mixed(values) => values.iter().map(text_bytes).sum(),
         _ => 0,
     });
+
     if entry.points() < LARGE.0 && texts.sum::<usize>() < LARGE.1 {
         return None;
     }
+
     let mut encoded = Vec::new();
     model::codec::encode(entry, &mut encoded);
     WriteError::too_large(encoded.len())

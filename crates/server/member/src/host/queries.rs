@@ -186,6 +186,7 @@ impl Host {
         for problem in self.effects.influx.load().subscription_problems() {
             problems.push(Problem { what: format!("{name}: {}", problem.what), ..problem });
         }
+
         let unreachable = self.replicated.deliverer.unreachable();
         problems.extend(
             unreachable.iter().map(|(address, handlers)| services::unreachable(name, address, handlers)),
@@ -230,6 +231,7 @@ pub(crate) fn serve(host: &Arc<Host>) {
     calls.serve(host, |host, GetTrends(tasks)| async move { host.trends.of(&tasks) });
     calls.serve(host, |host, GetRecent(task, node)| async move { host.recent(&task, node) });
     calls.serve(host, |host, GetArrivals| async move { host.arrivals.all() });
+
     calls.serve(host, |host, TryOverrides { overrides, section, element }| async move {
         let overrides = serde_json::from_str(&overrides).unwrap_or_default();
         let tried = block_in_place(|| host.try_overrides(&overrides, &section, &element));

@@ -28,9 +28,11 @@ impl Host {
         self.configuration.server.store(Arc::new(server));
         self.replicated.deliverer.replace_services(services);
         self.effects.scalers.store(Arc::new(scalers));
+
         if self.configuration.current.borrow().influxdb != config.influxdb {
             self.effects.influx.store(Arc::new(influx));
         }
+
         *self.configuration.unusable.lock() = None;
         self.configuration.current.send_replace(config);
         tracing::info!("the configuration has new overrides");

@@ -40,17 +40,21 @@ impl Host {
         let mut unbuilt = self.runs.unbuilt.lock();
         // Read first: the catalog is at least as new.
         let index = *self.replicated.defined.borrow();
+
         // Tasks that start after an override are built with it.
         self.update_configuration();
+
         // Only the outer engine of an isolated member forwards points to recordings.
         if self.options.provisional.is_none() {
             self.update_taps(&self.catalog());
         }
+
         let mut changed = std::mem::take(&mut *self.replicated.changed_runs.lock());
         if !changed.is_empty() {
             changed.append(&mut unbuilt);
             self.set_tasks(self.build(changed, &mut unbuilt));
         }
+
         self.runs.known.lock().index = index;
         self.runs.routed.send_replace(index);
     }
@@ -66,6 +70,7 @@ impl Host {
             };
             ids.iter().map(|id| catalog.run(id).map(of)).collect()
         };
+
         if runs.len() >= PARALLEL_MIN {
             // Fills the cache of built tasks.
             std::thread::scope(|scope| {
@@ -76,6 +81,7 @@ impl Host {
                 }
             });
         }
+
         let build = |(id, run): (Name, Option<Run>)| {
             let task = run.and_then(|run| {
                 let task = self.recovery.tasks.build_or_log(&run.encode());
@@ -94,6 +100,7 @@ impl Host {
                 self.throughput.forget(id);
             }
         }
+
         let mut known = self.runs.known.lock();
         let replace = |(id, task): (Name, Option<(Arc<Run>, _)>)| {
             let revision = task.as_ref().map(|(run, _)| run.revision);

@@ -29,6 +29,7 @@ impl Host {
                         continue;
                     }
                 };
+
                 for shard in self.led() {
                     if let Err(why) = self.log_source(shard, task, sideload, content.clone()).await {
                         let context = format!("shard {shard} did not accept the content of a source");
@@ -37,6 +38,7 @@ impl Host {
                 }
             }
         }
+
         failed.map_or(Ok(()), Err)
     }
 

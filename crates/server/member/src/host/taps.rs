@@ -24,16 +24,19 @@ impl Host {
             |recording: &Recording| recording.status == JobStatus::Running && !recording.reads.is_empty();
         let wanted = || catalog.recordings().filter(|recording| is_active(recording));
         let taps = self.router.taps();
+
         let is_same = |tap: &Arc<Tap>, wanted: &Arc<Recording>| tap.recording == *wanted;
         if wanted().count() == taps.len() && taps.iter().zip(wanted()).all(|(tap, one)| is_same(tap, one)) {
             return;
         }
+
         let known = |wanted: &Arc<Recording>| taps.iter().find(|tap| is_same(tap, wanted)).cloned();
         self.router.set_taps(wanted().map(|one| known(one).unwrap_or_else(|| self.new_tap(one))).collect());
     }
 
     fn new_tap(&self, recording: &Arc<Recording>) -> Arc<Tap> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
+
         let mut series = Directory::default();
         series.charge_to(&self.router.memory.series);
         let (writes, waiting) = mpsc::channel(WRITES_MAX);

@@ -27,6 +27,7 @@ impl Host {
         {
             return services.clone();
         }
+
         let services = self.search_unusable();
         let next = Instant::now() + (begun.elapsed() * SEARCH_INTERVAL_FACTOR).max(SEARCH_INTERVAL_MIN);
         last.insert((services, next)).0.clone()
@@ -44,6 +45,7 @@ impl Host {
                 }
             }
         }
+
         let services = found.into_iter().map(|((name, Unusable { why, is_off }), handlers)| ServiceView {
             name: name.to_owned(),
             why,

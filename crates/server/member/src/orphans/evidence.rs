@@ -89,6 +89,7 @@ impl<'a> Evidence<'a> {
             .iter()
             .map(|(name, topic)| (name, topic, self.upstream(name)))
             .collect();
+
         // A recovery also ends the alert's copies, which would get two if they came first.
         topics.sort_by_key(|(.., upstream)| upstream.len());
         let mut found = Found::default();
@@ -105,12 +106,14 @@ impl<'a> Evidence<'a> {
                     (!is_converted || converted.contains(&key))
                         .then_some("its aggregate was changed or deleted")
                 };
+
                 if reason.is_none() && !is_converted && is_detached(name, &upstream, alert) {
                     found.has_detached_copies = true;
                     reason = self
                         .has_original_recovered(alert)
                         .then_some("it has ended in a topic that no longer forwards it");
                 }
+
                 let expiry = reason.is_none().then(|| self.expiry(alert)).flatten();
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| GROUP_EXPIRED)) {
                     let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };
@@ -151,6 +154,7 @@ impl<'a> Evidence<'a> {
             node.topics().any(is_its_topic) && node.mismatch(recorded(alert)).is_none()
         };
         let mut nodes = self.nodes.get(&source.task)?.iter().filter(is_its_node).peekable();
+
         // A converted or imported record may lack its measurement.
         let is_from_node = source.via.is_empty() && !source.measurement.is_empty() && nodes.peek().is_some();
         let recorded =
@@ -194,16 +198,20 @@ impl<'a> Evidence<'a> {
             TaskState::Stopped | TaskState::Abandoned => return None,
             TaskState::Running => self.nodes.get(&source.task)?,
         };
+
         let is_complete = !source.node.is_empty() && !source.measurement.is_empty();
         let is_anonymous = topic.starts_with(DELETED) || task_of_topic(topic) == Some(&*source.task);
+
         // The source has the name that an anonymous topic had before it was renumbered.
         let is_any_node = !is_complete || task_of_topic(&source.topic).is_some();
         let feeds =
             |name: &str| upstream.contains(name) || !is_anonymous && (is_any_node || *name == *source.topic);
+
         let mut closest = None;
         for node in nodes.iter().filter(|node| node.topics().any(feeds)) {
             closest = closest.max(Some(node.mismatch(recorded(alert)).filter(|_| is_complete)?));
         }
+
         Some(match closest {
             None => "its alert node was deleted or has another topic",
             Some(Mismatch::Id) => "its task no longer yields this alert ID",

@@ -17,6 +17,7 @@ pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &
         if alerts.is_empty() {
             break;
         }
+
         let call = GetLive(Arc::new(alerts), search);
         let (mut shards, responses) = join(host.live(&call), membership.call_all(&call)).await;
         shards.extend(responses.values().flatten());
@@ -24,6 +25,7 @@ pub async fn remove_live(host: &Host, membership: &dyn Membership, candidates: &
             let mut live = shards.iter().filter_map(|(_, live)| live.get(&orphan.key.task));
             expiry.is_none() || !live.any(|ids| ids.contains(&*orphan.key.id))
         });
+
         let responded: BTreeSet<u32> = shards.iter().map(|(shard, _)| *shard).collect();
         if responded.len() < host.options.shards as usize {
             return false;

@@ -145,6 +145,7 @@ impl Queue {
         for alert in alerts(event) {
             self.by_alert.remove(&(alert, number));
         }
+
         let numbers = self.by_task.get_mut(&event.task)?;
         numbers.remove(numbers.binary_search(&number).ok()?);
         if numbers.is_empty() {

@@ -45,9 +45,11 @@ impl Destinations {
         let Some(counts) = self.counts.get_mut(measurement) else { return false };
         let Some(count) = counts.get_mut(&destination) else { return false };
         *count -= 1;
+
         if *count > 0 {
             return false;
         }
+
         counts.remove(&destination);
         if counts.is_empty() {
             self.counts.remove(measurement);

@@ -26,6 +26,7 @@ pub fn list<S: AsRef<str>>(names: &[S], and: &str) -> String {
     if names.len() > shown {
         words.push(format!("{} more", names.len() - shown));
     }
+
     match words.split_last() {
         None => String::new(),
         Some((only, [])) => only.clone(),
@@ -54,6 +55,7 @@ pub fn span(seconds: i64) -> String {
     let seconds = seconds.max(0);
     let minutes = seconds / 60;
     let hours = seconds / 3600;
+
     let days = seconds / 86_400;
     match () {
         () if days > 0 => format!("{days}d{}h", hours % 24),

@@ -46,6 +46,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     if status.state != State::Initialized || control.leader.is_some() {
         return;
     }
+
     let missing = missing(status, control);
     let voters = control.voters.len();
     let consequence = if any_isolated(status) {
@@ -53,6 +54,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
     } else {
         "until then no task can be changed, and alerts wait"
     };
+
     let needed = needed(control, missing.len());
     if needed > 0 {
         let available = voters - missing.len();
@@ -73,6 +75,7 @@ pub(super) fn control_without_leader(status: &ClusterStatus, found: &mut Vec<Pro
             .filter_map(|id| status.member(id))
             .map(|member| member.rpc_address.as_str())
             .collect();
+
         found.push(critical(
             "the control group has no leader, although enough voters are up: an election is under way, or they cannot reach each other",
             format!(
@@ -112,6 +115,7 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
     if any_isolated(status) {
         return;
     }
+
     // Shards that lack the same members are reported together.
     let mut causes: BTreeMap<(usize, Vec<&str>), Vec<&ShardView>> = BTreeMap::new();
     let is_lost = |shard: &ShardView| status.details.lost_shards.contains(&shard.shard);
@@ -121,6 +125,7 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
         let key = if needed == 0 { (0, Vec::new()) } else { (needed, missing) };
         causes.entry(key).or_default().push(shard);
     }
+
     for ((needed, missing), shards) in causes {
         let what = format!("{} without a leader: points for {} wait", numbered(&shards), them(shards.len()));
         let problem = if needed == 0 {
@@ -133,6 +138,7 @@ pub(super) fn shards_without_leader(status: &ClusterStatus, found: &mut Vec<Prob
                 |name: &&str| status.members.iter().any(|member| status.name(&member.id) == *name);
             let members = Vec::from_iter(missing.iter().copied().filter(is_member));
             let mut advice = restart_advice(needed, if members.len() < needed { &missing } else { &members });
+
             if status.control.leader.is_some() {
                 let command = recovery_command(shards.iter().map(|shard| shard.shard));
                 advice += &format!("; if their data is lost: {command}");
@@ -184,6 +190,7 @@ pub(super) fn moving(status: &ClusterStatus, found: &mut Vec<Problem>) {
         !shard.wanted.is_empty() && !group.voters.is_empty() && (short || extra)
     };
     let moving: Vec<&ShardView> = status.shards.iter().filter(elsewhere).collect();
+
     if !moving.is_empty() {
         found.push(warning(
             format!("replicas of {} are being moved", numbered(&moving)),
@@ -206,10 +213,12 @@ pub(super) fn lagging(status: &ClusterStatus, found: &mut Vec<Problem>) {
             }
         }
     }
+
     for (id, (lag, name, groups)) in worst {
         if !status.member(id).is_some_and(is_available) {
             continue;
         }
+
         found.push(warning(
             format!(
                 "{} lags behind in {}, most in {name}: {lag} entries",

@@ -16,12 +16,14 @@ pub(super) fn waiting(status: &ClusterStatus, found: &mut Vec<Problem>) {
             by_name.entry(&influxdb.name).or_default().push((status.name(&member.id), influxdb));
         }
     }
+
     for (name, waiting) in by_name {
         let members: Vec<&str> = waiting.iter().map(|(member, _)| *member).collect();
         let points: u64 = waiting.iter().map(|(_, influxdb)| influxdb.points_waiting).sum();
         let longest = waiting.iter().map(|(_, influxdb)| influxdb.waiting_seconds).max().unwrap_or_default();
         let silent = waiting.iter().any(|(_, influxdb)| influxdb.answers == Some(false));
         let why = if silent { "which is not responding" } else { "which does not accept them" };
+
         found.push(warning(
             format!(
                 "{} on {} {} waited for InfluxDB {name} for {}, {why}",

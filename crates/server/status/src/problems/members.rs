@@ -15,6 +15,7 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if status.state != State::Uninitialized {
         return;
     }
+
     let others = status.members.iter().filter(|member| !member.this && is_available(member)).count();
     let rpc = status.members.iter().find(|member| member.this).map(|member| member.rpc_address.as_str());
     found.push(critical(
@@ -43,10 +44,12 @@ pub(super) fn missing(status: &ClusterStatus, found: &mut Vec<Problem>) {
         if removable {
             advice += &format!("; if it will never come back: kapacitorctl member remove {}", member.id);
         }
+
         let name = status.name(&member.id);
         if status.details.returned_empty.contains(name) {
             advice = "it has returned with an empty data directory, and joins once there is quorum; if most members have lost their data, see kapacitorctl help recover".to_owned();
         }
+
         let problem = match member.status {
             MemberStatus::Down => critical(format!("{name} has been down{since}{holds}"), advice),
             MemberStatus::Left => warning(format!("{name} has been stopped{since}{holds}"), advice),
@@ -72,6 +75,7 @@ pub(super) fn silent(status: &ClusterStatus, found: &mut Vec<Problem>) {
     if silent.is_empty() {
         return;
     }
+
     let names: Vec<&str> = silent.iter().map(|member| status.name(&member.id)).collect();
     let addresses: Vec<&str> = silent.iter().map(|member| member.rpc_address.as_str()).collect();
     found.push(critical(
@@ -108,12 +112,14 @@ pub(super) fn replicas(status: &ClusterStatus, found: &mut Vec<Problem>) {
         else {
             continue;
         };
+
         let needed = status
             .shards
             .iter()
             .filter(|view| view.group.leader.is_some() && view.group.voters.contains(&member.id));
         let shards: Vec<u32> =
             needed.map(|view| view.shard).filter(|shard| failing.contains(&Some(*shard))).collect();
+
         if !shards.is_empty() {
             let name = status.name(&member.id);
             let problem = warning(
@@ -179,6 +185,7 @@ pub(super) fn clocks(status: &ClusterStatus, found: &mut Vec<Problem>) {
             Some(format!("{} by {span} {direction}", status.name(&member.id)))
         })
         .collect();
+
     if !skewed.is_empty() {
         found.push(warning(
             format!("clocks differ from that of {}: {}", status.member_name, list(&skewed, "and")),
@@ -192,6 +199,7 @@ pub(super) fn versions(status: &ClusterStatus, found: &mut Vec<Problem>) {
     for member in status.members.iter().filter(|member| !member.version.is_empty()) {
         versions.entry(&member.version).or_default().push(status.name(&member.id));
     }
+
     if versions.len() > 1 {
         let shown: Vec<String> =
             versions.iter().map(|(version, names)| format!("{version} on {}", list(names, "and"))).collect();

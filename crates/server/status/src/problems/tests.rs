@@ -20,6 +20,7 @@ fn healthy(names: &[&str]) -> ClusterStatus {
         committed: 100,
         ..GroupView::default()
     };
+
     let member = |id: &String| MemberView {
         id: id.clone(),
         name: format!("k-{id}"),
@@ -30,12 +31,14 @@ fn healthy(names: &[&str]) -> ClusterStatus {
         this: *id == voters[0],
         ..MemberView::default()
     };
+
     let shards = (0..4).map(|shard| ShardView {
         shard,
         group: group.clone(),
         wanted: voters.clone(),
         ..ShardView::default()
     });
+
     ClusterStatus {
         state: State::Initialized,
         member_id: voters[0].clone(),

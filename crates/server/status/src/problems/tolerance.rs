@@ -21,6 +21,7 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
         _ => format!("tolerates only {}", count(tolerated, "more failure")),
     };
     let mut stopped = missing(status, control);
+
     // A voter that is no longer a member is being replaced.
     stopped.retain(|name| status.member(name).is_some());
     let advice = if stopped.is_empty() {
@@ -31,6 +32,7 @@ pub(super) fn control(status: &ClusterStatus, found: &mut Vec<Problem>) {
             list(&stopped, "and")
         )
     };
+
     let working = status.working_voters(control, None).count();
     let voters = control.voters.len();
     let state = if status.details.disk_failures.is_empty() { "are up" } else { "can write" };
@@ -47,6 +49,7 @@ pub(super) fn shards(status: &ClusterStatus, found: &mut Vec<Problem>) {
             "wait a few seconds and check again",
         ));
     }
+
     // A missing member usually affects all groups, and is reported once.
     let is_reported = status.control.leader.is_none()
         || reduced(status, &status.control, None, catalog::CONTROL_VOTERS_MAX).is_some();

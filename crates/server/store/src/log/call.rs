@@ -42,10 +42,12 @@ impl<'a> Call<'a> {
                 let bytes = size.max(len);
                 return Err(Error::TooLarge { bytes, limit: CALL_MAX });
             }
+
             let mut hasher = crc32fast::Hasher::new();
             for part in record.parts.iter() {
                 hasher.update(part);
             }
+
             items.push(Item {
                 group: record.group,
                 index: record.index,
@@ -126,6 +128,7 @@ impl Queue {
             let Item { group, index, kind, len, crc, .. } = *item;
             records.push(StagedRecord { group, index, kind, len, crc });
         }
+
         let answer = Answer::default();
         let staged = Staged { records, bytes, size: call.size, answer: Arc::clone(&answer) };
         self.0.lock().push(staged);

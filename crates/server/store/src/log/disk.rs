@@ -60,6 +60,7 @@ impl Disk {
                 Err(error) => return Err(error),
             }
         }
+
         bytes.truncate(read);
         Ok(bytes.into())
     }
@@ -74,6 +75,7 @@ fn write_vectored(file: &File, slices: &mut [IoSlice<'_>], mut offset: u64) -> i
         let written = unsafe {
             libc::pwritev(file.as_raw_fd(), rest.as_ptr().cast(), count as libc::c_int, offset as libc::off_t)
         };
+
         match written {
             -1 => {
                 let error = io::Error::last_os_error();

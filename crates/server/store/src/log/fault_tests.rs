@@ -46,10 +46,12 @@ fn a_write_that_meets_a_full_disk_anywhere_leaves_no_trace() {
         let log = open(dir.path(), &disk);
         append(&log, 1, 1..3, 100).unwrap();
         disk.faults.space.store(space, SeqCst);
+
         let refused = append(&log, 1, 3..7, 100);
         assert!(matches!(&refused, Err(error @ Error::DiskFull { .. }) if error.is_retriable()));
         assert_eq!(log.stats().disk_full, 1);
         assert_eq!(indexes(&log, 1), [1, 2]);
+
         disk.faults.space.store(i64::MAX, SeqCst);
         // The new record is as large as the first of the failed call. The second one may have been
         // written whole, and must not be found behind it.
@@ -67,13 +69,16 @@ fn a_power_failure_takes_what_was_not_flushed() {
     append(&log, 1, 1..2, 100).unwrap();
     append(&log, 1, 2..51, 10).unwrap();
     log.wait_durable(log.around.syncer.written()).unwrap();
+
     // Some in the same segment, some in later ones.
     for index in 51..150 {
         append(&log, 1, index..index + 1, 100).unwrap();
     }
+
     log.power_off();
     append(&log, 1, 150..151, 100).unwrap_err();
     drop(log);
+
     let log = open(dir.path(), &disk);
     let left = indexes(&log, 1);
     let last = left.last().copied().unwrap();
@@ -97,24 +102,29 @@ fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::default();
     let log = open(dir.path(), &disk);
+
     let mut next = 1;
     while next < 60 {
         append(&log, 1, next..next + 1, 100).unwrap();
         next += 1;
     }
+
     disk.faults.no_allocation.store(true, SeqCst);
     while append(&log, 1, next..next + 1, 100).is_ok() {
         next += 1;
         assert!(next < 200, "the log ends where space ends");
     }
+
     let refused = append(&log, 1, next..next + 1, 100);
     assert!(matches!(refused, Err(Error::DiskFull { .. })), "{refused:?}");
     assert_eq!(indexes(&log, 1), (1..next).collect::<Vec<_>>());
+
     // Purges still have room, and what they free is used again although nothing can be allocated.
     log.purge(1, next - 1).unwrap();
     while log.stats().freed == 0 {
         std::thread::yield_now();
     }
+
     append(&log, 1, next..next + 1, 100).unwrap();
     assert_eq!(reopened(dir.path(), 1), [next]);
 }
@@ -125,15 +135,18 @@ fn the_log_goes_on_when_space_returns() {
     let disk = Disk::default();
     let log = open(dir.path(), &disk);
     disk.faults.no_allocation.store(true, SeqCst);
+
     let mut next = 1;
     while append(&log, 1, next..next + 1, 100).is_ok() {
         next += 1;
     }
+
     append(&log, 2, 1..2, 9000).unwrap_err();
     disk.faults.no_allocation.store(false, SeqCst);
     append(&log, 1, next..next + 1, 100).unwrap();
     append(&log, 2, 1..2, 9000).unwrap();
     assert_eq!(indexes(&log, 1), (1..=next).collect::<Vec<_>>());
+
     drop(log);
     assert_eq!(reopened(dir.path(), 1), (1..=next).collect::<Vec<_>>());
 }
@@ -143,6 +156,7 @@ fn a_failed_call_does_not_fail_the_calls_that_fit() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::default();
     let log = std::sync::Arc::new(open(dir.path(), &disk));
+
     // Callers that queue behind a held writer are written together by the first of them.
     let held = log.writer.lock();
     let calls: Vec<_> = (0..6u64)
@@ -157,6 +171,7 @@ fn a_failed_call_does_not_fail_the_calls_that_fit() {
             })
         })
         .collect();
+
     drop(held);
     let results: Vec<_> = calls.into_iter().map(|call| call.join().unwrap()).collect();
     for (group, result) in results.iter().enumerate() {
@@ -171,13 +186,17 @@ fn after_a_failed_flush_nothing_is_accepted() {
     let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..2, 10).unwrap();
+
     let record = Record { group: 1, index: 2, kind: 0, parts: &[] };
     let position = log.append(&[record]).unwrap();
     disk.faults.no_sync.store(true, SeqCst);
+
     let waiting = log.durable(position);
     assert!(matches!(log.wait_durable(position), Err(Error::SyncFailed { .. })));
+
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     assert!(matches!(runtime.block_on(waiting), Err(Error::SyncFailed { .. })));
+
     disk.faults.no_sync.store(false, SeqCst);
     // A later flush that succeeds would prove nothing about the pages of the failed one.
     assert!(matches!(append(&log, 1, 3..4, 10), Err(Error::SyncFailed { .. })));

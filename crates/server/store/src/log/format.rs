@@ -96,6 +96,7 @@ impl Header {
         bytes[22] = if self.continues { FLAG_CONTINUES } else { 0 };
         bytes[24..32].copy_from_slice(&self.group.to_le_bytes());
         bytes[32..40].copy_from_slice(&self.index.to_le_bytes());
+
         let crc = header_crc(&bytes, salt, offset);
         bytes[..4].copy_from_slice(&crc.to_le_bytes());
         bytes
@@ -107,6 +108,7 @@ impl Header {
         if u32_at(bytes, 4) != tag(salt) || u32_at(bytes, 0) != header_crc(bytes, salt, offset) {
             return None;
         }
+
         Some(Header {
             op: Op::from_byte(bytes[20])?,
             kind: bytes[21],

@@ -34,6 +34,7 @@ fn headers(samples: &mut Samples) {
             other => Err(format!("{other:?}")),
         },
     );
+
     for op in [Op::Data, Op::Purge, Op::Truncate, Op::Forget, Op::Marks, Op::Seal, Op::Synced] {
         let continues = op == Op::Data;
         samples.example(
@@ -43,6 +44,7 @@ fn headers(samples: &mut Samples) {
             |bytes| Header::decode(bytes.try_into().unwrap(), SALT, 640).ok_or("no header"),
         );
     }
+
     samples.example(
         "purge marks",
         &vec![(1, 2), (3, 4)],
@@ -65,11 +67,13 @@ fn whole_segment(samples: &mut Samples) {
     log.append(&[record(2, 1, &[b"forgotten"])]).unwrap();
     log.purge(1, 1).unwrap();
     log.truncate_after(1, 2).unwrap();
+
     let end = log.forget(2).unwrap();
     drop(log);
     let path = segment::path_of(dir.path(), end.segment());
     let name = path.file_name().unwrap();
     samples.bytes("name of the first segment", name.as_encoded_bytes());
+
     samples.readable("segment", &fs::read(&path).unwrap()[..end.offset() as usize], |bytes| {
         let dir = TempDir::new().unwrap();
         fs::write(dir.path().join(name), [bytes, &vec![0; SEGMENT_BYTES - bytes.len()]].concat()).unwrap();

@@ -108,12 +108,14 @@ impl Index {
         if group.purged.is_some_and(|purged| purged >= index) {
             return;
         }
+
         group.purged = Some(index);
         if !group.slots.is_empty() && index >= group.first {
             let count = (index - group.first).saturating_add(1).min(group.slots.len() as u64);
             group.past.extend(group.slots.drain(..count as usize));
             group.first += count;
         }
+
         shrink(&mut group.slots);
     }
 
@@ -158,11 +160,13 @@ impl Index {
             bytes <= purged_bytes_max
         });
         let past = newest.last().map_or(active, |(segment, _)| *segment);
+
         for group in self.groups.values_mut() {
             let gone = group.past.partition_point(|slot| slot.segment < past);
             group.past.drain(..gone);
             shrink(&mut group.past);
         }
+
         let kept = self.segments.split_off(&needed.min(past));
         let freed = std::mem::replace(&mut self.segments, kept);
         freed.into_keys().collect()
@@ -190,9 +194,11 @@ impl Index {
             let first = if group.slots.is_empty() { purged } else { group.first };
             return Err(Error::Purged { group: id, index: from, first });
         }
+
         if group.slots.is_empty() {
             return Ok(from);
         }
+
         let from = from.max(group.first);
         let skip = (from - group.first).min(group.slots.len() as u64) as usize;
         let end = skip.saturating_add(count).min(group.slots.len());

@@ -76,6 +76,7 @@ impl Reader {
         if self.next >= self.end {
             return Ok(None);
         }
+
         if self.slots.is_empty() {
             let count = usize::try_from(self.end - self.next).unwrap_or(SLOTS).min(SLOTS);
             let index = self.around.index.lock();
@@ -84,10 +85,12 @@ impl Reader {
             } else {
                 index.slots(self.group, self.next, count, &mut self.slots)?
             };
+
             if self.next >= self.end {
                 return Ok(None);
             }
         }
+
         let Some(slot) = self.slots.pop_front() else {
             return Ok(None);
         };
@@ -108,9 +111,11 @@ impl Reader {
         } else {
             index.holds(self.group, self.next)
         };
+
         if is_there {
             return error;
         }
+
         let bounds = index.bounds(self.group);
         let first = bounds.first.or(bounds.purged.map(|p| p.saturating_add(1))).unwrap_or(0);
         Error::Purged { group: self.group, index: self.next, first }
@@ -122,6 +127,7 @@ impl Reader {
             Some(open) if open.number == slot.segment => self.open.insert(open),
             _ => self.open.insert(OpenSegment::open(&self.around, slot.segment)?),
         };
+
         let bytes = match open.cached(offset, RECORD_HEADER) {
             Some(bytes) => bytes,
             None => {
@@ -130,6 +136,7 @@ impl Reader {
                 open.bytes(offset, RECORD_HEADER)?
             }
         };
+
         let header = <&[u8; RECORD_HEADER]>::try_from(bytes.as_ref())
             .map_err(|_| open.damaged(offset, "the segment ends inside a record"))?;
         let header = Header::decode(header, open.salt, offset)
@@ -137,6 +144,7 @@ impl Reader {
             .ok_or_else(|| open.damaged(offset, "the header of a record does not read back"))?;
         let len = header.len as usize;
         let bytes = open.bytes(offset + RECORD_HEADER as u64, len)?;
+
         if bytes.len() != len || crc32fast::hash(&bytes) != header.payload_crc {
             return Err(open.damaged(offset, "the payload of a record does not read back"));
         }
@@ -156,6 +164,7 @@ fn reach(next: &VecDeque<Slot>, slot: Slot, written: Position) -> usize {
         }
         (span, count) = (distance, count + 1);
     }
+
     let dense = count > 0 && span / count <= GAP_MAX;
     let reach = if dense { span + WINDOW_MIN } else { WINDOW_MIN };
     if written.segment() == slot.segment {
@@ -185,6 +194,7 @@ impl OpenSegment {
         let Some(SegmentFacts { salt, .. }) = facts else {
             return Err(Error::corrupt(&path, 0, "the segment is not there"));
         };
+
         let file = File::open(&path).map_err(|source| Error::io("open", &path, 0, source))?;
         let disk = around.disk.clone();
         let window = Bytes::new();

@@ -82,6 +82,7 @@ pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Rec
     let mut segments = segments?;
     let mut index = Index::default();
     let mut recovery = Recovery { segments: segments.len() as u64, ..Recovery::default() };
+
     let end = find_end(&segments, same_boot)?;
     if let Some((end, torn)) = end {
         for (place, segment) in segments.iter().enumerate().take(end.place + 1) {
@@ -94,11 +95,13 @@ pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Rec
             segments_removed: (segments.len() - 1 - end.place) as u64,
         });
     }
+
     let end = end.map(|(end, _)| end);
     drop_behind(dir, &mut segments, end.map_or(0, |end| end.place + 1))?;
     for segment in &segments {
         index.segments.insert(segment.number, SegmentFacts { salt: segment.salt, bytes: segment.len()? });
     }
+
     let number = numbers.first().copied().unwrap_or(1);
     let (active, offset) = resume(dir, segments, end, number, segment_bytes, disk)?;
     let size = active.len()?;
@@ -124,10 +127,12 @@ fn find_end(segments: &[Segment], same_boot: bool) -> Result<Option<(End, bool)>
             break;
         }
     }
+
     tail.reverse();
     let Some((first, summary)) = tail.first() else {
         return Ok(None);
     };
+
     let flushed = End { place: *first, offset: summary.synced.max(SEGMENT_HEADER) };
     let last = tail.len() - 1;
     for (position, (place, summary)) in tail.iter().enumerate() {
@@ -140,14 +145,17 @@ fn find_end(segments: &[Segment], same_boot: bool) -> Result<Option<(End, bool)>
             let offset = checked.call_start.min(fault);
             return Ok(Some((End { place: *place, offset }, true)));
         }
+
         if summary.sealed && followed_on {
             continue;
         }
+
         let end = End { place: *place, offset: summary.end };
         if followed_on || summary.beyond {
             judge(segment, end, flushed, true, same_boot)?;
             return Ok(Some((End { offset: checked.call_start.min(end.offset), ..end }, true)));
         }
+
         let offset = checked.call_start.min(end.offset);
         return Ok(Some((End { offset, ..end }, offset < end.offset || is_torn(segment, end.offset)?)));
     }
@@ -167,10 +175,12 @@ fn summarize(segment: &Segment) -> Result<Summary> {
             break;
         }
     }
+
     summary.end = scanner.at();
     if summary.sealed {
         return Ok(summary);
     }
+
     while scanner.resync().map_err(failed)? {
         summary.beyond = true;
         while let Some((_, header)) = scanner.next().map_err(failed)? {
@@ -203,6 +213,7 @@ fn check_tail(segment: &Segment, summary: &Summary, from: u64) -> Result<Checked
             checked.followed = scanner.at() < summary.end || summary.beyond;
             break;
         }
+
         match header.continues {
             true if checked.call_start == u64::MAX => checked.call_start = offset,
             true => {}
@@ -244,6 +255,7 @@ fn apply(segment: &Segment, stop: u64, index: &mut Index) -> Result<u64> {
             let reason = "a record no longer reads back, and later segments follow";
             return Err(Error::corrupt(&segment.path, scanner.at(), reason));
         };
+
         match header.op {
             Op::Seal => break,
             Op::Marks => apply_marks(segment, &scanner, offset, &header, index)?,
@@ -313,14 +325,17 @@ fn resume(
     for segment in &segments {
         disk.sync(&segment.file).map_err(|source| Error::io("flush", &segment.path, 0, source))?;
     }
+
     let (Some(last), Some(end)) = (segments.pop(), end) else {
         let segment = Segment::create(dir, number, segment_bytes, disk, None)?;
         return Ok((segment, SEGMENT_HEADER));
     };
+
     if is_sealed(&last, end.offset)? {
         let segment = Segment::create(dir, last.number + 1, segment_bytes, disk, None)?;
         return Ok((segment, SEGMENT_HEADER));
     }
+
     // Nothing of what was cut off may ever be read again.
     last.cut(end.offset, segment_bytes.max(end.offset + SEAL_ROOM), disk)?;
     last.file.sync_all().map_err(|source| Error::io("flush", &last.path, 0, source))?;

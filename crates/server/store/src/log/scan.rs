@@ -77,6 +77,7 @@ impl<'a> Scanner<'a> {
             at += step as u64;
             rest -= step;
         }
+
         Ok(hasher.finalize() == header.payload_crc)
     }
 
@@ -91,11 +92,13 @@ impl<'a> Scanner<'a> {
         if offset + RECORD_HEADER as u64 > self.len {
             return Ok(None);
         }
+
         let inside = offset >= self.window_at
             && offset + RECORD_HEADER as u64 <= self.window_at + self.window.len() as u64;
         if !inside {
             self.load(offset)?;
         }
+
         let start = (offset - self.window_at) as usize;
         let bytes = self.window[start..start + RECORD_HEADER].try_into().expect("forty bytes");
         let header = Header::decode(bytes, self.salt, offset);

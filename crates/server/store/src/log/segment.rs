@@ -63,9 +63,11 @@ impl Segment {
         let failed = |source| Error::io("open", &path, 0, source);
         let file = OpenOptions::new().read(true).write(true).open(&path).map_err(failed)?;
         let mut bytes = [0u8; SEGMENT_HEADER as usize];
+
         if file.metadata().map_err(failed)?.len() < SEGMENT_HEADER {
             return Err(Error::corrupt(&path, 0, "the segment is shorter than its header"));
         }
+
         file.read_exact_at(&mut bytes, 0).map_err(failed)?;
         match format::decode_segment(&bytes) {
             SegmentHeader::Ours { number: own, salt } if own == number => {
@@ -107,6 +109,7 @@ fn fill(path: &Path, number: u32, salt: u64, size: u64, disk: &Disk) -> std::io:
         file.set_len(0)?;
         disk.allocate(&file, size)?;
     }
+
     let header = format::encode_segment(number, salt);
     disk.write(&file, &mut [IoSlice::new(&header)], 0)?;
     file.sync_all()?;
@@ -137,6 +140,7 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<u32>> {
             numbers.push(number);
         }
     }
+
     numbers.sort_unstable();
     for pair in numbers.windows(2) {
         if pair[0] + 1 != pair[1] {

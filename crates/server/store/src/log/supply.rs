@@ -59,6 +59,7 @@ impl Supply {
         if let Some(Err(_)) = state.made {
             state.made = None;
         }
+
         loop {
             if let Some(made) = state.made.take() {
                 return made;
@@ -66,6 +67,7 @@ impl Supply {
             if state.stop {
                 return Err(Error::Closed);
             }
+
             if state.wanted.is_none() {
                 state.wanted = Some(number);
                 self.wake.notify_one();
@@ -112,6 +114,7 @@ impl Supply {
                     if recycled && made.is_ok() {
                         counters.recycled.fetch_add(1, Relaxed);
                     }
+
                     let mut state = self.state.lock();
                     state.made = Some(made);
                     state.wanted = None;
@@ -138,6 +141,7 @@ impl Supply {
                 let spare = state.spares.pop();
                 return Job::Make(number, spare);
             }
+
             // Waiting for the flush here would keep a writer waiting for its next segment.
             let durable = syncer.durable();
             let flushed = state.freed.extract_if(.., |(_, position)| *position <= durable);
@@ -148,6 +152,7 @@ impl Supply {
             if state.stop && (state.freed.is_empty() || syncer.check().is_err()) {
                 return Job::Stop;
             }
+
             self.wake.wait(&mut state);
         }
     }
@@ -164,6 +169,7 @@ impl Supply {
             } else {
                 fs::remove_file(&path).map_err(failed)?;
             }
+
             counters.freed.fetch_add(1, Relaxed);
             // One by one, so that a power cut never leaves an older segment without a newer one.
             crate::files::sync_dir(dir)?;

@@ -116,6 +116,7 @@ impl Syncer {
         if state.stop {
             return Err(Error::Closed);
         }
+
         if position.0 > state.want {
             state.want = position.0;
             self.wake.notify_one();
@@ -133,6 +134,7 @@ impl Syncer {
         let mut progress = self.progress.subscribe();
         let early =
             if self.durable() >= position { Some(Ok(())) } else { self.request(position).err().map(Err) };
+
         async move {
             if let Some(result) = early {
                 return result;
@@ -151,6 +153,7 @@ impl Syncer {
         if self.durable() >= position {
             return Ok(());
         }
+
         self.request(position)?;
         let mut state = self.state.lock();
         while self.durable() < position {
@@ -224,6 +227,7 @@ impl Syncer {
                 if state.stop || state.want > durable || self.due(since) {
                     return self.flush_step(&state);
                 }
+
                 match self.policy {
                     Sync::Interval(interval) => match since.checked_add(interval) {
                         Some(due) => _ = self.wake.wait_until(&mut state, due),
@@ -278,6 +282,7 @@ impl Syncer {
                 self.progress.send_modify(|p| p.failed = Some(error));
             }
         }
+
         self.progressed.notify_all();
         state.failed.is_none()
     }

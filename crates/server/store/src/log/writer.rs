@@ -141,6 +141,7 @@ impl Writer {
                 done(number, Err(error));
             }
         }
+
         self.flush(&mut run, &mut done);
         run.scratch.clear();
         run.scratch.shrink_to(SCRATCH_KEPT);
@@ -161,14 +162,17 @@ impl Writer {
             self.check(call)?;
             self.make_room(call.size)?;
         }
+
         if self.offset + run.len == SEGMENT_HEADER {
             self.place_marks(run);
         }
+
         let synced = self.around.syncer.durable_in(self.segment.number);
         let last = call.items.len().saturating_sub(1);
         for (position, item) in call.items.iter().enumerate() {
             self.place_item(item, position < last, synced, run);
         }
+
         run.calls.push((number, self.offset + run.len));
         Ok(())
     }
@@ -186,9 +190,11 @@ impl Writer {
             synced,
         };
         run.copy(&header.encode(self.segment.salt, offset));
+
         for part in item.parts.iter() {
             run.part(part);
         }
+
         run.pad();
         let slot = Slot { segment: self.segment.number, offset: offset as u32 };
         run.entries.push((item.group, item.index, slot));
@@ -214,6 +220,7 @@ impl Writer {
         if let [item] = call.items.as_slice() {
             return index.check(item.group, item.index, self.ends.get(&item.group).copied());
         }
+
         let mut ends: HashMap<u64, u64> = HashMap::new();
         for item in &call.items {
             let end = ends.get(&item.group).or_else(|| self.ends.get(&item.group)).copied();
@@ -244,6 +251,7 @@ impl Writer {
         if self.offset > SEGMENT_HEADER && !self.fits(0, size) {
             self.rotate()?;
         }
+
         if !self.fits(0, size) {
             let wanted = self.offset + self.marks_size(0) + size + self.reserve();
             let disk = &self.around.disk;
@@ -266,6 +274,7 @@ impl Writer {
             self.around.supply.put_back(next);
             return Err(error);
         }
+
         let next = Arc::new(next);
         self.around.syncer.opened(Arc::clone(&next));
         self.segment = next;
@@ -280,6 +289,7 @@ impl Writer {
             0 => Ok(()),
             _ => self.write_bytes(&mut run.slices(), run.len),
         };
+
         match written {
             Ok(()) => {
                 self.count(run);
@@ -288,10 +298,12 @@ impl Writer {
                     self.around.syncer.wrote(self.position());
                     self.prepare_next();
                 }
+
                 let mut index = self.around.index.lock();
                 for (group, number, slot) in run.entries.drain(..) {
                     index.push(group, number, slot);
                 }
+
                 drop(index);
                 for (number, end) in run.calls.drain(..) {
                     done(number, Ok(Position::new(self.segment.number, end)));
@@ -306,6 +318,7 @@ impl Writer {
                 }
             }
         }
+
         self.ends.clear();
         run.scratch.clear();
         run.pieces.clear();
@@ -349,6 +362,7 @@ impl Writer {
         if self.offset + self.marks_size(0) + 2 * seal > self.size {
             self.make_room(seal)?;
         }
+
         self.control(op, group, index)?;
         let mut known = self.around.index.lock();
         match op {
@@ -357,6 +371,7 @@ impl Writer {
             Op::Forget => known.forget(group),
             Op::Data | Op::Marks | Op::Seal | Op::Synced => {}
         }
+
         drop(known);
         self.around.syncer.wrote(self.position());
         Ok(self.position())

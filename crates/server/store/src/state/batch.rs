@@ -110,6 +110,7 @@ mod tests {
             (b"\xff\xff", None),
             (b"\xfe", Some(b"\xff")),
         ];
+
         for (prefix, end) in cases {
             assert_eq!(end_of(prefix).as_deref(), *end, "{prefix:?}");
         }

@@ -57,6 +57,7 @@ impl State {
         while slot.as_ref().is_some_and(|db| Arc::strong_count(db) > 1) && started.elapsed() < CLOSE_TIMEOUT {
             std::thread::sleep(CLOSE_POLL_INTERVAL);
         }
+
         let in_use =
             || Error::State { operation: "reopen", path: self.path.clone(), message: "it is in use".into() };
         let db = slot.as_mut().and_then(Arc::get_mut).ok_or_else(in_use)?;

@@ -26,6 +26,7 @@ pub(crate) fn database() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
+
     // A batch that skips the write-ahead log must still reach all its families or none.
     options.set_atomic_flush(true);
     options.set_db_write_buffer_size(MEMTABLES_BYTES);
@@ -37,6 +38,7 @@ pub(crate) fn database() -> Options {
     options.set_stats_dump_period_sec(0);
     options.set_stats_persist_period_sec(0);
     options.set_log_level(LogLevel::Warn);
+
     // RocksDB's own log file would grow without anybody reading it; what matters goes where our
     // own log goes.
     options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, report));
@@ -51,11 +53,13 @@ pub(crate) fn family(family: Family) -> Options {
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     blocks.set_bloom_filter(10.0, false);
+
     let mut options = Options::default();
     options.set_write_buffer_size(MEMTABLE_BYTES);
     options.set_max_write_buffer_number(2);
     options.set_compression_type(DBCompressionType::Lz4);
     options.set_block_based_table_factory(&blocks);
+
     if family == Family::Control {
         // Every flush of an alert storm spans all keys, so leveled compaction would rewrite the whole catalog again and again.
         options.set_compaction_style(DBCompactionStyle::Universal);

@@ -70,6 +70,7 @@ pub fn copy(from: &Path, to: &Path) {
     let entries = std::fs::read_dir(from).expect("a folder");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
+
     for path in paths.iter().rev() {
         match std::fs::copy(path, to.join(path.file_name().expect("a name"))) {
             Ok(_) => {}

@@ -68,6 +68,7 @@ impl Session {
                 self.function()
             ))),
         };
+
         let end = match failed {
             Ok(()) => End::Gone,
             Err(error) => {
@@ -94,6 +95,7 @@ impl Session {
         let Request::Agent { what: ToAgent::Start { restores, .. }, .. } = &start.request else {
             return Ok(());
         };
+
         let mut snapshot = None;
         if *restores {
             let Some(call) = self.calls.recv().await else { return Ok(()) };
@@ -101,12 +103,14 @@ impl Session {
                 snapshot = Some(bytes::Bytes::copy_from_slice(saved));
             }
         }
+
         tokio::pin!(stopped);
         let (mut agent, mut input) = tokio::select! {
             started = udf::start(function, &start, snapshot) => started?,
             _ = &mut stopped => return Ok(()),
         };
         let task_ended = task_ended(self.effects.clone(), start.clone());
+
         let rounds = async {
             let snapshots = match self.round(&mut agent, &input, true, None).await {
                 Err(Error::Reported(why)) if !restores => {
@@ -123,17 +127,20 @@ impl Session {
                 Ok(Err(NotLogged)) => return Ok(()),
                 Ok(Ok(_)) => true,
             };
+
             let mut next = Instant::now();
             while let Ok(pause) = self.round(&mut agent, &input, snapshots, Some(next)).await? {
                 next = Instant::now() + pause;
             }
             Ok(())
         };
+
         tokio::select! {
             ended = rounds => return ended,
             () = task_ended => {}
             _ = &mut stopped => {}
         }
+
         drop(input);
         if let Err(error) = agent.stop().await {
             tracing::warn!(task = &*start.task, node = &*start.node, %error, "an agent did not exit cleanly");
@@ -184,6 +191,7 @@ async fn exchange(
             Some(next) => feed(calls, input, next, &has_output).await?,
             None => 0,
         };
+
         if snapshots {
             input.request_snapshot().await?
         } else {
@@ -191,6 +199,7 @@ async fn exchange(
         }
         Ok::<u64, udf::Closed>(taken)
     };
+
     let mut fed = None;
     let collected = {
         let collect = collect(agent, log, &has_output, round);
@@ -204,6 +213,7 @@ async fn exchange(
             }
         }
     };
+
     if collected.is_ok() {
         let unrequested = || Error::Protocol("it sent a snapshot that nobody has requested".into());
         round.taken += fed.ok_or_else(unrequested)?;
@@ -227,6 +237,7 @@ async fn feed(
         if has_some && is_full && Instant::now() >= next {
             return Ok(taken);
         }
+
         tokio::select! {
             Some(call) = calls.recv() => {
                 let Request::Agent { what: ToAgent::Input(data), .. } = &call.request else { continue };
@@ -259,10 +270,12 @@ async fn collect(
             Some(Output::Mark) => return Ok(Ok(())),
             None => return Err(Error::Ended("its input is closed".into())),
         };
+
         round.is_in_batch =
             matches!(data, Data::Begin(_)) || round.is_in_batch && matches!(data, Data::Point(_));
         data.encode(&mut round.output);
         has_output.notify_one();
+
         if round.output.len() >= PART_BYTES {
             let output = std::mem::take(&mut round.output);
             if log.part(Part { output, ..Part::only(End::More) }).await.is_err() {
@@ -298,6 +311,7 @@ impl Log<'_> {
             })
             .await?;
         }
+
         self.part(Part { output, snapshot: rest.to_vec(), end: End::Taken(taken) }).await
     }
 }
@@ -342,6 +356,7 @@ impl Effects {
                 let (stop, stopped) = oneshot::channel();
                 running.retain(|_, running| !running.calls.is_closed());
                 running.insert(key, Running { shard: call.identity.shard, calls, _stop: stop });
+
                 let function = self.agents.configured.get(function).cloned();
                 let session = Session {
                     effects: self.weak.clone(),

@@ -92,15 +92,18 @@ fn merge(calls: &[Arc<Call>]) -> Result<Influx, Failure> {
     let writes: Vec<Write<'_>> = calls.iter().filter_map(|call| Write::of(call)).collect();
     let [_, db, rp, consistency, precision] =
         writes.first().ok_or_else(|| permanent!("there is no write"))?.destination;
+
     let mut text = Vec::new();
     for write in &writes {
         let read = GzDecoder::new(write.lines).read_to_end(&mut text);
         read.map_err(|error| permanent!("the points cannot be read: {error}"))?;
     }
+
     let (precision, factor) = portable(precision);
     if factor != 1 {
         text = scale_times(&text, factor).ok_or_else(|| permanent!("a point has no timestamp"))?;
     }
+
     Ok(Influx::Write {
         db: db.to_owned(),
         rp: rp.to_owned(),

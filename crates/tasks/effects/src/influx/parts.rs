@@ -53,6 +53,7 @@ impl<'w> Parts<'w> {
                 Halves::One(text) => point = Some(text),
             }
         }
+
         self.refused += named.count_write(&part, outcome);
         if let Err(error) = outcome {
             self.why.get_or_insert_with(|| match point {
@@ -82,6 +83,7 @@ fn halves(what: &Influx) -> Halves {
         return Halves::One(String::new());
     };
     let mut text = Vec::new();
+
     // Data that cannot be decompressed completely came from elsewhere and is not split.
     let read = GzDecoder::new(&lines[..]).read_to_end(&mut text);
     if *points < 2 || read.is_err() {
@@ -89,11 +91,13 @@ fn halves(what: &Influx) -> Halves {
             String::from_utf8_lossy(&text).trim_end().chars().take(POINT_CHARS_MAX).collect(),
         );
     }
+
     let first = points / 2;
     let mut middle = 0;
     for _ in 0..first {
         middle += LineScan::default().end(&text[middle..]).map_or(text.len() - middle, |end| end + 1);
     }
+
     let half = |text: &[u8], points| Influx::Write {
         db: db.clone(),
         rp: rp.clone(),
@@ -124,6 +128,7 @@ mod tests {
         let settings = Settings { urls: vec!["http://127.0.0.1:1".to_owned()], ..Settings::default() };
         let mut clusters = Clusters::new("c".to_owned());
         clusters.add("c".to_owned(), Cluster::new(settings).expect("settings"), None);
+
         let named = clusters.get("c").expect("it is there");
         // A string may span several lines.
         let lines: String = (0..points).map(|at| format!("m s=\"a\nb\",v={at} {at}\n")).collect();
@@ -135,6 +140,7 @@ mod tests {
             lines: compress(lines.as_bytes()),
             points,
         };
+
         let mut stored = BTreeSet::new();
         let mut requests = 0;
         let mut parts = Parts::new(&all, 1);
@@ -142,11 +148,13 @@ mod tests {
             let Influx::Write { lines, points, .. } = part else { panic!("no write: {part:?}") };
             let mut text = String::new();
             GzDecoder::new(&lines[..]).read_to_string(&mut text).expect("gzip");
+
             let numbers: BTreeSet<u64> = text
                 .lines()
                 .filter_map(|line| line.strip_prefix("b\",v=")?.split(' ').next()?.parse().ok())
                 .collect();
             assert_eq!(numbers.len() as u64, *points);
+
             requests += 1;
             let outcome = if numbers.is_disjoint(bad) {
                 stored.extend(numbers);
@@ -158,6 +166,7 @@ mod tests {
             };
             parts.settle(named, &outcome);
         }
+
         (stored, requests, parts.outcome())
     }
 
@@ -171,6 +180,7 @@ mod tests {
             let refused = outcome.map_or_else(|refused| refused.points, |()| 0);
             assert_eq!(refused, bad.len() as u64);
         }
+
         let (_, _, outcome) = write(3, &BTreeSet::from([1]));
         let why = outcome.expect_err("one is refused").why;
         assert!(why.ends_with("it rejects the point m s=\"a\nb\",v=1 1"), "{why}");

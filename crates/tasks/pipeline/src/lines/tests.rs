@@ -41,6 +41,7 @@ fn read(lines: &[u8]) -> Result<Vec<Read>, String> {
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     parser.feed(lines, &mut index, &mut router, &mut builder);
     parser.finish(&mut index, &mut router, &mut builder).map_err(|error| error.to_string())?;
+
     let mut points = Vec::new();
     for (_, runs) in builder.take() {
         for run in runs {
@@ -53,6 +54,7 @@ fn read(lines: &[u8]) -> Result<Vec<Read>, String> {
             }
         }
     }
+
     points.sort_by_key(|(ordinal, _)| *ordinal);
     Ok(points.into_iter().map(|(_, point)| point).collect())
 }
@@ -135,6 +137,7 @@ fn plain_points_have_plain_lines() {
         ("n".into(), Value::Null),
         ("s".into(), Value::str("say \"a\\b\"\nand c")),
     ];
+
     let tags = TagSet::new([("empty", ""), ("host name", "a,b=c d")]);
     let mut lines = Vec::new();
     let left_out = put(&mut lines, "my cpu", &tags, fields.iter().map(|(n, v)| (n, v.clone())), -5);

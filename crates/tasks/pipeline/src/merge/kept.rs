@@ -64,12 +64,14 @@ impl Kept {
             self.rows.ordinals = Arc::default();
             return;
         }
+
         let len = self.rows.len();
         let end = len + picked.len();
         let old = &mut self.rows;
         Arc::make_mut(&mut old.times).extend(picked.iter().map(|&row| rows.times[row as usize]));
         append_origins(&mut old.origins, len, rows, picked);
         append_tags(&mut old.tags, rows, picked, series);
+
         for new in &rows.fields {
             let at = old.fields.binary_search_by(|field| field.name.cmp(&new.name)).unwrap_or_else(|at| {
                 old.fields.insert(at, Field { name: new.name.clone(), column: Arc::default() });
@@ -81,6 +83,7 @@ impl Kept {
                 column.push_from(&new.column, row as usize);
             }
         }
+
         for field in old.fields.iter_mut().filter(|field| field.column.len() < end) {
             Arc::make_mut(&mut field.column).pad_sparse(end);
         }
@@ -130,6 +133,7 @@ fn append_origins(old: &mut OriginColumn, len: usize, rows: &Rows, picked: &[u32
     {
         return;
     }
+
     if let OriginColumn::One(one) = old {
         *old = OriginColumn::Many(Arc::new(vec![one.clone(); len]));
     }
@@ -183,6 +187,7 @@ impl From<Kept> for Plain {
             OriginColumn::One(one) => (vec![one], Vec::new()),
             OriginColumn::Many(many) => repeated::split(&**many),
         };
+
         Plain {
             origins: origins.into_iter().map(parts).collect(),
             origin_of,
@@ -210,13 +215,16 @@ impl TryFrom<Plain> for Kept {
             PlainTags::Series(ids) => TagColumn::Series(Arc::new(ids)),
             PlainTags::Sets(sets) => TagColumn::Sets(Arc::new(sets)),
         };
+
         if tags.len() != len {
             return Err(Damaged("tags"));
         }
+
         let whole = |(_, column): &(Name, Column)| column.len() == len && column.is_whole();
         if !plain.fields.iter().all(whole) {
             return Err(Damaged("fields"));
         }
+
         let origins: Vec<Arc<Origin>> =
             plain.origins.into_iter().map(|(db, rp, name)| Arc::new(Origin { db, rp, name })).collect();
         let origins = match (&*origins, plain.origin_of.is_empty()) {
@@ -227,6 +235,7 @@ impl TryFrom<Plain> for Kept {
                 OriginColumn::Many(Arc::new(many))
             }
         };
+
         let fields = plain.fields.into_iter().map(|(name, column)| Field { name, column: Arc::new(column) });
         let rows = Rows {
             origins,

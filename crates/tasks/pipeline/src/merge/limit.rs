@@ -44,6 +44,7 @@ impl Limit {
         if cx.quiet || points == 0 {
             return;
         }
+
         let mut pairs = String::new();
         pair(&mut pairs, "sent", &points.to_string());
         pair(&mut pairs, "limit", &self.0.to_string());

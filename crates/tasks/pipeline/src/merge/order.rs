@@ -30,6 +30,7 @@ impl Iterator for InOrder<'_> {
                 best = Some((ordinal, source));
             }
         }
+
         let (_, source) = best?;
         let at = self.next[source];
         self.next[source] += 1;

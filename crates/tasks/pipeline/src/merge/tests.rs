@@ -37,17 +37,20 @@ fn part() -> impl Strategy<Value = (Rows, Vec<Plain>)> {
                 v.push_option(a);
                 w.push_option(b.clone());
             }
+
             let origin = |n| Arc::new(Origin { db: db(n).into(), rp: "".into(), name: "m".into() });
             let origins = if one {
                 OriginColumn::One(origin(0))
             } else {
                 OriginColumn::Many(Arc::new(rows.iter().map(|row| origin(row.0)).collect()))
             };
+
             let tags = if ids {
                 TagColumn::Series(Arc::new(rows.iter().map(|row| row.1).collect()))
             } else {
                 TagColumn::Sets(Arc::new(rows.iter().map(|row| tags(row.1)).collect()))
             };
+
             let field = |name: &str, column| Field { name: name.into(), column: Arc::new(column) };
             let made = Rows {
                 origins,
@@ -175,9 +178,11 @@ fn fields_go_with_the_last_row_that_has_them() {
             fields: vec![Field { name, column: Arc::new(column) }],
         };
         kept.append(&rows, &[0], &table);
+
         if number >= 10 {
             kept.give(1);
         }
+
         assert_eq!(kept.len() as i64, (number + 1).min(10));
         assert!(kept.rows().fields.len() <= 30, "{}", kept.rows().fields.len());
     }

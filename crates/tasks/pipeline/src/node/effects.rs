@@ -212,9 +212,11 @@ impl Log {
             Some((what, why)) if self.points > 0 => (what, Some(why)),
             _ => (message, None),
         };
+
         if let Some(why) = why {
             pair(&mut pairs, "err", why);
         }
+
         pairs.push_str(&self.pairs);
         if self.points > 1 {
             pair(&mut pairs, "points", &self.points.to_string());

@@ -278,6 +278,7 @@ impl Alert {
                 handlers.push(InlineHandler { kind, options: serde_json::Map::new() });
             }
         }
+
         AlertTopics {
             node: node.to_owned(),
             anonymous: (!handlers.is_empty()).then_some(anonymous),
@@ -313,6 +314,7 @@ impl Definition for Alert {
         {
             return Ok(true);
         }
+
         let Some(handler) = Inline::open(kinds, a)? else { return Ok(false) };
         self.handlers.push(handler);
         self.receiver = Receiver::Handler;

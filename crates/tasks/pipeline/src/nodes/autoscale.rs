@@ -118,6 +118,7 @@ impl Definition for Autoscale {
         if self.min < 1 {
             return Err(format!("min must be at least 1, it is {}", self.min));
         }
+
         match self.replicas {
             Some(_) => Ok(()),
             None => Err("replicas must be set: a lambda for the number of replicas".to_owned()),
@@ -160,6 +161,7 @@ impl Definition for Autoscale {
             increase_cooldown: self.increase_cooldown.0,
             decrease_cooldown: self.decrease_cooldown.0,
         };
+
         let mut node = self.clone();
         let resource = &mut node.resource;
         if resource.platform == Platform::Kubernetes {
@@ -169,6 +171,7 @@ impl Definition for Autoscale {
                 resource.namespace = configured.cloned().unwrap_or_else(|| "default".to_owned());
             }
         }
+
         Ok(Box::new(Operator { node, limits, replicas }))
     }
 }

@@ -139,9 +139,11 @@ impl Operator {
                 dropped.push(row as u32);
             }
         }
+
         if dropped.is_empty() {
             return Message::Stream(run);
         }
+
         report_late(cx, dropped.len());
         let kept: Vec<u32> =
             (0..run.rows.len() as u32).filter(|row| dropped.binary_search(row).is_err()).collect();
@@ -152,6 +154,7 @@ impl Operator {
         let now = cx.now;
         let timed = states.get(batch.group);
         self.meet(timed, now);
+
         let rows = 0..batch.rows.len();
         let kept: Vec<u32> =
             rows.filter(|&row| self.pass(timed, batch.rows.times[row], now)).map(|row| row as u32).collect();
@@ -222,6 +225,7 @@ impl Node for Operator {
                     let timed = states.get(group);
                     self.meet(timed, now);
                     states.wake_by(self.start(now));
+
                     let timed = states.get(group);
                     if self.pass(timed, time, now) {
                         if let Timer::Idle(_) = self.timer {
@@ -239,6 +243,7 @@ impl Node for Operator {
                 }
             }
         }
+
         if passed.is_empty() { Vec::new() } else { vec![Flow::Marks(passed)] }
     }
 
@@ -255,10 +260,12 @@ impl Node for Operator {
                 next = next.min(timed.deadline);
             }
         }
+
         // Sorted by tags, because the numbers of groups depend on how the points came in.
         out.sort_by(|(due, a, _), (other, b, _)| {
             (due, &a.name, a.tags.as_bytes()).cmp(&(other, &b.name, b.tags.as_bytes()))
         });
+
         let mut marks = Vec::with_capacity(out.len());
         for (_, _, group) in out {
             let timed = states.get(group);
@@ -271,9 +278,11 @@ impl Node for Operator {
                 next = next.min(timed.deadline);
             }
         }
+
         if groups > MANY {
             next = next.max(now.saturating_add(groups * REST));
         }
+
         states.set_due(next);
         if marks.is_empty() { Vec::new() } else { vec![Flow::Marks(marks)] }
     }

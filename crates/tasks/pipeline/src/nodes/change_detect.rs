@@ -62,6 +62,7 @@ impl Node for ChangeDetect {
                         kept.push(row as u32);
                     }
                 }
+
                 match kept.len() {
                     0 => Message::None,
                     n if n == run.rows.len() => Message::Stream(run),
@@ -77,13 +78,16 @@ impl Node for ChangeDetect {
                     let kept: Vec<u32> = rows
                         .filter(|&row| detector.passes(row as usize, &mut passed, &mut missing))
                         .collect();
+
                     if kept.len() < batch.rows.len() {
                         batch.rows = batch.rows.gather(&kept);
                     }
                 }
+
                 Message::Batches(batches)
             }
         };
+
         missing.report(cx, &self.fields);
         message
     }
@@ -105,6 +109,7 @@ impl<'a> Detector<'a> {
                 None => &passed.first,
                 Some(at) => passed.others.get(at).unwrap_or(&Value::Null),
             };
+
             match column {
                 Some(column) if column.mask.get(row) => {
                     if !equal(column, row, before) {
@@ -127,6 +132,7 @@ impl<'a> Detector<'a> {
             }
             (_, before) => *before = value(*first, row),
         }
+
         passed.others.clear();
         passed.others.extend(others.iter().map(|column| value(*column, row)));
     }

@@ -78,18 +78,21 @@ impl Definition for Combine {
         if self.names.is_empty() {
             return Err("a call to combine.as() is required to specify the output stream prefixes.".into());
         }
+
         if self.names.len() != self.lambdas.len() {
             return Err(
                 "number of prefixes specified by combine.as() must match the number of combine expressions"
                     .into(),
             );
         }
+
         for name in &self.names {
             if name.is_empty() {
                 return Err(
                     "must provide a prefix name for the combine node, see .as() property method".into()
                 );
             }
+
             // Every name contains an empty delimiter.
             if name.contains(&self.delimiter) {
                 return Err(format!(
@@ -98,6 +101,7 @@ impl Definition for Combine {
                 ));
             }
         }
+
         if self.names.iter().collect::<BTreeSet<_>>().len() < self.names.len() {
             return Err("cannot use the same prefix name see .as() property method".into());
         }
@@ -113,6 +117,7 @@ impl Definition for Combine {
             let lambda = compile_lambda(expr, &format!("Failed to compile {at} expression"))?;
             Ok(Predicate::new(lambda).with_errors("error evaluating lambda expression"))
         };
+
         Ok(Box::new(Operator {
             lambdas: self.lambdas.iter().enumerate().map(lambda).collect::<Result<_, String>>()?,
             prefixes: self.names.iter().map(|name| format!("{name}{}", self.delimiter)).collect(),
@@ -187,15 +192,18 @@ impl Node for Operator {
                         self.due(cx, set, &mut dues, group, run.rows.ordinals[row]);
                         set.time = Some(time);
                     }
+
                     if set.name.is_none() {
                         set.name = Some(run.rows.name(row).clone());
                     }
                     if set.rows.is_empty() {
                         open.push(group);
                     }
+
                     set.rows.push(row as u32);
                     set.count += 1;
                 }
+
                 let message = self.combine(cx, states, dues, Some(&run.rows));
                 for group in open {
                     self.settle(cx, states.get(group), &run.rows);
@@ -224,6 +232,7 @@ impl Node for Operator {
                 self.due(cx, states.get(mark.group()), &mut dues, mark.group(), 0);
             }
         }
+
         let data = self.combine(cx, states, dues, None);
         self.forget_marked(cx, states, &marks);
         let some = !matches!(data, Message::None);
@@ -233,15 +242,18 @@ impl Node for Operator {
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Set>) -> Vec<Flow> {
         let waiting = |&group: &u32| states.peek(group).is_some_and(|set| set.count > 0);
         let mut groups: Vec<u32> = states.used().into_iter().filter(waiting).collect();
+
         // Ties are broken by name and tags, because the numbers of groups depend on other tasks.
         groups.sort_by_cached_key(|&group| {
             let of = cx.group(group);
             (states.peek(group).and_then(|set| set.time), of.name, of.tags)
         });
+
         let mut dues = Dues::default();
         for group in groups {
             self.due(cx, states.get(group), &mut dues, group, 0);
         }
+
         match self.combine(cx, states, dues, None) {
             Message::None => Vec::new(),
             data => vec![data.into()],
@@ -263,11 +275,13 @@ impl Operator {
         let kept = std::mem::take(&mut set.kept);
         let rows = std::mem::take(&mut set.rows);
         let (Some(time), Some(name)) = (set.time, set.name.clone()) else { return };
+
         let (choices, too_many) = self.choices(count);
         if too_many {
             refuse(cx, count, choices, self.max);
             return;
         }
+
         let from = dues.picks.len();
         if !kept.is_empty() {
             let part = dues.kept.len() as u32 + 1;
@@ -275,6 +289,7 @@ impl Operator {
             dues.picks.extend((0..kept.len() as u32).map(|row| Pick { part, row }));
             dues.kept.push(kept);
         }
+
         dues.picks.extend(rows.iter().map(|&row| Pick { part: 0, row }));
         if dues.picks.len() > from {
             dues.sets.push(Due { group, name, time, ordinal, from, to: dues.picks.len() });
@@ -294,6 +309,7 @@ impl Operator {
             set.rows.push(row as u32);
             set.count += 1;
         }
+
         self.due(cx, &mut set, &mut dues, batch.group, batch.ordinal);
         dues
     }
@@ -312,6 +328,7 @@ impl Operator {
         if dues.sets.is_empty() {
             return Message::None;
         }
+
         let none = Kept::default();
         let parts: Vec<&Rows> =
             std::iter::once(rows.unwrap_or(none.rows())).chain(dues.kept.iter()).collect();
@@ -319,6 +336,7 @@ impl Operator {
         let count = |due: &Due| due.to - due.from;
         let times = dues.sets.iter().flat_map(|due| std::iter::repeat_n(due.time, count(due)));
         points.times = Arc::new(times.collect());
+
         let groups: Vec<u32> =
             dues.sets.iter().flat_map(|due| std::iter::repeat_n(due.group, count(due))).collect();
         let matches: Vec<_> = self
@@ -329,6 +347,7 @@ impl Operator {
                 lambda.verdicts(cx, &points, |row| groups[row], states, at, |set| part(&mut set.lambdas, at))
             })
             .collect();
+
         let mut made = Made::new(&points, &self.prefixes);
         for due in &dues.sets {
             let matched = |lambda: usize, point: usize| matches[lambda].passed((due.from + point) as u32);

@@ -76,6 +76,7 @@ impl Node for CopyTags {
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Common>, inputs: &mut [Message]) -> Message {
         let mut output = std::mem::take(&mut inputs[0]);
         let mut next = 0;
+
         // In the order of the ordinals, so that the result does not depend on how the points were split into entries.
         let mut collect_up_to = |states: &mut States<Common>, ordinal: u32| {
             let Message::Stream(Run { rows, groups, .. }) = &inputs[1] else { return };
@@ -84,6 +85,7 @@ impl Node for CopyTags {
                 next += 1;
             }
         };
+
         if let Message::Stream(run) = &mut output {
             let tags = (0..run.rows.len()).map(|row| {
                 collect_up_to(states, run.rows.ordinals[row]);
@@ -91,6 +93,7 @@ impl Node for CopyTags {
             });
             run.rows.tags = TagColumn::Sets(Arc::new(tags.collect()));
         }
+
         collect_up_to(states, u32::MAX);
         output
     }

@@ -142,21 +142,25 @@ impl Operator {
         if rows.is_empty() {
             return;
         }
+
         let mut filled = 0;
         for (name, value) in &self.fields {
             if let Value::Str(text) = value {
                 let filled = rows.column(name).map_or(0, |column| column.mask.count());
                 cx.expect_bytes(text.len() * (rows.len() - filled));
             }
+
             let column = match rows.column(name) {
                 None => Some((constant(value, rows.len()), rows.len() as u64)),
                 Some(column) => fill(column, value),
             };
+
             if let Some((column, more)) = column {
                 rows.set_field(name.clone(), Arc::new(column));
                 filled += more;
             }
         }
+
         cx.stats.count(FIELDS_DEFAULTED, filled);
         if !self.tags.is_empty()
             && let Some((tags, changes)) = states.get(0).retag(rows, cx.series, |tags| {
@@ -188,6 +192,7 @@ impl Operator {
         if !group.tags.iter().any(lacking) {
             return None;
         }
+
         let with = group.tags.iter().map(|(key, value)| match given(key) {
             Some((_, given)) if value.is_empty() => (key, given.as_str()),
             _ => (key, value),
@@ -241,6 +246,7 @@ fn fill(column: &Column, value: &Value) -> Option<(Column, u64)> {
         }
         _ => {}
     }
+
     let mut filled = 0;
     let mut out = Column::default();
     for row in 0..len {
@@ -252,6 +258,7 @@ fn fill(column: &Column, value: &Value) -> Option<(Column, u64)> {
             Some(own) => out.push(own),
         }
     }
+
     (filled > 0).then_some((out, filled))
 }
 

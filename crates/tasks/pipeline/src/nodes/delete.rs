@@ -112,6 +112,7 @@ impl Delete {
             gone += if kept { 0 } else { field.column.mask.count() as u64 };
             kept
         });
+
         cx.stats.count(FIELDS_DELETED, gone);
         if !self.tags.is_empty()
             && let Some((tags, gone)) = states.get(0).retag(rows, cx.series, |tags| self.less(tags))

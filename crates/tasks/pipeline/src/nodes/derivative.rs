@@ -101,6 +101,7 @@ impl Derivative {
                     continue;
                 }
             };
+
             let time = rows.times[row];
             let Some((last, was)) = replace(row, (time, now)) else { continue };
             let elapsed = time.saturating_sub(last) as f64;
@@ -108,18 +109,22 @@ impl Derivative {
                 unused.add(Why::NoTime);
                 continue;
             }
+
             // A counter that grew would have a rate below zero here.
             if self.non_negative && elapsed < 0.0 {
                 unused.add(Why::Late);
                 continue;
             }
+
             let change = now - was;
             if self.non_negative && change < 0.0 {
                 continue;
             }
+
             kept.push(row as u32);
             values.push(change / (elapsed / self.unit as f64));
         }
+
         unused.report(cx, &self.field);
         (kept, values)
     }
@@ -154,6 +159,7 @@ impl Unused {
             Why::NoTime => return cx.error(points, || what() + "elapsed time was 0"),
             Why::Late => return cx.error(points, || what() + "the point is older than the one before it"),
         };
+
         let pairs = || {
             let mut pairs = String::new();
             pair(&mut pairs, "field", field);

@@ -61,6 +61,7 @@ impl Definition for Eval {
                 "must specify same number of expressions and .as() names: got {names} as names, and {lambdas} expressions."
             ));
         }
+
         match self.tags.iter().find(|tag| !self.names.contains(tag)) {
             Some(tag) => Err(format!("invalid tag name {tag:?}, name is not present is .as() names")),
             None => Ok(()),
@@ -162,17 +163,20 @@ impl Operator {
             results.retain(|earlier| earlier.name != *name);
             results.push(Field { name: name.clone(), column: Arc::new(column) });
         }
+
         let mut seen = rows.clone();
         for Field { name, column } in results {
             let column =
                 if self.is_read_again(&name) { self.as_read_again(cx, rows, &name, &column) } else { column };
             seen.set_field(name, column);
         }
+
         let mut out = self.kept_fields(cx, rows, &seen, &mut active);
         out.tags = self.new_tags(cx, &seen, &mut active);
         if active.is_full() || active.count() == rows.len() {
             return (out, None);
         }
+
         let kept: Vec<u32> = (0..rows.len() as u32).filter(|&row| active.get(row as usize)).collect();
         (out.gather(&kept), Some(kept))
     }
@@ -215,6 +219,7 @@ impl Operator {
                 }
             }
         }
+
         out.fields.retain(|Field { column, .. }| column.mask.count() > 0);
         out
     }
@@ -235,6 +240,7 @@ impl Operator {
         if column.mask.is_full() {
             return;
         }
+
         let mut missing = 0;
         for row in 0..column.len() {
             if active.get(row) && !column.mask.get(row) {
@@ -242,6 +248,7 @@ impl Operator {
                 missing += 1;
             }
         }
+
         if missing > 0 {
             fail(cx, missing, || format!("cannot keep field {name:?}, field does not exist"));
         }
@@ -251,6 +258,7 @@ impl Operator {
         if self.tags.is_empty() {
             return seen.tags.clone();
         }
+
         let mut sets: Vec<TagSet> = Vec::with_capacity(seen.len());
         let mut failed = 0;
         let mut first = "";
@@ -272,6 +280,7 @@ impl Operator {
             }
             sets.push(tags);
         }
+
         if failed > 0 {
             fail(cx, failed, || format!("result of a tag expression must be of type string, got {first}"));
         }

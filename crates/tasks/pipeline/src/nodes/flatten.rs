@@ -126,6 +126,7 @@ impl Set {
         for (name, value) in self.fields.drain(..) {
             made.put_value(&name, value);
         }
+
         if let Some(rows) = rows {
             for at in 0..self.rows.len() {
                 let row = self.rows[at];
@@ -138,6 +139,7 @@ impl Set {
                 }
             }
         }
+
         self.rows.clear();
         self.waits = false;
         any
@@ -165,6 +167,7 @@ impl Node for OfStream {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut rows = Prefixed::of(&self.naming, &run.rows, cx.series);
         let mut out = Out::default();
+
         // Groups whose set has rows of this entry.
         let mut open: Vec<u32> = Vec::new();
         let mut rounded = (0, go_round(0, self.tolerance));
@@ -173,6 +176,7 @@ impl Node for OfStream {
             if time != rounded.0 {
                 rounded = (time, go_round(time, self.tolerance));
             }
+
             let set = states.get(group);
             if set.time != Some(rounded.1) {
                 if set.waits {
@@ -180,15 +184,18 @@ impl Node for OfStream {
                 }
                 set.time = Some(rounded.1);
             }
+
             if set.name.is_none() {
                 set.name = Some(run.rows.name(row).clone());
             }
             if set.rows.is_empty() {
                 open.push(group);
             }
+
             set.rows.push(row as u32);
             set.waits = true;
         }
+
         for group in open {
             cx.expect_bytes(0);
             states.get(group).settle(&mut rows, &mut out.made);
@@ -209,6 +216,7 @@ impl Node for OfStream {
                 self.flush(cx, states.get(group), None, &mut out, group, 0, forced);
             }
         }
+
         self.forget_marked(cx, states, &marks);
         let data = message(cx, out);
         let some = !matches!(data, Message::None);
@@ -218,15 +226,18 @@ impl Node for OfStream {
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Set>) -> Vec<Flow> {
         let waiting = |&group: &u32| states.peek(group).is_some_and(|set| set.waits);
         let mut groups: Vec<u32> = states.used().into_iter().filter(waiting).collect();
+
         // Ties are broken by name and tags, because the numbers of groups depend on other tasks.
         groups.sort_by_cached_key(|&group| {
             let of = cx.group(group);
             (states.peek(group).and_then(|set| set.time), of.name, of.tags)
         });
+
         let mut out = Out::default();
         for group in groups {
             self.flush(cx, states.get(group), None, &mut out, group, 0, false);
         }
+
         match message(cx, out) {
             Message::None => Vec::new(),
             data => vec![data.into()],
@@ -275,11 +286,13 @@ fn message(cx: &Cx<'_>, out: Out) -> Message {
     let empty = Name::from("");
     let origin = |name: &Name| Arc::new(Origin { db: empty.clone(), rp: empty.clone(), name: name.clone() });
     let one = origin(first);
+
     let origins = if out.names.iter().all(|name| name == first) {
         OriginColumn::One(one)
     } else {
         OriginColumn::Many(Arc::new(out.names.iter().map(origin).collect()))
     };
+
     let tags = out.groups.iter().map(|&group| cx.group(group).tags).collect();
     let groups_end = out.groups.iter().max().map_or(0, |max| max + 1);
     let rows = Rows {
@@ -312,6 +325,7 @@ impl OfBatches {
         let mut made = Made::default();
         let mut times = Vec::new();
         let mut set = Set::default();
+
         let mut flush = |cx: &mut Cx<'_>, set: &mut Set, forced: bool| {
             let any = set.write(Some(&mut rows), &mut made);
             report(cx, set, &self.naming);
@@ -320,6 +334,7 @@ impl OfBatches {
                 times.push(time);
             }
         };
+
         for (row, &time) in batch.rows.times.iter().enumerate() {
             let time = go_round(time, self.tolerance);
             if set.time.is_some_and(|last| last != time) {
@@ -328,6 +343,7 @@ impl OfBatches {
             set.time = Some(time);
             set.rows.push(row as u32);
         }
+
         // Kapacitor sends the last set of a batch even if its points have no fields.
         flush(cx, &mut set, true);
         let tags = cx.group(batch.group).tags;

@@ -178,10 +178,12 @@ impl Node for Operator {
                 (0..rows).filter(|&row| self.source.matches(run.rows.origins.get(row as usize))).collect();
             run = run.gather(&wanted);
         }
+
         if let Some(filter) = &self.filter {
             let kept = filter.rows(cx, &run.rows, |_| 0, states);
             run = run.gather(&kept);
         }
+
         self.move_times(&mut run);
         if !self.below_source {
             let (groups, end) = groups_of(&run.rows, &mut cx.spaces[cx.space_out], cx.series);

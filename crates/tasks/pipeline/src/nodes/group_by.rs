@@ -158,6 +158,7 @@ impl Node for OfBatches {
                 }
             }
         }
+
         collected.count(cx);
         let data = (!out.is_empty()).then(|| Message::Batches(out).into());
         let passed = (cx.space_in == cx.space_out).then_some(Flow::Marks(marks));
@@ -186,6 +187,7 @@ impl Collected {
         let groups = std::mem::take(&mut self.groups);
         let mut groups: Vec<((Option<Name>, TagSet), Points)> = groups.into_iter().collect();
         groups.sort_by_key(|(_, points)| points.number);
+
         let batch = |((name, tags), points): ((Option<Name>, TagSet), Points)| {
             let (db, rp, origin) = points.origin;
             Batch {
@@ -213,6 +215,7 @@ impl Collected {
             });
             rows_of[at].1.push(row as u32);
         }
+
         for (tags, rows) in rows_of {
             let begun = &mut self.begun;
             let points = self.groups.entry((name.clone(), tags)).or_insert_with(|| {

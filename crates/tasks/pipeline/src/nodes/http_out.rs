@@ -77,6 +77,7 @@ impl Node for Operator {
                     }
                     kept.pending = row as u32 + 1;
                 }
+
                 for group in touched {
                     let kept = states.get(group);
                     let row = std::mem::take(&mut kept.pending) as usize - 1;
@@ -91,6 +92,7 @@ impl Node for Operator {
                 }
             }
         }
+
         std::mem::take(&mut inputs[0])
     }
 

@@ -97,6 +97,7 @@ impl Definition for HttpPost {
         if urls + endpoints == 2 {
             return Err("only one endpoint and url may be specified".into());
         }
+
         if self.headers.keys().any(|name| name.eq_ignore_ascii_case("authenticate")) {
             Err("cannot set 'authenticate' header".into())
         } else {
@@ -120,6 +121,7 @@ impl Definition for HttpPost {
         if endpoint.url.is_empty() && missing.is_none() {
             return Err("must provide url or endpoint: the url is empty".into());
         }
+
         let of_script = self.endpoints.is_empty();
         let url = parse(&endpoint.url)
             .map_err(|error| if of_script { format!("error in url templating: {error}") } else { error })?;
@@ -129,12 +131,15 @@ impl Definition for HttpPost {
             headers.retain(|known, _| !known.eq_ignore_ascii_case(name));
             headers.insert(name.to_owned(), value.to_owned());
         };
+
         if body.is_none() {
             set("Content-Type", "application/json");
         }
+
         for (name, value) in self.headers.iter() {
             set(name, value);
         }
+
         let post = Post {
             missing,
             url,
@@ -145,6 +150,7 @@ impl Definition for HttpPost {
             capture: self.capture,
             answered: !self.code_field.is_empty(),
         };
+
         if self.code_field.is_empty() {
             return Ok(Box::new(post));
         }
@@ -183,6 +189,7 @@ impl Post {
         if let Some(why) = &self.missing {
             return Err(why.clone());
         }
+
         let view = row::View::new(row, zone);
         let mut body = String::new();
         match &self.body {
@@ -192,6 +199,7 @@ impl Post {
             None => row::json(row, &mut body)
                 .map_err(|error| format!("failed to marshal row data json: {error}"))?,
         }
+
         let url = self.url.render_marked(&view).map(|url| url.to_url()).map_err(|error| {
             format!("failed to marshal row data json: failed to execute url template: {error}")
         })?;
@@ -211,6 +219,7 @@ impl Post {
                 return None;
             }
         };
+
         let identity = cx.next_identity();
         let task = cx.task.clone();
         let node = cx.name.clone();
@@ -240,6 +249,7 @@ impl Node for Post {
                 }
             }
         }
+
         std::mem::take(&mut inputs[0])
     }
 }
@@ -282,6 +292,7 @@ impl Node for WithCode {
         if !waits {
             return vec![Flow::Marks(marks)];
         }
+
         for mark in marks {
             let barrier = match mark {
                 Mark::Barrier { time, .. } => Some(time),
@@ -299,12 +310,14 @@ impl Node for WithCode {
             states.set_due(Time::MAX);
             return Vec::new();
         }
+
         let late = states.get(0).give_up(cx.now);
         if late > 0 {
             cx.error(late, || {
                 format!("{FAILED}: there was no response in time, or the server was restarted")
             });
         }
+
         let flows = self.release(cx, states);
         let due = states.peek(0).map_or(Time::MAX, Pending::due);
         states.set_due(due);
@@ -375,15 +388,18 @@ impl WithCode {
                 }
             }
         }
+
         if at_once.is_empty() {
             return Message::None;
         }
+
         let mut run = run.gather(&at_once);
         if cx.space_in != cx.space_out {
             let groups: Vec<u32> = run.groups.iter().map(|&group| self.regroup(cx, group)).collect();
             run.groups_end = groups.iter().max().map_or(0, |max| max + 1);
             run.groups = Arc::new(groups);
         }
+
         self.set_code(&mut run.rows, 0);
         Message::Stream(run)
     }
@@ -406,6 +422,7 @@ impl WithCode {
                 }
             }
         }
+
         if at_once.is_empty() { Message::None } else { Message::Batches(at_once) }
     }
 

@@ -75,6 +75,7 @@ impl Node for Increase {
         let mut columns = vec![Column::default(); self.fields.len()];
         let mut unusable = 0;
         let mut results = vec![None; self.fields.len()];
+
         for row in 0..run.rows.len() {
             let series = states.get(run.groups[row]).0.get(key(run.rows.tags.get(row, cx.series)), cx.now);
             series.resize(self.fields.len(), None);
@@ -84,6 +85,7 @@ impl Node for Increase {
                 has_number |= value.is_some();
                 *result = value.and_then(|value| self.advance(previous, run.rows.times[row], value, cx.now));
             }
+
             unusable += u64::from(!has_number);
             if results.iter().any(Option::is_some) {
                 kept.push(row as u32);
@@ -92,15 +94,18 @@ impl Node for Increase {
                 }
             }
         }
+
         if unusable > 0 {
             let field = &self.fields[0];
             cx.error(unusable, || {
                 format!("cannot compute an increase: field {field:?} is missing or not a finite number")
             });
         }
+
         if kept.is_empty() {
             return Message::None;
         }
+
         let mut run = run.gather(&kept);
         for (field, column) in self.fields.iter().zip(columns) {
             run.rows.set_field(field.as_str().into(), Arc::new(column));

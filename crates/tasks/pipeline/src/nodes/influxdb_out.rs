@@ -113,12 +113,14 @@ impl Definition for InfluxDbOut {
         if self.flush_interval <= 0 {
             return Err("flushInterval must be greater than zero".into());
         }
+
         if !["", "any", "one", "quorum", "all"].contains(&self.consistency.as_str()) {
             return Err(format!(
                 "invalid writeConsistency {:?}: use any, one, quorum or all",
                 self.consistency
             ));
         }
+
         unit(&self.precision).map(drop)
     }
 
@@ -286,6 +288,7 @@ impl Operator {
         let own = |name: &str, of_point: Name| if name.is_empty() { of_point } else { name.into() };
         let place = (own(&node.database, db), own(&node.retention_policy, rp));
         states.wake_by(cx.now.saturating_add(node.flush_interval));
+
         let output = states.get(0);
         let buffer = output.buffers.entry(place.clone()).or_default();
         for row in range {
@@ -293,6 +296,7 @@ impl Operator {
             let tags = rows.tags.get(row, cx.series);
             let more = (!node.tags.is_empty()).then(|| with_tags(tags, &node.tags));
             let time = rows.times[row].div_euclid(self.unit);
+
             let before = buffer.text.len();
             match lines::put(&mut buffer.text, name, more.as_ref().unwrap_or(tags), rows.values(row), time) {
                 Ok(left_out) => {
@@ -306,6 +310,7 @@ impl Operator {
                     cx.error(1, || format!("failed to write points to InfluxDB: {why}"));
                 }
             }
+
             if buffer.points as i64 >= node.buffer || buffer.text.len() >= TEXT_BYTES_MAX {
                 let full = std::mem::take(buffer);
                 self.send(cx, &mut output.waiting, &place, full);
@@ -326,6 +331,7 @@ impl Operator {
         if points == 0 {
             return;
         }
+
         let before: usize = waiting.iter().map(|waiting| waiting.bytes).sum();
         if before >= WAITING_BYTES_MAX {
             cx.stats.count(WRITE_ERRORS, 1);
@@ -334,6 +340,7 @@ impl Operator {
                 format!("failed to write points to InfluxDB: {before} bytes wait for it already")
             });
         }
+
         let lines = compress(&text);
         let bytes = lines.len();
         let db = place.0.to_string();

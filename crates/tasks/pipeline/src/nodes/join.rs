@@ -134,15 +134,18 @@ impl Definition for Join {
         if self.names.is_empty() {
             return Err("a call to join.as() is required to specify the output stream prefixes.".into());
         }
+
         if self.names.len() != parents {
             return Err(
                 "number of prefixes specified by join.as() must match the number of joined streams".into()
             );
         }
+
         for name in &self.names {
             if name.is_empty() {
                 return Err("must provide a prefix name for the join node, see .as() property method".into());
             }
+
             if !self.delimiter.is_empty() && name.contains(&self.delimiter) {
                 // The tab is Kapacitor's.
                 let delimiter = &self.delimiter;
@@ -151,6 +154,7 @@ impl Definition for Join {
                 ));
             }
         }
+
         if self.names.iter().collect::<BTreeSet<_>>().len() < self.names.len() {
             return Err("cannot use the same prefix name see .as() property method".into());
         }
@@ -178,6 +182,7 @@ impl Definition for Join {
             Fill::With(value) => Some(value.clone()),
             Fill::Unknown(option) => return Err(format!("unexpected fill option {option}")),
         };
+
         let first = cx.parents.first().cloned().unwrap_or_default();
         let out = self.group_by(cx.parents);
         let empty = Name::from("");
@@ -195,6 +200,7 @@ impl Definition for Join {
             by_name: cx.parents.iter().any(|by| by.by_name),
             empty,
         };
+
         Ok(match cx.edge {
             EdgeKind::Stream => Box::new(stream::OfStreams { rules }),
             EdgeKind::Batch => Box::new(batch::OfBatches { rules }),
@@ -283,6 +289,7 @@ impl Rules {
         if !self.goes_on[input] {
             return None;
         }
+
         if let Some(name) = self.stream_name.as_ref().filter(|_| self.by_name) {
             for mark in &mut marks {
                 let (Mark::Barrier { group, .. } | Mark::Delete { group }) = mark;

@@ -81,6 +81,7 @@ impl Definition for Loopback {
             let quoted = |name| tick::quote(name);
             return Err(format!("loop detected on dbrp: {}.{}", quoted(db), quoted(rp)));
         }
+
         Ok(Box::new(Operator {
             db: db.as_str().into(),
             rp: rp.as_str().into(),
@@ -136,10 +137,12 @@ impl Operator {
                     cx.error(1, || format!("failed to write point over loopback: {why}"));
                 }
             }
+
             if lines.len() >= WRITE_BYTES {
                 self.send(cx, std::mem::take(&mut lines));
             }
         }
+
         if !lines.is_empty() {
             self.send(cx, lines);
         }

@@ -152,6 +152,7 @@ impl Steps {
         let first_of = |part: i64| self.moments.range(from.saturating_add(period / PARTS * part)..).next();
         let mut ends: Vec<_> = (0..PARTS).filter_map(first_of).chain([last]).collect();
         ends.dedup_by_key(|(start, _)| **start);
+
         let slopes = ends.iter().zip(&ends[1..]).map(|((start, before), (end, after))| {
             let elapsed = (**end - **start) as f64 + after.mean_time - before.mean_time;
             (after.mean_value - before.mean_value) / elapsed
@@ -194,6 +195,7 @@ impl Node for Regression {
                     for (row, value) in self.values(cx, &batch.rows) {
                         moments.add(&Moments::point(value), batch.rows.times[row].saturating_sub(time));
                     }
+
                     let group = batch.group;
                     let ordinal = batch.ordinal;
                     let name = &batch.origin.name;
@@ -233,15 +235,18 @@ impl Regression {
             Some(_) => return None,
             None => {}
         }
+
         let from = start.saturating_sub(self.period);
         let mut result = None;
         if newest.is_some_and(|newest| start > newest) {
             steps.moments.retain(|start, _| *start >= from);
             result = (steps.begun <= from).then(|| (start, self.line(steps, start)));
         }
+
         if steps.moments.is_empty() {
             steps.begun = start;
         }
+
         steps.moments.entry(start).or_default().add(&Moments::point(value), time - start);
         result
     }
@@ -253,6 +258,7 @@ impl Regression {
         {
             return line;
         }
+
         let mut all = Moments::default();
         for (origin, step) in steps.moments.iter() {
             all.add(step, origin - end);
@@ -264,17 +270,20 @@ impl Regression {
         if !value.is_finite() {
             return;
         }
+
         let remaining = self.threshold.map(|(threshold, direction)| match (threshold - value) * direction {
             distance if distance <= 0.0 => 0.0,
             distance if slope * direction > 0.0 => (distance / slope.abs()).min(NEVER),
             _ => NEVER,
         });
+
         let fields = [
             ("value", Some(value)),
             ("slope", Some(slope * self.unit as f64)),
             ("forecast", self.horizon.map(|horizon| value + slope * horizon as f64)),
             ("time_to_threshold", remaining.map(|nanos| nanos / self.unit as f64)),
         ];
+
         for (name, value) in fields {
             for value in value {
                 sent.push_field(&name.into(), Value::Float(value));

@@ -78,6 +78,7 @@ impl Node for Operator {
                 }
             }
         }
+
         std::mem::take(&mut inputs[0])
     }
 }
@@ -98,9 +99,11 @@ impl Operator {
         pair(&mut text, "rp", &origin.rp);
         pair(&mut text, "group", &group.id());
         empty(&mut text, group.tags.iter().next().is_none());
+
         for (i, (key, _)) in group.tags.iter().enumerate() {
             pair(&mut text, &format!("dimension_{i}"), key);
         }
+
         tags(&mut text, run.rows.tags.get(row, cx.series));
         fields(&mut text, &run.rows, row);
         text
@@ -114,11 +117,13 @@ impl Operator {
             tags(&mut text, own);
             text
         };
+
         let frame = || {
             let mut text = open(&batch.tags);
             time(&mut text, batch.time);
             text
         };
+
         let point = |row: usize| {
             let mut text = open(batch.rows.tags.get(row, cx.series));
             fields(&mut text, &batch.rows, row);
@@ -127,6 +132,7 @@ impl Operator {
         let points: Vec<String> = (0..batch.rows.len()).map(point).collect();
         let frame = frame();
         self.write(cx, "begin batch", frame.clone());
+
         for pairs in points {
             self.write(cx, "batch point", pairs);
         }
@@ -172,6 +178,7 @@ fn fields(text: &mut String, rows: &Rows, row: usize) {
         };
         pair(text, &format!("field_{name}"), &value);
     }
+
     time(text, rows.times[row]);
 }
 

@@ -112,12 +112,14 @@ impl Choice {
             }
             return false;
         }
+
         // Either name may come first in a round.
         let is_reporting = self.last >= previous.unwrap_or(time).min(time);
         if self.name.is_empty() || !is_reporting && time.saturating_sub(self.last) > SILENCE_MAX {
             *self = Choice { name: name.to_owned(), since: time, last: time, value };
             return false;
         }
+
         if time.saturating_sub(self.since) <= CHOOSING && (name.len(), name) < (self.name.len(), &self.name) {
             *self = Choice { name: name.to_owned(), since: self.since, last: time, value };
             return false;
@@ -132,12 +134,14 @@ impl MarkDuplicates {
         {
             return None;
         }
+
         let group = cx.group(run.groups[row]).tags;
         let time = run.rows.times[row];
         let identity = run.rows.tags.get(row, cx.series).get(&self.identity).filter(|tag| !tag.is_empty())?;
         let name = group.get(&self.name).filter(|tag| !tag.is_empty())?;
         let value = finite(&run.rows.value(&self.field, row)?)?;
         let thing = key(&group.with(&self.name, identity));
+
         // The rotation keeps the pair apart from the one in which name and identity are swapped.
         let previous = choices.reported.get(thing.rotate_left(1) ^ key(&group), cx.now).replace(time);
         Some(choices.chosen.get(thing, cx.now).add(Point { name, time, value, previous }))

@@ -86,6 +86,7 @@ fn grouping(args: &Args<'_>) -> Result<Grouping, Refused> {
                 return Err(Refused::Script(why));
             }
         };
+
         if by.time.replace(time).is_some() {
             return Err(Refused::Script("groupBy cannot have more than one time dimension".into()));
         }
@@ -179,9 +180,11 @@ impl Definition for Query {
                 _ => by.all = true,
             }
         }
+
         if by.all {
             by.tags.clear();
         }
+
         by.tags.sort();
         by.tags.dedup();
         by

@@ -86,6 +86,7 @@ impl Node for ByCount {
             }
             passes
         };
+
         pass(
             std::mem::take(&mut inputs[0]),
             |_, group| passes(&mut states.get(group).0),
@@ -137,6 +138,7 @@ fn pass(
                     kept.push(row as u32);
                 }
             }
+
             match kept.len() {
                 0 => Message::None,
                 n if n == run.rows.len() => Message::Stream(run),

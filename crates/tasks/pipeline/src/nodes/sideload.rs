@@ -152,6 +152,7 @@ impl Definition for Definer {
             let name: Name = name.as_str().into();
             Wanted { key: content::clean(&name), name, default: Value::str(value) }
         };
+
         Ok(Box::new(Operator(resolve::Rules {
             order: resolve::templates(&self.order)?,
             fields: self.fields.iter().filter_map(field).collect(),
@@ -228,12 +229,14 @@ impl Operator {
         if rows.is_empty() {
             return;
         }
+
         let memory = &mut states.get(MEMORY).memory;
         let resolved = memory.resolve(&self.0, content, rows, cx.series);
         for (at, wanted) in self.0.fields.iter().enumerate() {
             let column = column(cx, &resolved, at, rows.column(&wanted.name));
             rows.set_field(wanted.name.clone(), Arc::new(column));
         }
+
         if !self.0.tags.is_empty() {
             let tags = resolved.iter().map(|resolved| resolved.tags.clone()).collect();
             rows.tags = TagColumn::Sets(Arc::new(tags));
@@ -248,6 +251,7 @@ impl Operator {
         if cx.space_in == cx.space_out && !self.0.tags.iter().any(grouped) {
             return;
         }
+
         let groups: Vec<u32> = (0..run.rows.len())
             .map(|row| cx.regroup_changed(run.groups[row], run.rows.tags.get(row, cx.series)))
             .collect();

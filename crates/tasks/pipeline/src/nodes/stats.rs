@@ -121,6 +121,7 @@ impl Node for Stats {
                 }
             }
         }
+
         if let Some(first) = self.isolation.as_ref().and_then(|isolation| isolation.began_by(cx.identity))
             && let Message::Stream(run) = &inputs[0]
         {
@@ -128,6 +129,7 @@ impl Node for Stats {
                 states.get(*group).note_seen(first);
             }
         }
+
         // Points that it taps do not count as collected.
         cx.stats.collected.subtract(inputs[0].count());
         Message::None
@@ -153,9 +155,11 @@ impl Node for Stats {
             states.set_due(from.saturating_add(self.interval));
             return Vec::new();
         }
+
         // A delayed tick replaces all that were missed, as with Go's tickers.
         let missed = now.saturating_sub(due) / self.interval;
         states.set_due(due.saturating_add(missed.saturating_add(1).saturating_mul(self.interval)));
+
         let time = if self.align { go_truncate(now, self.interval) } else { now };
         self.points(cx, states, time).map(|run| Flow::Data(Message::Stream(run))).into_iter().collect()
     }
@@ -172,12 +176,14 @@ impl Stats {
     fn points(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, time: Time) -> Option<Run> {
         let judged = isolated::judged(self, cx, states)?;
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: MEASUREMENT.into() });
+
         // Sorted, so that the order does not depend on how the points came in.
         let mut sent: Vec<(Group, i64)> = judged
             .into_iter()
             .map(|group| (cx.group(group), states.peek(group).map_or(0, Sent::count)))
             .collect();
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
+
         let mut tags = Vec::new();
         let mut groups = Vec::new();
         let mut emitted = Vec::new();
@@ -188,12 +194,14 @@ impl Stats {
             groups.push(cx.spaces[cx.space_out].intern(Group { tags: of_group, name }));
             emitted.push(count);
         }
+
         if groups.is_empty() {
             let group = Group { tags: TagSet::empty(), name: None };
             groups.push(cx.spaces[cx.space_out].intern(group));
             tags.push(TagSet::empty());
             emitted.push(0);
         }
+
         let points = groups.len();
         let groups_end = groups.iter().max().map_or(0, |last| last + 1);
         Some(Run {

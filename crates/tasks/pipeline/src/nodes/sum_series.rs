@@ -81,6 +81,7 @@ impl Latest {
         if previous.time.is_some_and(|then| is_late(time, then, now)) {
             return None;
         }
+
         let mut sum = 0.0;
         let mut count = 0;
         if previous.is_new {
@@ -91,6 +92,7 @@ impl Latest {
                 }
             }
         }
+
         let sample = self.0.get(series, now);
         // After an outage, the sum would have only the series that report rarely.
         let is_continued = sample.is_current(time, interval);
@@ -117,10 +119,12 @@ impl Node for SumSeries {
             let Some((sum, count)) = states.get(group).add(series, time, value, cx.now) else { continue };
             sent.push_field(&"count".into(), Value::Int(count));
             sent.push_field(&"sum".into(), Value::Float(sum));
+
             let ordinal = run.rows.ordinals[row];
             let name = run.rows.name(row);
             sent.push_place(Place { group, ordinal, name, tags: cx.group(group).tags, time });
         }
+
         if unusable > 0 {
             let field = &self.field;
             cx.error(unusable, || {

@@ -51,15 +51,18 @@ impl Node for Trickle {
     fn feed(&self, cx: &mut Cx<'_>, _states: &mut States<()>, inputs: &mut [Message]) -> Message {
         let Message::Batches(mut batches) = std::mem::take(&mut inputs[0]) else { return Message::None };
         batches.retain(|batch| !batch.rows.is_empty());
+
         // A stream is ordered by ordinal.
         batches.sort_by_key(|batch| batch.ordinal);
         let groups: Vec<u32> = batches.iter().flat_map(|batch| groups(cx, batch)).collect();
         let mut parts: Vec<Rows> = batches.into_iter().map(points).collect();
+
         let rows = match parts.len() {
             0 => return Message::None,
             1 => parts.remove(0),
             _ => merge(&parts, cx.series),
         };
+
         let groups_end = groups.iter().max().map_or(0, |max| max + 1);
         Message::Stream(Run { rows, groups: Arc::new(groups), groups_end })
     }

@@ -51,11 +51,13 @@ impl Udf {
             }
             None => return Err(call.refuse("there is no such user-defined function")),
         };
+
         if !call.is_empty() {
             return Err(call.refuse(format!(
                 "a user-defined function has no arguments: set its options after it, as in @{name}().option('value')"
             )));
         }
+
         if info.wants != edge {
             let wants = info.wants.name();
             let got = edge.name();
@@ -94,6 +96,7 @@ impl Definition for Udf {
         let values: Option<Vec<Value>> = a.values.iter().map(value).collect();
         let fits =
             values.as_ref().is_some_and(|values| values.iter().map(Value::kind).eq(types.iter().copied()));
+
         let Some(values) = values.filter(|_| fits) else {
             let wanted: Vec<&str> = types.iter().map(|kind| written(*kind)).collect();
             let got: Vec<&str> = a.values.iter().map(tick::Value::go_type).collect();

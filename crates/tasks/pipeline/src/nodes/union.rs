@@ -189,6 +189,7 @@ impl<E: Edge> Node for Operator<E> {
         let mut lets = Vec::new();
         self.shed(cx, state, &mut lets);
         self.update_idle(cx, state, |source| inputs[source].count() > 0, &mut lets);
+
         let mut ordinals = vec![0; lets.len()];
         {
             let arrived: Vec<Arrived<'_>> = inputs.iter().map(E::arrived).collect();
@@ -196,6 +197,7 @@ impl<E: Edge> Node for Operator<E> {
             cx.expect_bytes(count * BYTES_A_POINT);
             lets.reserve(count);
             ordinals.reserve(count);
+
             for (source, at) in InOrder::new(arrived.iter().map(|arrived| &*arrived.ordinals)) {
                 if state.queues.push(source, arrived[source].times[at], What::New(at as u32)) {
                     state.queues.release(false, &mut lets);
@@ -203,6 +205,7 @@ impl<E: Edge> Node for Operator<E> {
                 }
             }
         }
+
         let message = self.send_points(cx, state, inputs, lets, ordinals);
         for (source, input) in inputs.iter().enumerate() {
             let left = state.queues.settle(source);
@@ -210,6 +213,7 @@ impl<E: Edge> Node for Operator<E> {
                 E::keep(cx, self.rules.space(cx, source), &mut state.kept[source], input, &left);
             }
         }
+
         let due = if state.put_off.is_empty() { state.queues.due(self.idle_timeout) } else { cx.now };
         states.wake_by(due);
         message
@@ -227,6 +231,7 @@ impl<E: Edge> Node for Operator<E> {
         let mut lets = Vec::new();
         self.shed(cx, state, &mut lets);
         self.update_idle(cx, state, |source| source == input, &mut lets);
+
         for mark in marks {
             let group = self.rules.renamed(cx.spaces[space].get(mark.group()));
             match mark {
@@ -240,6 +245,7 @@ impl<E: Edge> Node for Operator<E> {
                 }
             }
         }
+
         let due = state.queues.due(self.idle_timeout);
         let flows = self.flows(cx, state, lets);
         states.wake_by(due);
@@ -320,8 +326,10 @@ impl<E: Edge> Operator<E> {
                     }
                 }
             }
+
             (lets, ordinals) = (data, kept);
         }
+
         let message = E::send(cx, &self.rules, &mut state.kept, inputs, &lets, &ordinals);
         state.put_off = still_over(cx, &message, over);
         message
@@ -345,6 +353,7 @@ impl<E: Edge> Operator<E> {
                 }
             }
         }
+
         self.flush(cx, state, &mut inputs, &mut data, &mut flows);
         flows.extend(send_marks(cx, &mut marks));
         flows
@@ -388,11 +397,13 @@ fn still_over(cx: &mut Cx<'_>, message: &Message, mut over: Vec<(usize, Over)>) 
             Message::Stream(run) => last.extend(run.groups.iter().copied().zip(1..)),
             Message::Batches(batches) => last.extend(batches.iter().map(|batch| batch.group).zip(1..)),
         }
+
         over.retain(|(at, over)| {
             let group = cx.spaces[cx.space_out].intern(over.group.clone());
             over.barrier.is_some() || last.get(&group).is_none_or(|last| last <= at)
         });
     }
+
     over.into_iter().map(|(_, over)| over).collect()
 }
 

@@ -92,10 +92,12 @@ impl Window {
             let due = t.saturating_add(self.every);
             return if self.align { go_truncate(due, self.every) } else { due };
         }
+
         let full = t.saturating_add(self.period);
         if !self.align {
             return full;
         }
+
         let due = go_truncate(full, self.every);
         if due > full { due } else { due.saturating_add(self.every) }
     }
@@ -158,17 +160,20 @@ impl Definition for Window {
         if self.period == 0 && self.period_count == 0 {
             return Err("window node must have either a non zero period or non zero period count".into());
         }
+
         if !(0..=PERIOD_COUNT_MAX).contains(&self.period_count) {
             return Err(format!(
                 "window periodCount {} is out of range: use 1 to {PERIOD_COUNT_MAX}",
                 self.period_count
             ));
         }
+
         let wanted = match cx.demand {
             Demand::Field(field) => Wanted::Field(field.clone()),
             Demand::All => Wanted::All,
         };
         let window = self.with_lead(cx);
+
         Ok(if self.lateness > 0 {
             Box::new(late::ByLateTime { window, wanted })
         } else if self.period_count > 0 {
@@ -226,12 +231,14 @@ impl Node for ByTime {
             } else if ahead.resets(t, held.next_emit) {
                 self.reset(held, t, &ahead);
             }
+
             let due = if self.window.every == 0 {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
                 self.every_point(held, t)
             } else {
                 self.interval(held, t)
             };
+
             if let Some(time) = due {
                 batches.push(held.batch(cx, group, run.rows.ordinals[row], time));
             }
@@ -239,6 +246,7 @@ impl Node for ByTime {
                 held.buffer.push(&run.rows, row, cx.series, &self.wanted);
             }
         }
+
         for (count, why) in ahead.errors() {
             cx.error_of((cx.stats, cx.name), count, why, String::new);
         }
@@ -311,6 +319,7 @@ impl Node for ByCount {
                     if self.window.fill_period { self.window.period_count } else { self.window.every_count };
                 held.next_emit = first;
             }
+
             held.buffer.push(&run.rows, row, cx.series, &self.wanted);
             held.buffer.keep_last(self.window.period_count as usize);
             held.count += 1;
@@ -319,6 +328,7 @@ impl Node for ByCount {
                 batches.push(held.batch(cx, group, run.rows.ordinals[row], run.rows.times[row]));
             }
         }
+
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
     }
 }

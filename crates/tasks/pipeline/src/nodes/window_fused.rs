@@ -191,6 +191,7 @@ impl Held {
         let unused = self.unused();
         let float = f64::from_bits(self.sum);
         let int = self.sum as i64;
+
         let acc = match fold {
             _ if count == 0 => Acc::of_nothing(fold),
             Fold::Sum if ints => Some(Acc::SumInt(int)),
@@ -199,6 +200,7 @@ impl Held {
             Fold::Mean => Some(Acc::MeanFloat(float, count)),
             Fold::Count | Fold::Spread => Some(Acc::Count(count)),
         };
+
         self.sum = 0;
         self.count = 0;
         self.kind_and_unused = FLOATS;
@@ -252,6 +254,7 @@ impl Node for Fused {
             }
             None => self.each(cx, states, run, 0..run.rows.len(), &mut done, |held, _| held.unusable(None)),
         }
+
         self.count(cx, &mut done);
         done.points.into_message()
     }
@@ -284,6 +287,7 @@ impl Fused {
             }
             add(held, value);
         }
+
         for (count, why) in ahead.errors() {
             cx.error_of((&*self.of_window, &self.name_of_window), count, why, String::new);
         }
@@ -323,6 +327,7 @@ impl Fused {
         done.batches += 1;
         done.groups.push(group);
         done.unused.add(unused);
+
         if let (Some(answer), Some(name)) = (acc.map(Acc::answer), &held.name) {
             let time = if self.point_times { answer.time.unwrap_or(end) } else { end };
             let tags = cx.group(group).tags.clone();

@@ -13,6 +13,7 @@ fn run(ordinals: Vec<u32>, fields: impl IntoIterator<Item = String>) -> Run {
     rows.tags = TagColumn::Series(Arc::new(vec![0; ordinals.len()]));
     rows.fields =
         fields.into_iter().map(|name| Field { name: name.into(), column: column.clone() }).collect();
+
     let groups = Arc::new(vec![0; ordinals.len()]);
     rows.ordinals = Arc::new(ordinals);
     Run { rows, groups, groups_end: 1 }
@@ -70,8 +71,10 @@ fn all_sources_are_cut_at_one_ordinal() {
     let mut pieces = Pieces::new(2, true);
     pieces.add(0, run((0..100).map(|at| at * 2).collect(), ["a".into()]));
     pieces.add(1, run((0..100).map(|at| at * 2 + 1).collect(), ["b".into()]));
+
     let cut = cut(pieces, 1);
     assert!(cut.len() > 1);
+
     let mut next = 0;
     for piece in &cut {
         let mut ordinals: Vec<u32> = piece.iter().flat_map(|(ordinals, _)| ordinals.clone()).collect();
@@ -90,6 +93,7 @@ fn runs_of_other_fields_come_together_only_while_they_are_small() {
         let of_part = part * 70..(part + 1) * 70;
         pieces.add(0, run(of_part.clone().collect(), of_part.map(|field| format!("f{field}"))));
     }
+
     let cut = cut(pieces, 1);
     let mut rows = 0;
     for piece in &cut {
@@ -97,6 +101,7 @@ fn runs_of_other_fields_come_together_only_while_they_are_small() {
         assert!(ordinals.len() * names <= CELLS_MAX, "{} rows of {names} fields", ordinals.len());
         rows += ordinals.len();
     }
+
     assert_eq!(rows, 28_000);
     assert!(cut.len() < 40, "{} pieces", cut.len());
 }

@@ -170,6 +170,7 @@ impl Shard {
         for prefix in std::mem::take(&mut self.saved.dropped) {
             sink.delete_prefix(prefix);
         }
+
         let used = |at: usize| self.space_users[at] > 0;
         let spaces = self.spaces.iter().enumerate().map(|(at, s)| used(at).then(|| (s.by.clone(), s.ttl)));
         let mut outline = encode(&Outline { spaces: spaces.collect(), sweep: self.sweep });
@@ -178,6 +179,7 @@ impl Shard {
         self.save_series(sink);
         self.save_arrivals(sink, are_summaries_due);
         self.save_groups(sink);
+
         for running in self.tasks.iter_mut() {
             let id = running.task.id.clone();
             if self.saved.started.remove(&id) {
@@ -189,11 +191,13 @@ impl Shard {
                 };
                 sink.put(task_key(&id), encode(&saved));
             }
+
             for (node, states) in running.states.iter_mut().enumerate() {
                 let Some(states) = states else { continue };
                 let key = |chunk| with_number(with_number(states_prefix(&id), node as u32), chunk);
                 states.save(&mut |chunk, bytes| sink.put(key(chunk), bytes));
             }
+
             running.save_traces(sink);
             running.save_summaries(sink, are_summaries_due);
         }
@@ -204,6 +208,7 @@ impl Shard {
         if self.saved.series == self.series.len() {
             return;
         }
+
         for (at, series) in self.series.since((first * CHUNK) as u32).chunks(CHUNK).enumerate() {
             let mut chunk = SeriesChunk { origins: Vec::new(), series: Vec::new() };
             let mut origins: Vec<Arc<Origin>> = Vec::new();
@@ -215,10 +220,12 @@ impl Shard {
                 });
                 chunk.series.push((origin as u32, one.tags.clone()));
             }
+
             let parts = |o: &Arc<Origin>| (o.db.clone(), o.rp.clone(), o.name.clone());
             chunk.origins = origins.iter().map(parts).collect();
             sink.put(with_number(b"s".to_vec(), (first + at) as u32), encode(&chunk));
         }
+
         self.saved.series = self.series.len();
     }
 
@@ -249,12 +256,14 @@ impl Shard {
             has_stale_summaries = self.arrivals.is_some() && rest.first() != Some(&HAS_SUMMARIES);
             Ok(())
         })?;
+
         let mut stale = Vec::new();
         if has_stale_summaries {
             stale.push(ARRIVALS.to_vec());
         } else {
             self.load_arrivals(source)?;
         }
+
         let sweep = outline.sweep;
         let held = self.load_groups(source, outline)?;
         let mut tasks: Vec<SavedTask> = Vec::new();
@@ -262,6 +271,7 @@ impl Shard {
             tasks.push(decode(key, value)?);
             Ok(())
         })?;
+
         let mut refused = Vec::new();
         for saved in tasks {
             let Some(task) = build(&saved) else {
@@ -270,21 +280,26 @@ impl Shard {
             };
             self.start(task, saved.definition, saved.restored);
             self.saved.started.remove(&saved.id);
+
             let at = self.position(&saved.id).expect("the task was just started");
             if let Some(failure) = saved.failed {
                 self.tasks.fail(at, failure);
             }
+
             self.load_states(source, at)?;
             if has_stale_summaries {
                 stale.push(summaries_prefix(&saved.id));
             } else {
                 self.tasks[at].load_summaries(source)?;
             }
+
             self.tasks[at].load_traces(source)?;
         }
+
         if sweep < Time::MAX {
             self.sweep = sweep;
         }
+
         self.due = self.next_due();
         // Starting the tasks has asked for deletions, but the values are in use.
         self.saved.dropped = stale;
@@ -308,6 +323,7 @@ impl Shard {
             }
             Ok(())
         })?;
+
         self.saved.series = self.series.len();
         Ok(())
     }
@@ -325,6 +341,7 @@ impl Shard {
                 space.load(decode(key, value)?);
                 Ok(())
             })?;
+
             source.scan(&space_prefix(b'l', at), &mut |key, value| {
                 if let Some(idle) = &mut space.idle {
                     idle.load(&decode::<Vec<u32>>(key, value)?);
@@ -344,6 +361,7 @@ impl Shard {
             let Some(Some(states)) = running.allocate().states.get_mut(node as usize) else { return Ok(()) };
             states.load(number(key)?, value).map_err(|why| broken(key, why))
         })?;
+
         running.account.close(allowance);
         self.share.held += running.account.held();
         Ok(())

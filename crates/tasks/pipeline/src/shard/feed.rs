@@ -29,6 +29,7 @@ impl Shard {
         for series in entry.new_series {
             self.series.push(series);
         }
+
         let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
         let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
         if let Some(arrivals) = &mut self.arrivals {
@@ -36,12 +37,14 @@ impl Shard {
                 arrivals.touch_all(&run.series, entry.clock);
             }
         }
+
         let wanted = self.tasks.readers(&arrived, &self.series, entry.clock);
         for space in &mut self.spaces {
             if let Some(idle) = &mut space.idle {
                 idle.set_now(entry.clock);
             }
         }
+
         for wanted in wanted.chunk_by(|one, other| one.slot == other.slot) {
             self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
         }
@@ -80,6 +83,7 @@ impl Shard {
         let mut pieces = self.select(at, wanted, arrived, (identity.index, &env, allowance), effects);
         let running = &mut self.tasks[at];
         let task = running.task.clone();
+
         let mut stage = Stage {
             series: &self.series,
             spaces: &mut self.spaces,
@@ -94,6 +98,7 @@ impl Shard {
             points: crate::memory::Points::default(),
         };
         let first = stage.effects.logs.len();
+
         while let Some(piece) = pieces.next() {
             let mut messages: Vec<Message> = Vec::with_capacity(task.operators.len());
             messages.resize_with(task.operators.len(), Message::default);
@@ -103,10 +108,12 @@ impl Shard {
                 messages[source.node] = join_parts(parts, &mut stage.spaces[space], stage.series);
                 rows += messages[source.node].count();
             }
+
             let before = stage.points.count();
             stage.run(running, &task, messages);
             pieces.made(rows as usize, stage.points.count() - before);
         }
+
         tell_once(&mut stage.effects.logs, first);
         for &Wanted { source, run, .. } in wanted {
             let view = self.tasks[at].views[source];
@@ -128,6 +135,7 @@ impl Shard {
         let running = &mut self.tasks[at];
         let task = running.task.clone();
         let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
+
         // Each run counts once for the source, however many of its `from` nodes want it.
         let mut came = 0;
         let mut counted = BTreeSet::new();
@@ -142,32 +150,39 @@ impl Shard {
                 allowance,
                 node: &task.names[source.node],
             };
+
             let mut dropped = 0;
             let mut passed = 0;
             let mut failed = (0, None);
             let space = running.spaces[source.node].1;
             let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
+
             for &Wanted { run, ref candidates, .. } in of_source {
                 let candidates = candidates.as_deref();
                 let selected =
                     arrived[run].select(running.views[number], &mut self.views, candidates, &around);
                 dropped += selected.arrived - selected.rows.len() as u64;
                 passed += selected.rows.len() as u64;
+
                 if task.sources.len() == 1 || counted.insert(run) {
                     came += selected.arrived;
                 }
+
                 failed.0 += selected.failed.0;
                 failed.1 = failed.1.or_else(|| selected.failed.1.clone());
                 if !selected.rows.is_empty() {
                     pieces.add(number, selected.run(space, &mut self.spaces[space], &self.series));
                 }
+
                 // Each `from` with its own filter has a copy of the points that pass.
                 allowance.expect(0, &task.names[source.node]);
             }
+
             if running.arrivals.is_empty() {
                 // Points that the view dropped count as collected, because they reached the node.
                 operator.stats.collected.add(dropped);
             }
+
             operator.stats.health.record(dropped + passed, failed.0, env.now);
             if failed.0 > 0 {
                 let message = failed.1.unwrap_or_default();
@@ -184,6 +199,7 @@ impl Shard {
                 }
             }
         }
+
         if running.arrivals.is_empty() {
             running.count_arrived(&mut self.spaces, (came, came), index);
         }

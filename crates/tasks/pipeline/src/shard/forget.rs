@@ -20,6 +20,7 @@ impl Shard {
         let has_tags = |tags: &TagSet| {
             !having.is_empty() && having.iter().all(|(tag, value)| tags.get(tag) == Some(value))
         };
+
         let mut forgotten = Vec::new();
         for (space, table) in self.spaces.iter().enumerate() {
             let live = (0..table.end()).filter(|group| table.contains(*group));
@@ -32,6 +33,7 @@ impl Shard {
                     .collect()
             };
             let of_all = select(&has_tags);
+
             for running in self.tasks.iter_mut() {
                 let own = exact
                     .get(&running.task.id)
@@ -40,8 +42,10 @@ impl Shard {
                 running.forget(space, own.as_deref().unwrap_or_default(), self.number);
                 forgotten.extend(own.into_iter().flatten().map(|group| (space, group)));
             }
+
             forgotten.extend(of_all.into_iter().map(|group| (space, group)));
         }
+
         self.release_deleted(forgotten);
         self.due = self.next_due();
     }

@@ -30,11 +30,13 @@ impl Shard {
         if running.failed.is_some() {
             return alerts.keys().cloned().collect();
         }
+
         let operators = running.task.operators.iter().enumerate();
         let operators: Vec<_> =
             operators.filter_map(|(at, operator)| Some((at, operator.as_ref()?))).collect();
         let spaces: BTreeSet<usize> = operators.iter().map(|(at, _)| running.spaces[*at].0).collect();
         let task_groups: Vec<_> = spaces.into_iter().map(|space| &self.spaces[space]).collect();
+
         let mut live = BTreeSet::new();
         for (at, operator) in operators {
             let Some(Some(states)) = running.states.get(at) else { continue };

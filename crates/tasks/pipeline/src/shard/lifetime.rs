@@ -18,6 +18,7 @@ impl Running {
                 one.forget(groups);
             }
         }
+
         for (node, operator) in self.task.operators.iter().enumerate() {
             let (Some(operator), Some(Some(states))) = (operator, self.states.get_mut(node)) else {
                 continue;
@@ -25,16 +26,19 @@ impl Running {
             if self.spaces[node].0 != space {
                 continue;
             }
+
             if operator.node.by_group() {
                 for &group in groups.iter() {
                     operator.node.forget(&mut **states, group);
                 }
             }
+
             if let Some(traces) = &mut self.traces[node] {
                 for &group in groups.iter() {
                     traces.remove(group);
                 }
             }
+
             let seen = &mut self.seen[node];
             for &group in groups.iter() {
                 seen.remove(group);
@@ -91,9 +95,11 @@ impl Shard {
                 }
             }
         }
+
         for (space, groups) in expired.iter().enumerate() {
             self.end_idle(space, groups);
         }
+
         let every = self.spaces.iter().filter_map(|space| space.idle.as_ref()?.sweep_every()).min();
         self.sweep = every.map_or(Time::MAX, |every| now.saturating_add(every));
     }

@@ -29,15 +29,18 @@ impl Shard {
                     for states in shard.tasks[slot].states.iter_mut().flatten() {
                         states.cancel_tick();
                     }
+
                     let idle = shard.spaces.iter_mut().filter_map(|space| space.idle.as_mut());
                     for idle in idle {
                         idle.set_now(clock);
                     }
                 }),
             }
+
             if task.placement.fixed_shard(self.shards).is_some_and(|home| home != self.number) {
                 continue;
             }
+
             for (node, (operator, states)) in task.operators.iter().zip(&mut running.states).enumerate() {
                 let (Some(operator), Some(states)) = (operator, states) else { continue };
                 let targets = AnyTargets {

@@ -28,6 +28,7 @@ impl Shard {
                 if let Some(counts) = typed::<Sent>(&mut running.states[node]) {
                     counts.set_due(Time::MIN);
                 }
+
                 for &child in &graph.nodes[node].children {
                     if let Some(bases) = typed::<Before>(&mut running.states[child]) {
                         for group in bases.used() {
@@ -37,6 +38,7 @@ impl Shard {
                 }
             }
         }
+
         self.due = self.next_due();
     }
 }

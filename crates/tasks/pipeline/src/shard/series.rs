@@ -30,6 +30,7 @@ impl Shard {
                 }
             }
         }
+
         self.spaces.iter_mut().for_each(GroupTable::forget_series);
         self.views.forget_series();
         self.tasks.forget_series();

@@ -28,11 +28,13 @@ fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
         let mut readers = node.children.iter().chain(&node.taps);
         leads_to_alert[at] = is_alert(at) || readers.any(|reader| leads_to_alert[*reader]);
     }
+
     let summary = |node: usize| {
         let operator = task.operators[node].as_ref().filter(|_| leads_to_alert[node])?;
         if is_alert(node) {
             return Some(Box::new(Summary::Alert(Records::new(budget.clone()))));
         }
+
         let is_source = task.sources.iter().any(|source| source.node == node);
         let passes_all =
             operator.half == Some(Half::Window) || is_source && nodes[node].definition.filter().is_none();
@@ -119,10 +121,12 @@ impl Running {
                 .map(|(node, summary)| (node.kind.name, node.definition.traced(), summary.is_some()))
                 .collect()
         };
+
         let has_same_groups = self.task.placement == old.task.placement && self.spaces == old.spaces;
         if old.summaries.is_empty() || !has_same_groups || outline(self.allocate()) != outline(old) {
             return;
         }
+
         self.summaries = std::mem::take(&mut old.summaries);
         for (node, summary) in self.summaries.iter_mut().enumerate() {
             for summary in summary.iter_mut() {

@@ -58,6 +58,7 @@ impl Running {
             self.states =
                 operators.iter().map(|operator| Some(AnyNode::states(&*operator.as_ref()?.node))).collect();
             self.seen = operators.iter().map(|_| Seen::default()).collect();
+
             let traces = |node: usize| {
                 let budget = self.budget.clone().filter(|budget| budget.allows_traces())?;
                 Some(Box::new(Traces::new(graph.nodes.get(node)?.definition.traced()?, budget)))
@@ -129,6 +130,7 @@ impl Tasks {
             self.timed.insert(task.id.clone(), slot);
             running.allocate();
         }
+
         self.heavy += usize::from(!task.graph.is_light());
         running.arrivals = self.index.add(task, slot);
         self.slots.insert(running);

@@ -38,6 +38,7 @@ impl Running {
         if self.traces.iter().all(Option::is_none) {
             return Ok(());
         }
+
         source.scan(&traces_prefix(&self.task.id), &mut |key, value| {
             let node = number(&key[..key.len().saturating_sub(4)])? as usize;
             let group = number(key)?;

@@ -117,11 +117,13 @@ impl Stage<'_> {
         if came == 0 {
             return Message::None;
         }
+
         let stats = &*operator.stats;
         if operator.half != Some(Half::Function) {
             if running.arrivals.is_empty() || operator.parents != [0] {
                 stats.collected.add(came);
             }
+
             if running.task.graph.nodes[node].kind.grouped {
                 let seen = &mut running.seen[node];
                 for input in inputs.iter() {
@@ -130,11 +132,13 @@ impl Stage<'_> {
                 stats.groups[self.shard as usize].store(seen.count(), Relaxed);
             }
         }
+
         let stopwatch = self.stopwatch;
         let start = stopwatch.map(|clock| clock());
         let points: u64 = inputs.iter().map(rows).sum();
         let (mut cx, states) = self.cx(running, node, operator);
         let message = operator.node.feed(&mut cx, states, inputs);
+
         // A fused function learns only at the end of a window whether its points were usable.
         let points = if operator.half == Some(Half::Function) { cx.errors + message.count() } else { points };
         stats.health.record(points, cx.errors, cx.now);
@@ -142,16 +146,19 @@ impl Stage<'_> {
             stats.exec_ns.fetch_add(clock().saturating_sub(start), Relaxed);
             stats.exec_count.fetch_add(came, Relaxed);
         }
+
         if operator.half != Some(Half::Window) {
             stats.emitted.add(message.count());
             stats.recent.note(&message, self.series, self.now);
         }
+
         if let Some(summary) = running.summary(node) {
             summary.note_output(&message, self.now);
         }
         if self.touches {
             self.touch(running, node, operator, &message);
         }
+
         self.charge(&running.task.names[node], message.points());
         message
     }
@@ -168,6 +175,7 @@ impl Stage<'_> {
         if space_in == space_out && operator.parents != [0] {
             return;
         }
+
         let Some(idle) = &mut self.spaces[space_out].idle else { return };
         match message {
             Message::None => {}
@@ -185,25 +193,30 @@ impl Stage<'_> {
         let (mut cx, states) = self.cx(running, node, operator);
         let flows = operator.node.turn(&mut cx, states, turn);
         operator.stats.health.record(is_query_response.into(), cx.errors, cx.now);
+
         let data = || flows.iter().filter_map(Flow::data);
         let messages = data().map(Message::count).sum();
         let points = data().map(Message::points).sum();
         self.charge(&running.task.names[node], points);
+
         if operator.half != Some(Half::Window) {
             operator.stats.emitted.add(messages);
             for message in data() {
                 operator.stats.recent.note(message, self.series, self.now);
             }
         }
+
         if let Some(summary) = running.summary(node) {
             for message in data() {
                 summary.note_output(message, self.now);
             }
         }
+
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
             // The answer to a query.
             running.count_arrived(self.spaces, (messages, points), self.identity.index);
         }
+
         if running.task.graph.nodes[node].kind.grouped {
             operator.stats.groups[self.shard as usize].store(running.seen[node].count(), Relaxed);
         }
@@ -225,6 +238,7 @@ impl Stage<'_> {
                     walk.called = node + 1;
                 }
             }
+
             walk.waiting[node] = cut_behind(&mut out, walk.pace.next());
             more |= !walk.waiting[node].is_empty();
             sent.push(out);
@@ -330,12 +344,14 @@ impl Shard {
         for at in due {
             self.walk(at, Cause::Tick, clock, &mut identity, effects);
         }
+
         if let Some(idle) = idle {
             self.end_longer_idle(clock, idle);
         }
         if self.sweep <= clock {
             self.sweep(clock, &mut identity, effects);
         }
+
         self.due = self.next_due();
     }
 
@@ -394,10 +410,12 @@ impl Shard {
         self.guarded(at, now, effects, |shard, allowance, effects| {
             deleted = shard.walk_graph(at, cause, (now, allowance), identity, effects);
         });
+
         if self.tasks[at].failed.is_some() {
             // How far the task got depends on its memory. The identities of other tasks' events must not.
             identity.sequence = first;
         }
+
         if !deleted.is_empty() {
             self.release_deleted(deleted);
         }
@@ -429,12 +447,14 @@ impl Shard {
             points: Points::default(),
         };
         let first = stage.effects.logs.len();
+
         let mut walk = Walk {
             cause,
             pace: Pace::new(task.multiplies, MARKS_FIRST),
             waiting: vec![Vec::new(); task.operators.len()],
             called: 0,
         };
+
         let mut deleted = Vec::new();
         loop {
             let before = stage.points.count();
@@ -444,6 +464,7 @@ impl Shard {
                     flows.iter().flat_map(Flow::marks).filter(|mark| matches!(mark, Mark::Delete { .. }));
                 deleted.extend(over.map(|mark| (running.spaces[node].1, mark.group())));
             }
+
             if !more {
                 tell_once(&mut stage.effects.logs, first);
                 return deleted;

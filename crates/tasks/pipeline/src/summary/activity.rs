@@ -71,6 +71,7 @@ impl Activity {
                 self.cells[word] &= !mask;
             }
         }
+
         self.minute = self.minute.max(minute);
     }
 }

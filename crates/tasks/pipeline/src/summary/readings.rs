@@ -101,6 +101,7 @@ impl Readings {
         if (level, pending_since) == (self.level, self.pending_since) {
             return false;
         }
+
         let has_ended = |since: &Time| pending_since.is_none_or(|next| next > *since);
         if let Some(since) = self.pending_since.filter(has_ended).filter(|_| level <= self.level) {
             // A gap starts the next period at once, and was not part of this one.
@@ -110,6 +111,7 @@ impl Readings {
             let length = |(start, end): &(u32, u32)| end.saturating_sub(*start);
             self.current.reset = self.current.reset.into_iter().chain([reset]).max_by_key(length);
         }
+
         (self.level, self.pending_since) = (level, pending_since);
         true
     }
@@ -143,6 +145,7 @@ impl Record for Readings {
                 self.past.push(ended);
             }
         }
+
         self.activity.advance(minute);
         self.has_thresholds = false;
     }

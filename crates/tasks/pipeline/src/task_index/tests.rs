@@ -108,6 +108,7 @@ fn the_index_changes_neither_events_nor_statistics() {
                     start(shard, &task);
                 }
             }
+
             let entry = Entry { new_series: std::mem::take(&mut new_series), ..random_entry(&chance, index) };
             let [indexed, plain] = sides.each_mut().map(|shard| {
                 let mut effects = Effects::default();
@@ -118,6 +119,7 @@ fn the_index_changes_neither_events_nor_statistics() {
             events += plain.0.len();
         }
     }
+
     assert!(events > 1000, "only {events} events");
 }
 
@@ -142,20 +144,24 @@ fn a_point_runs_only_the_task_that_it_matches_however_many_there_are() {
         let counted = runs.clone();
         let mut shard = Shard::new(0, 1, jiff::tz::TimeZone::UTC, None)
             .with_run_hook(Arc::new(move |_| _ = counted.fetch_add(1, Relaxed)));
+
         for number in 0..count {
             let script =
                 format!("stream|from().measurement('m').where(lambda: \"s\" == 's{number}')|httpOut('o')");
             start(&mut shard, &named_task(&format!("t{number}"), &script, 1));
         }
+
         let series =
             |number| Series { origin: origin("m"), tags: TagSet::new([("s", format!("s{number}"))]) };
         let new_series = (0..10).map(series).collect();
         let run = run_of("m", (0..10).collect(), 1, 0);
+
         shard.apply(
             1,
             Entry { clock: 1, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
             &mut Effects::default(),
         );
+
         assert_eq!(runs.load(Relaxed), 10);
         assert!(
             shard

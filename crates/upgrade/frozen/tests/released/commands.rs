@@ -83,6 +83,7 @@ impl Draw {
         let special = self.pick(&[Purpose::Inhibit, Purpose::Restore, Purpose::Recover]);
         let inhibitor = Inhibitor { category: "service".into(), tags: vec![("host".into(), "x".into())] };
         let inhibitors = vec![inhibitor; self.pick(&[0, 1])];
+
         Arc::new(Event {
             identity: Identity { shard: self.pick(&[0, 1]), index: self.draws + self.below(30), sequence: 0 },
             topics: vec![self.anonymous(task), self.topic()],
@@ -102,6 +103,7 @@ impl Draw {
             ("aggregate", r#"{"by":["host"],"wait":5,"interval":20,"topic":"other"}"#),
             ("escalate", r#"{"after":10,"topic":"other"}"#),
         ]);
+
         let matching =
             self.pick(&["", "", "changed()", "level() > WARNING", r#"!isPresent("rack") OR "rack" == 'r'"#]);
         let spec = HandlerSpec::new(&self.handler_id(), kind, serde_json::from_str(options).unwrap());
@@ -177,6 +179,7 @@ impl Draw {
             index: self.near() as u64,
             sequence: 0,
         };
+
         let sent = self.some(|draw| Sent::assumed(draw.handler_id(), draw.level(), draw.near()));
         Merged {
             topic: self.topic(),
@@ -193,6 +196,7 @@ impl Draw {
         let limits = OutboxLimits::default();
         let member = self.below(2);
         let events = self.some(|draw| (draw.event(), draw.below(now as u64)));
+
         let reminding = serde_json::from_str(r#"{"path":"/alerts.log","repeat-interval":"1s"}"#).unwrap();
         match self.below(80) {
             0 | 1 => Command::SetRoutes { json: (self.below(8) > 0).then(|| self.tree()), now },
@@ -231,6 +235,7 @@ impl Draw {
         let id = DeliveryId(self.below(now as u64));
         let alerts = self.some(|draw| (draw.topic(), draw.alert(), draw.level()));
         let author = "operator".to_owned();
+
         let comment = String::new();
         match self.below(70) {
             0..=11 => self.task_command(),

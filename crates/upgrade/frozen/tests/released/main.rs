@@ -58,6 +58,7 @@ fn logs_and_their_conversion_give_the_released_catalogs() {
             assert_eq!(store.apply(first) + store.apply(second), STRIDE);
             digests ^= store.catalog().digest();
         }
+
         store.apply(&[(log.len() as u64 + 1, Command::RaiseVersion { version: 3 })]);
         assert_eq!(format!("{digests:016x} {:016x}", store.catalog().digest()), expected, "seed {seed}");
     }

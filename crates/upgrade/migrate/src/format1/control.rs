@@ -78,6 +78,7 @@ impl Migration<'_> {
             runs.push((revision, definition));
             Ok(Some(value))
         })?;
+
         for (revision, definition) in runs {
             self.runs.note_catalog_run(revision, definition);
         }
@@ -135,10 +136,12 @@ mod tests {
         let publish = converted((4u32, vec![event], 1i64, (100u32, 1u64 << 20, i64::MAX)));
         let mut catalog = Catalog::new();
         frozen::apply(&mut catalog, 1, &publish).unwrap();
+
         let has_history = |catalog: &Catalog| {
             catalog.entries().iter().any(|(key, _)| matches!(Key::decode(key), Ok(Key::Change(_))))
         };
         assert!(has_history(&catalog));
+
         restrict(&mut catalog);
         assert!(!has_history(&catalog));
         assert_eq!(catalog.topic("t").unwrap().event("a").unwrap().level, Level::Critical);

@@ -57,6 +57,7 @@ impl Migration<'_> {
         if let Some(purged) = bounds.purged {
             self.new.log.purge(group, purged)?;
         }
+
         let Some((first, last)) = bounds.first.zip(bounds.last) else { return Ok(()) };
         let mut progress = Progress::begin(name.clone(), Some(last + 1 - first));
         for record in self.old.log.read(group, first..last + 1) {
@@ -88,6 +89,7 @@ impl Migration<'_> {
         if applied > 0 {
             self.new.log.purge(group, applied)?;
         }
+
         begin_local(&self.new.log, group, self.me)?;
         let last = self.old.log.last_index(group).unwrap_or_default();
         let mut progress = Progress::begin(name.clone(), Some(last.saturating_sub(applied)));
@@ -98,6 +100,7 @@ impl Migration<'_> {
                 link += 1;
                 (kind::POINTS, [sender_and_number, &words([SINGLE_SERVER, link]), points].concat())
             };
+
             let (kind, bytes) = match (kind, bytes.split_at_checked(16)) {
                 (kind::POINTS, _) => points(&words([SINGLE_SERVER, index]), &bytes),
                 (LOOPBACK, Some((sender_and_number, rest))) => points(sender_and_number, rest),
@@ -126,6 +129,7 @@ impl Migration<'_> {
         const START: u32 = 0;
         const STOP: u32 = 1;
         const START_WITH: u32 = 2;
+
         transcode(old, |t| match t.take::<u32>()? {
             STOP => {
                 t.put(STOP)?;

@@ -128,6 +128,7 @@ fn aggregate(t: &mut Transcoder<'_>) -> Result {
 fn alert(t: &mut Transcoder<'_>) -> Result {
     type History = (Vec<Level>, usize, usize, bool);
     type Departed = (BTreeMap<Name, Option<(Level, Time)>>, Vec<Name>);
+
     let level: Level = t.copy_value()?;
     t.copy::<(bool, Option<Time>, Option<Time>, Option<History>, Vec<lambda::State>)>()?;
     t.optional(|t| {
@@ -174,6 +175,7 @@ fn join(t: &mut Transcoder<'_>, clock: Time, piece: fn(&mut Transcoder<'_>) -> R
         time_and_arrival(t)?;
         piece(t)
     };
+
     // The progress of each parent, then the sets.
     t.each(time_and_arrival)?;
     t.each(|t| {
@@ -181,6 +183,7 @@ fn join(t: &mut Transcoder<'_>, clock: Time, piece: fn(&mut Transcoder<'_>) -> R
         t.copy::<u32>()?;
         t.each(|t| t.optional(piece))
     })?;
+
     // `.on()`: the progress of each parent, then the general and the specific points.
     t.optional(|t| {
         t.each(|t| t.optional(time_and_arrival))?;
@@ -199,6 +202,7 @@ fn joined_point(t: &mut Transcoder<'_>) -> Result {
 
 fn union(t: &mut Transcoder<'_>, kept: fn(&mut Transcoder<'_>) -> Result) -> Result {
     type Mark = (Group, Option<Time>);
+
     t.each(|t| {
         t.copy::<Option<Time>>()?;
         // The parent's last arrival is unknown, and it is not idle.
@@ -206,6 +210,7 @@ fn union(t: &mut Transcoder<'_>, kept: fn(&mut Transcoder<'_>) -> Result) -> Res
         // An item is data, or a mark. That is encoded like an `Option`.
         t.copy::<Vec<(Time, Option<Mark>)>>()
     })?;
+
     t.each(kept)?;
     t.copy::<Vec<Mark>>()
 }

@@ -52,6 +52,7 @@ impl Runs {
             None => (None, old),
         };
         let (id, definition) = definition(old)?;
+
         // A task from before its server bootstrapped a cluster is the catalog's run with the same definition.
         let adopted = || self.revisions.get(&definition).copied().unwrap_or_default();
         let revision = if self.clustered { revision.unwrap_or_else(adopted) } else { SINGLE_SERVER_REVISION };

@@ -30,6 +30,7 @@ pub(super) fn unrecorded(
         let member = member_key(topic, &record.state.id.as_str().into(), record);
         recovered_at.entry(member).or_default().push(record.phase.since);
     }
+
     let search =
         Search { state, context: Context { now, released: None, latest: &Latest::new() }, recovered_at };
     let mut found = Vec::new();
@@ -50,6 +51,7 @@ impl Search<'_> {
         let logged = self.state.log.get(key);
         let listing = logged.listing.as_deref()?;
         let notified_at = logged.notified_at();
+
         // An occurrence can continue under another task or topic than the listed one.
         let firing: BTreeSet<_> =
             members(self.state, key).into_iter().map(|alert| (&*alert.state.id, alert.starts())).collect();
@@ -57,10 +59,12 @@ impl Search<'_> {
         let ended = listing.alerts.iter().filter(|(_, listed)| listed.is_confirmed && has_ended(listed));
         let resolved: Vec<_> =
             ended.filter_map(|entry| Some((entry, self.resolved_during(&entry.1, notified_at)?))).collect();
+
         // A notification that is due replaces the unrecorded one, and must keep its idempotency key.
         if resolved.is_empty() || matches!(plan(self.state, key, self.context).action, Action::Send(_)) {
             return None;
         }
+
         let flush_after = flush_schedule(self.state, topic, key, self.context)?;
         let flushed = resolved.into_iter().filter(|(_, period)| flush_after(period.start) <= period.end);
         let alerts: Vec<_> = flushed.map(|(entry, _)| entry.clone()).collect();
@@ -71,16 +75,19 @@ impl Search<'_> {
     fn resolved_during(&self, listed: &Listed, notified_at: Option<Time>) -> Option<Range<Time>> {
         let key = &listed.key;
         let now = self.context.now;
+
         // Until the backfill, the record can be missing or older than the listing that a rejoining member has merged.
         if self.state.awaits_backfill(&key.topic, &key.id) && !has_later_event(self.state, listed) {
             return None;
         }
+
         let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
         let first = recoveries.find(|at| Some(*at) >= notified_at);
         let start = first.unwrap_or(now.saturating_sub(HANDOVER_MAX));
         let Some(alert) = self.state.topics.alert(&key.topic, &key.id, &key.task) else {
             return Some(start..now);
         };
+
         if !alert.is_firing() {
             return Some(first.unwrap_or(alert.phase.since)..now);
         }

@@ -72,6 +72,7 @@ impl Cluster {
             ..Tls::default()
         };
         let tls = if table.use_ssl { Some(Arc::new(tls.config()?)) } else { None };
+
         Ok(Cluster {
             timeout: if table.timeout.is_zero() { TIMEOUT } else { table.timeout },
             messages_max: usize::try_from(table.batch_size)
@@ -97,11 +98,13 @@ impl Cluster {
             let partition = self.partition(topic, partition).await?;
             partition.produce(vec![record], Compression::NoCompression).await
         };
+
         let error = match tokio::time::timeout(self.timeout, attempt).await {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(error)) => failed(&error),
             Err(_) => DeliveryError::retryable(FAILED, "no broker responded in time"),
         };
+
         if error.retryable {
             // The connection may be dead, or the partition may have moved.
             *self.connection.lock().await = None;
@@ -109,6 +112,7 @@ impl Cluster {
                 http_client::reachability::report_unreachable(broker);
             }
         }
+
         Err(error.with("cluster", &self.id))
     }
 
@@ -122,19 +126,23 @@ impl Cluster {
             Some(connection) => connection,
             none => none.insert(Connection { client: self.connect().await?, topics: BTreeMap::new() }),
         };
+
         let known = topics.entry(topic.to_owned()).or_insert_with(|| Topic {
             count: 0,
             counted: Instant::now(),
             partitions: BTreeMap::new(),
         });
+
         if known.count == 0 || known.counted.elapsed() > PARTITIONS_AGE_MAX {
             known.count = count(client, topic).await?;
             known.counted = Instant::now();
         }
+
         let partition = choose(known.count);
         if let Some(client) = known.partitions.get(&partition) {
             return Ok(client.clone());
         }
+
         let client = client.partition_client(topic, partition, UnknownTopicHandling::Error).await?;
         Ok(known.partitions.entry(partition).or_insert(Arc::new(client)).clone())
     }
@@ -144,6 +152,7 @@ impl Cluster {
         let once = BackoffConfig { deadline: Some(Duration::ZERO), ..BackoffConfig::default() };
         let mut builder =
             ClientBuilder::new(self.brokers.clone()).client_id(self.id.as_str()).backoff_config(once);
+
         if let Some(tls) = &self.tls {
             builder = builder.tls_config(tls.clone());
         }
@@ -207,6 +216,7 @@ fn grant(table: &Kafka) -> Grant {
         }
         _ => table.sasl_oauth_token_url.clone(),
     };
+
     Grant {
         setting: "sasl-oauth-token-url",
         url,
@@ -229,7 +239,9 @@ fn failed(error: &Error) -> DeliveryError {
         _ => None,
     });
     let Some(said) = said else { return DeliveryError::retryable(FAILED, root_cause(error)) };
+
     use ProtocolError as P;
+
     match said {
         P::MessageTooLarge | P::RecordListTooLarge => {
             DeliveryError::lasting(FAILED, said).caused_by(Cause::Content)

@@ -54,14 +54,17 @@ fn words(key: &[u8]) -> (impl Iterator<Item = u32>, u32) {
 /// MurmurHash2 with Kafka's seed.
 fn murmur2(key: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
+
     let (words, rest) = words(key);
     let mut hash = words.fold(0x9747_b28c ^ key.len() as u32, |hash, word| {
         let word = word.wrapping_mul(M);
         hash.wrapping_mul(M) ^ (word ^ word >> 24).wrapping_mul(M)
     });
+
     if !key.len().is_multiple_of(4) {
         hash = (hash ^ rest).wrapping_mul(M);
     }
+
     hash = (hash ^ hash >> 13).wrapping_mul(M);
     hash ^ hash >> 15
 }

@@ -31,6 +31,7 @@ impl Brokers {
         if let Some(broker) = brokers.get(&table.name) {
             return Ok(broker.clone());
         }
+
         let broker = Arc::new(Broker {
             url: without_user(&table.url),
             options: options(table, config)?,
@@ -78,20 +79,24 @@ impl Broker {
                 DeliveryError::lasting(FAILED, "the message is too long for MQTT").caused_by(Cause::Content)
             );
         }
+
         let failed = |why| {
             if let Some((host, port)) = self.options.broker().tcp_address() {
                 http_client::reachability::report_unreachable(&format!("{host}:{port}"));
             }
             DeliveryError::retryable(FAILED, why).with("address", &self.url)
         };
+
         let shared = self.publishing.read().await;
         match self.publish_once(topic.clone(), message, options).await {
             Err(end) if end.was_open => drop(shared),
             result => return result.map_err(|end| failed(end.why)),
         }
+
         // MQTT 3 refuses a message by disconnecting, which fails all messages in flight. This one is at fault if it
         // also ends a new connection that carries nothing else.
         let _alone = self.publishing.write().await;
+
         let mut disconnects = 0;
         loop {
             let Err(End { why, was_open }) = self.publish_once(topic.clone(), message, options).await else {
@@ -100,6 +105,7 @@ impl Broker {
             if !was_open {
                 return Err(failed(why));
             }
+
             // The first of these connections may have carried other messages.
             disconnects += 1;
             if disconnects == 2 {
@@ -119,6 +125,7 @@ impl Broker {
         let failed = |why: String| end.get().cloned().unwrap_or(End { why, was_open: false });
         let notice = client.publish_tracked(topic, message.to_owned(), options).await;
         let notice = notice.map_err(|error| failed(error.to_string()))?;
+
         let error = tokio::select! {
             biased;
             done = notice.wait_completion_async() => match done {
@@ -128,6 +135,7 @@ impl Broker {
             // A message that was given to the connection while it ended is never answered.
             end = end.wait() => return Err(end.clone()),
         };
+
         // The message may fail just before the connection reports why.
         let _ = tokio::time::timeout(END_WAIT, end.wait()).await;
         Err(failed(error))
@@ -170,12 +178,14 @@ fn options(table: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
     let wrong = |why: &str| format!("the url {:?} in [[mqtt]] {why}", without_user(&table.url));
     let url = Url::parse(&table.url).map_err(|error| wrong(&error.to_string()))?;
     let id = if table.client_id.is_empty() { &table.name } else { &table.client_id };
+
     // A broker closes the connection of a client when another one comes with its id.
     let id = if config.cluster.enabled { format!("{id}-{}", config.hostname) } else { id.clone() };
     let address = |port: u16| {
         let host = url.host_str().ok_or_else(|| wrong("names no host"))?;
         Ok::<_, String>((host.trim_matches(['[', ']']), url.port().unwrap_or(port)))
     };
+
     let mut options = match url.scheme() {
         "tcp" | "mqtt" => MqttOptions::new(id, address(1883)?),
         "ssl" | "tls" | "tcps" | "mqtts" => {
@@ -192,12 +202,14 @@ fn options(table: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
             .map_err(|error| wrong(&error.to_string()))?,
         _ => return Err(wrong("must begin with tcp://, ssl://, ws:// or wss://")),
     };
+
     if !table.username.is_empty() {
         options.set_credentials(table.username.clone(), table.password.clone());
     } else if !url.username().is_empty() {
         let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
         options.set_credentials(decoded(url.username()), decoded(url.password().unwrap_or_default()));
     }
+
     // Brokers answer with short packets.
     options.set_max_packet_size(4096, 256 << 20);
     Ok(options)

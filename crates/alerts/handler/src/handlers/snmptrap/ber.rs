@@ -27,6 +27,7 @@ impl Oid {
         if *first > 2 || (*first < 2 && *second > 39) {
             return None;
         }
+
         let mut bytes = Vec::new();
         put_base_128(&mut bytes, u64::from(*first) * 40 + u64::from(*second));
         for number in rest.iter() {
@@ -97,6 +98,7 @@ fn item(tag: u8, content: &[u8]) -> Vec<u8> {
             bytes.extend_from_slice(length);
         }
     }
+
     bytes.extend_from_slice(content);
     bytes
 }
@@ -117,6 +119,7 @@ pub(super) fn trap(community: &str, request: i64, trap: &Oid, values: &[(&Oid, V
     for (name, value) in values {
         bindings.extend(binding(name, &value.encode()));
     }
+
     // Two zeros: no error.
     let fields = [integer(request), integer(0), integer(0), item(SEQUENCE, &bindings)].concat();
     let message = [integer(VERSION_2C), item(OCTET_STRING, community.as_bytes()), item(TRAP, &fields)];
@@ -145,6 +148,7 @@ mod tests {
                 "{kind} {text}"
             );
         }
+
         assert_eq!(Value::parse("i", "15.5"), None);
         assert_eq!(item(OCTET_STRING, &[0; 300])[..4], [4, 0x82, 1, 44]);
     }

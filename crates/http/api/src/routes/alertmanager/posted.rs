@@ -30,6 +30,7 @@ pub async fn take(mut call: Call) -> Reply {
         Ok(_) => return refused(Reply::bad_request("the body must be a JSON list of alerts")),
         Err(reply) => return refused(reply),
     };
+
     let now = engine::clock::wall();
     let routes = call.server.engine.catalog().routes().cloned();
     let (taken, wrong): (Vec<_>, Vec<_>) =
@@ -40,6 +41,7 @@ pub async fn take(mut call: Call) -> Reply {
     {
         return refused(Reply::from(error));
     }
+
     match wrong.into_iter().find_map(Result::err) {
         Some(reply) => refused(reply),
         None if given.iter().any(ends_before_it_starts) => Reply::new(StatusCode::OK, Content::Json, "")
@@ -55,6 +57,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
     if labels.is_empty() {
         return Err(Reply::bad_request("an alert needs labels, such as alertname"));
     }
+
     let limits = [("labels", &labels, LABEL_BYTES_MAX), ("annotations", &annotations, ANNOTATION_BYTES_MAX)];
     for (what, texts, max) in limits {
         let bytes: usize = texts.iter().map(|(name, value)| name.len() + value.len()).sum();
@@ -64,9 +67,11 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
             )));
         }
     }
+
     if let Some(url) = member(alert, "generatorURL").and_then(Value::as_str).filter(|url| !url.is_empty()) {
         annotations.entry("generatorURL").or_insert(url);
     }
+
     let start = instant(alert, "startsAt")?;
     let end = instant(alert, "endsAt")?;
     let over = end.filter(|end| *end <= now);
@@ -75,6 +80,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
     let firing = routes.map_or(&Severities::default(), |routes| &routes.severities).level(severity);
     let lasts = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(LASTS);
     let id = short_id(id(&labels));
+
     let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name).copied());
     let message = text(["summary", "message", "description"]).unwrap_or(&id).to_owned();
     let state = EventState {
@@ -88,6 +94,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         duration: over.map_or(0, |end| end.saturating_sub(start).max(0)),
         level: if over.is_some() { Level::Ok } else { firing },
     };
+
     let previous_level = if over.is_some() { firing } else { Level::Ok };
     let annotations = annotations.into_iter().map(|(name, value)| (name.into(), Field::Str(value.into())));
     let annotations: Vec<(Name, Field)> = annotations.collect();
@@ -96,6 +103,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         let at = event.fields.partition_point(|(name, _)| **name < *UTC_OFFSET);
         event.fields.insert(at, (UTC_OFFSET.into(), Field::Int(seconds.into())));
     }
+
     Ok((Arc::new(event), end.unwrap_or(now.saturating_add(lasts))))
 }
 
@@ -126,6 +134,7 @@ fn texts<'a>(alert: &'a Value, name: &str) -> Result<BTreeMap<&'a str, &'a str>,
 fn id(labels: &BTreeMap<&str, &str>) -> String {
     let name = labels.get("alertname").copied().unwrap_or_default();
     let mut id = String::with_capacity(labels.iter().map(|(name, value)| name.len() + value.len() + 2).sum());
+
     // A name such as `job:errors` cannot be taken for one with labels.
     push_escaped(&mut id, name, if name.contains('=') { &[':'] } else { &[] });
     for (at, (name, value)) in labels.iter().filter(|(name, _)| **name != "alertname").enumerate() {

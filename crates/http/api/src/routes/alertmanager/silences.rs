@@ -36,6 +36,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Arc<Silence>>), Reply> {
         !is_excluded(call, silence.spec.state(now).name())
             && filters.iter().map(Matcher::alertmanager_parts).all(has)
     };
+
     let catalog = call.server.engine.catalog();
     let silences: Vec<Arc<Silence>> = catalog.silences().iter().filter(is_wanted).cloned().collect();
     Ok((silences.iter().map(|silence| silence.spec.bytes()).sum(), silences))
@@ -61,6 +62,7 @@ fn view(silence: &Silence, now: Time) -> Value {
         let (name, value, is_pattern, negated) = matcher.alertmanager_parts();
         json!({"name": name, "value": value, "isRegex": is_pattern, "isEqual": !negated})
     });
+
     json!({
         "id": &*spec.id,
         "status": {"state": spec.state(now).name()},
@@ -80,15 +82,18 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let spec = spec(&body)?;
     let actor = call.into_actor();
     let engine = &actor.server.engine;
+
     let id = match &*spec.id {
         // Some clients of Alertmanager accept no other form.
         "" => uuid::Uuid::new_v4().to_string().into(),
         known if engine.catalog().silences().get(known).is_some() => spec.id.clone(),
         other => return Err(unknown(other)),
     };
+
     let matchers = stored_matchers(&engine.catalog(), &spec);
     let spec = SilenceSpec { id: id.clone(), matchers, ..spec };
     actor.put_silence(spec).await.map_err(|error| refused(error.into()))?;
+
     let reply = Reply::json(&json!({"silenceID": &*id}));
     if member(&body, "annotations").and_then(Value::as_object).is_some_and(|given| !given.is_empty()) {
         tracing::warn!(silence = &*id, "{ANNOTATIONS_IGNORED}");
@@ -143,6 +148,7 @@ fn matcher(given: &Value) -> Result<String, Reply> {
         Some(Value::Bool(value)) => Ok(*value),
         Some(_) => Err(Reply::bad_request(&format!("{name} of a matcher must be true or false"))),
     };
+
     let name = text(given, "name")?;
     if name.contains(['=', '!']) {
         return Err(Reply::bad_request("the name of a label must not contain = or !"));
@@ -157,11 +163,13 @@ pub async fn expire(call: Call) -> Reply {
         let catalog = call.server.engine.catalog();
         catalog.silences().get(id).map(|silence| silence.spec.state(engine::clock::wall()))
     };
+
     let ended = match state {
         None => return unknown(id),
         Some(SilenceState::Expired) => Ok(()),
         Some(_) => call.into_actor().end_silence(id).await,
     };
+
     match ended {
         Ok(()) => Reply::new(StatusCode::OK, Content::Json, ""),
         Err(error) => refused(Reply::from(error)),

@@ -57,10 +57,12 @@ impl Order {
             }
         };
         let from = id(&self.from)?;
+
         let to = id(&self.to)?;
         if from.is_some() && from == to {
             return Err(ClusterError::Invalid("from and to are the same member".to_owned()));
         }
+
         let led = |group: &GroupView| from.is_none() || group.leader == from;
         let mut steps = Vec::new();
         match self.groups {
@@ -84,6 +86,7 @@ impl Order {
                 {
                     steps.push((None, to.clone()));
                 }
+
                 for shard in status.shards.iter().filter(|shard| led(&shard.group)) {
                     let preferred = Some(shard.preferred_leader.clone()).filter(|id| !id.is_empty());
                     // Without from and to, each shard goes to its preferred leader.
@@ -111,6 +114,7 @@ pub async fn carry_out(engine: &Engine, order: &Order) -> Result<(), ClusterErro
     if status.state == engine::status::State::Standalone {
         return Err(ClusterError::NotClustered);
     }
+
     let steps = order.steps(&status)?;
     let all = steps.len();
     let mut failed = Vec::new();
@@ -119,6 +123,7 @@ pub async fn carry_out(engine: &Engine, order: &Order) -> Result<(), ClusterErro
             failed.push(error);
         }
     }
+
     let number = failed.len();
     match failed.into_iter().next() {
         Some(error) if all == 1 => Err(error),
@@ -178,12 +183,14 @@ mod tests {
             voters: voters.to_vec(),
             ..GroupView::default()
         };
+
         let shard = |shard, leader: &str, preferred: &str, voters: &[String]| ShardView {
             shard,
             group: group(leader, voters),
             preferred_leader: preferred.to_owned(),
             ..ShardView::default()
         };
+
         let member =
             |id: &String| MemberView { id: id.clone(), name: format!("k-{id}"), ..MemberView::default() };
         ClusterStatus {

@@ -127,6 +127,7 @@ pub async fn change(call: &mut Call) -> Result<FluxChange, Reply> {
     options.offset = given(request.offset);
     options.concurrency = request.concurrency;
     options.retry = request.retry;
+
     let has_content = change.flux.is_some()
         || change.active.is_some()
         || change.description.is_some()

@@ -28,6 +28,7 @@ fn view(task: u64, run: &FluxRun) -> api_types::FluxRun {
     let own = format!("{BASE}/{task_id}/runs/{id}");
     let mut links = links(&own, &[("logs", "/logs"), ("retry", "/retry"), ("self", "")]);
     links.insert("task".into(), format!("{BASE}/{task_id}"));
+
     api_types::FluxRun {
         links,
         id,
@@ -59,6 +60,7 @@ pub fn filter(call: &Call) -> Result<FluxFilter, Reply> {
         after_time: request::instant(&call.param("afterTime"))?,
         before_time: request::instant(&call.param("beforeTime"))?,
     };
+
     match filter.after_time.zip(filter.before_time) {
         Some((after, before)) if before <= after => {
             Err(request::undecoded("beforeTime must be later than afterTime"))

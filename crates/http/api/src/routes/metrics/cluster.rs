@@ -38,6 +38,7 @@ fn own_groups(status: &ClusterStatus) -> Vec<(String, &GroupView)> {
 
 fn groups(text: &mut Text, status: &ClusterStatus) {
     type Figure = fn(&GroupView) -> f64;
+
     let positions: [(&str, &str, &str, Figure); 4] = [
         ("farad_raft_current_term", "farad_raft_term", "Current Raft term.", |group| group.term as f64),
         ("farad_raft_log_last_index", "farad_raft_last_index", "Index of the last log entry.", |group| {
@@ -56,6 +57,7 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
             |group| group.applied as f64,
         ),
     ];
+
     let figures: [(&str, Kind, &str, Figure); 3] = [
         ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
             f64::from(u8::from(group.role == Role::Leader))
@@ -67,6 +69,7 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
             f64::from(u8::from(group.fatal.is_some()))
         }),
     ];
+
     let groups = own_groups(status);
     let family = |text: &mut Text, name: &'static str, kind: Kind, help: &str, figure: Figure| {
         text.family(name, kind, help);
@@ -74,17 +77,21 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
             text.sample(&[("group", group)], figure(view));
         }
     };
+
     for (name, deprecated, help, figure) in positions {
         family(text, name, Kind::Gauge, help, figure);
         text.deprecated_alias(deprecated, Kind::Counter);
     }
+
     for (name, kind, help, figure) in figures {
         family(text, name, kind, help, figure);
     }
+
     let this = status.members.iter().find(|member| member.this);
     let alone = this.and_then(|member| member.alone.as_ref()).is_some_and(|alone| alone.until.is_none());
     text.family("farad_alone", Kind::Gauge, "1 if this member is isolated and continues without quorum.");
     text.sample(&[], f64::from(u8::from(alone)));
+
     let help = "Entries that a follower is behind, reported by the leader.";
     text.family("farad_raft_lag_entries", Kind::Gauge, help);
     for (group, view) in &groups {
@@ -96,6 +103,7 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
 
 fn shards(text: &mut Text, shards: &[ShardView]) {
     type Figure = fn(&ShardView) -> f64;
+
     let figures: [(&str, &str, Figure); 5] = [
         ("farad_shard_queue_bytes", "Bytes queued for the shard's tasks.", |shard| shard.queue_bytes as f64),
         ("farad_shard_log_bytes", "The shard's even share of the member's log.", |shard| {
@@ -113,6 +121,7 @@ fn shards(text: &mut Text, shards: &[ShardView]) {
             |shard| shard.checkpoint_age_seconds as f64,
         ),
     ];
+
     for (name, help, figure) in figures {
         text.family(name, Kind::Gauge, help);
         for shard in shards.iter().filter(|shard| is_in(&shard.group)) {
@@ -130,6 +139,7 @@ fn traffic(text: &mut Text, status: &ClusterStatus) {
         text.sample(&[("direction", "in")], gossip.bytes_in as f64);
         text.sample(&[("direction", "out")], gossip.bytes_out as f64);
         reasons(text, "farad_gossip_rejected_total", "Gossip packets rejected.", &gossip.rejected);
+
         let help = "Gossip probes without a response.";
         text.single("farad_gossip_probes_failed_total", Kind::Counter, help, gossip.probes_failed as f64);
         let help = "Failed DNS lookups of member names.";
@@ -140,6 +150,7 @@ fn traffic(text: &mut Text, status: &ClusterStatus) {
             gossip.resolve_failures as f64,
         );
     }
+
     if let Some(rpc) = &status.rpc {
         reasons(
             text,
@@ -174,12 +185,14 @@ mod tests {
             lag: BTreeMap::from([("id-b".to_owned(), 5)]),
             ..GroupView::default()
         };
+
         let member = |id: &str, status| MemberView {
             id: id.to_owned(),
             name: id.replace("id", "k"),
             status,
             ..MemberView::default()
         };
+
         let shard = |shard, role| ShardView {
             shard,
             group: group(role),
@@ -189,6 +202,7 @@ mod tests {
         };
         let mut stopped = shard(2, Role::None);
         stopped.group.fatal = Some("the disk is full".to_owned());
+
         let rejected = BTreeMap::from([("wrong_key".to_owned(), 4)]);
         let status = ClusterStatus {
             state: State::Initialized,
@@ -199,6 +213,7 @@ mod tests {
             rpc: Some(RpcView { rejected, ..RpcView::default() }),
             ..ClusterStatus::default()
         };
+
         let mut text = Text::default();
         write(&mut text, &status);
         let text = text.finish();
@@ -227,6 +242,7 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "no {line} in\n{text}");
         }
+
         assert!(!text.contains("shard-1") && !text.contains("shard=\"1\""), "{text}");
         let mut alone = Text::default();
         write(&mut alone, &ClusterStatus::default());

@@ -45,6 +45,7 @@ pub fn write(text: &mut Text, engine: &Engine, ports: &[listeners::PortView]) {
             text.sample(&[("influxdb", &view.name)], figure(view));
         }
     }
+
     text.family("farad_udp_points_total", Kind::Counter, "Points received from UDP subscriptions.");
     for port in ports {
         let labels = [
@@ -54,11 +55,13 @@ pub fn write(text: &mut Text, engine: &Engine, ports: &[listeners::PortView]) {
         ];
         text.sample(&labels, float(port.points));
     }
+
     text.family(
         "farad_udp_datagrams_lost_total",
         Kind::Counter,
         "Datagrams of UDP subscriptions that were dropped, by reason.",
     );
+
     for port in ports {
         for (reason, datagrams) in port.lost {
             let labels = [

@@ -44,6 +44,7 @@ impl Text {
             }
             self.out.push('"');
         }
+
         self.out.push_str(if labels.is_empty() { " " } else { "} " });
         let _ = writeln!(self.out, "{value}");
     }

@@ -13,8 +13,10 @@ pub fn event_state(event: NewEvent) -> Result<EventState, String> {
     if id.is_empty() {
         return Err("an event has no id".to_owned());
     }
+
     let time: Timestamp =
         time.parse().map_err(|_| format!("{time:?} is not a time like 2026-01-02T15:04:05Z"))?;
+
     // Kapacitor's zero time is out of range.
     let time = i64::try_from(time.as_nanosecond()).unwrap_or(0);
     let known = Level::ALL.into_iter().find(|known| known.name() == level);

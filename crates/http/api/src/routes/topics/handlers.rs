@@ -46,14 +46,17 @@ pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     let mut document =
         json!({"id": id, "topic": topic, "kind": &**kind, "options": options, "match": matching});
     patch.apply(&mut document).map_err(|why| Reply::bad_request(&format!("failed to apply patch: {why}")))?;
+
     let asked = read(&document)
         .map_err(|why| Reply::bad_request(&format!("failed to unmarshal patched json: {why}")))?;
+
     // A patch that removes the topic does not change it.
     let moved = !asked.topic.is_empty() && asked.topic != topic;
     if moved {
         check_names(&asked.topic, &asked.spec).map_err(|why| Reply::bad_request(&why))?;
         return Err(Reply::bad_request("failed to update handler: cannot change topic in update"));
     }
+
     update(call, &topic, &id, asked).await
 }
 

@@ -47,6 +47,7 @@ impl Reader<'_, '_> {
                 self.cpu.yield_if_due().await;
             }
         }
+
         let incomplete = if compressed == 0 { "EOF" } else { "unexpected EOF, or gzip: invalid checksum" };
         decoder.try_finish().map_err(|_| refusal(&mut decoder, incomplete))?;
         decoder.get_mut().finish()
@@ -100,6 +101,7 @@ impl<'r, 'e> Text<'r, 'e> {
         if text.is_empty() {
             return Ok(());
         }
+
         let Text { memory, points, .. } = self;
         let beyond = write_bytes(text) - text.len();
         if !memory.grow(text.len()) {
@@ -108,6 +110,7 @@ impl<'r, 'e> Text<'r, 'e> {
         if !points.grow(beyond) {
             return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + beyond)));
         }
+
         check(self.received, self.max)?;
         self.target.feed(text);
         Ok(())

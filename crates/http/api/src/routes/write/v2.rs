@@ -21,6 +21,7 @@ fn destination(bucket: &str, precision: &str) -> Result<Destination, String> {
         "s" => Precision::Second,
         other => return Err(format!("invalid precision {other:?} (use ns, us, ms or s)")),
     };
+
     let Some((db, rp)) = split_policy(bucket) else {
         return Err(format!("invalid bucket {bucket:?}: write DATABASE/RETENTION-POLICY, or DATABASE"));
     };
@@ -45,6 +46,7 @@ mod tests {
             let found = found.as_ref().map(|found| (&*found.db, &*found.rp));
             assert_eq!(found, expected, "{bucket}");
         }
+
         assert!(destination("a", "m").is_err_and(|text| text.contains("use ns, us, ms or s")));
     }
 }

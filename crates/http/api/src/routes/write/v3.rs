@@ -27,9 +27,11 @@ fn parameters(call: &Call) -> Result<(Destination, Dialect), Reply> {
             return Err(Reply::bad_request(&format!("invalid precision {other:?} (use {valid})")));
         }
     };
+
     let accept_partial = one_of(call, "accept_partial", &["true", "false"])? == "true";
     // It permits an earlier response but does not require one: `[farad] sync` decides for all writes.
     one_of(call, "no_sync", &["false", "true"])?;
+
     let name = call.param("db");
     let (db, rp) = split_policy(&name).ok_or_else(|| {
         Reply::bad_request(&format!("invalid db {name:?}: write DATABASE/RETENTION-POLICY, or DATABASE"))

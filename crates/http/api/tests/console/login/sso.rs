@@ -45,14 +45,17 @@ async fn only_a_trusted_proxy_can_name_a_user() {
         let response = server.send("GET", path, &[("X-User", name), ("X-Groups", groups)], b"").await;
         assert_eq!(response.status, status, "{name} in {groups}, {path}: {}", response.text());
     }
+
     let ann = [("X-User", "ann"), ("X-Groups", "root")];
     for repeated in ann {
         let response = server.send("GET", "/kapacitor/v1/tasks", &[ann[0], ann[1], repeated], b"").await;
         assert!(response.status == 403 && response.text().contains("only once"), "{}", response.text());
     }
+
     let foreign = [ann[0], ann[1], ("Origin", "https://other.example"), ("X-Forwarded-For", "10.0.0.1")];
     assert_eq!(send_form(&server, "/kapacitor/v1/sideload/reload", &foreign, &[]).await.status, 403);
     assert!(send_form(&server, "/console/logout", &ann, &[]).await.text().contains("still logged in"));
+
     for path in ["/console/tasks", "/kapacitor/v1/tasks"] {
         let mut stream = server.connect_elsewhere().await;
         let headers = "X-User: ann\r\nX-Groups: root\r\nX-Forwarded-For: 127.0.0.1\r\nConnection: close";
@@ -60,6 +63,7 @@ async fn only_a_trusted_proxy_can_name_a_user() {
             .write_all(format!("GET {path} HTTP/1.1\r\nHost: x\r\n{headers}\r\n\r\n").as_bytes())
             .await
             .expect("sent");
+
         let response = read_all(stream).await;
         assert!(
             response.status == 403 && response.text().contains("127.0.0.2 may not send"),
@@ -117,6 +121,7 @@ impl Setup {
             };
             fake::Response::new(200, &[("Content-Type", "application/json")], body.to_string())
         });
+
         let oidc = Oidc::new(OidcSettings {
             issuer: provider.url(),
             client_id: "farad".into(),
@@ -133,11 +138,13 @@ impl Setup {
         let (_, query) = response.header("Location").and_then(|url| url.split_once('?')).expect("a redirect");
         let param = |name| query::get(query, name).expect(name).into_owned();
         assert_eq!(param("code_challenge_method"), "S256");
+
         let claims = json!({
             "iss": self.provider.url(), "aud": "farad", "sub": "1", "nonce": param("nonce"),
             "exp": engine::clock::wall() / 1_000_000_000 + 600,
             "preferred_username": "admin", "groups": ["sales", "sre"],
         });
+
         let callback = format!("/console/login/callback?code=c&state={}", param("state"));
         (cookie(&response, "farad-sso-").expect("a cookie"), callback, claims)
     }
@@ -166,17 +173,21 @@ async fn a_sign_on_returns_to_its_page_with_the_permissions_of_the_groups() {
     let valid = |claims: Value| token(&claims, &key(1));
     let elsewhere = setup.sign_on("//other.example/console/", valid).await;
     assert_eq!(elsewhere.header("Location"), Some("/console"), "{}", elsewhere.text());
+
     let response = setup.sign_on(BACK, valid).await;
     assert_eq!(response.header("Location"), Some(BACK), "{}", response.text());
+
     let session = cookie(&response, "farad-session").expect("a session");
     let get =
         async |cookie: &str| setup.server.send("GET", "/console/tasks", &[("Cookie", cookie)], b"").await;
     let page = get(&session).await;
     assert!(page.status == 200 && !page.text().contains("New task"), "not the stored admin: {}", page.text());
+
     let [sre, root] = [r#"["sre"]"#, r#"["root"]"#].map(|groups| BASE64_URL_SAFE_NO_PAD.encode(groups));
     for forged in [session.replace(&sre, &root), session.replace(&format!(".{sre}"), "")] {
         assert_eq!(get(&forged).await.status, 303, "{forged}");
     }
+
     send_form(&setup.server, "/console/logout", &[("Cookie", &session)], &[]).await;
     assert_eq!(get(&session).await.status, 303);
 }
@@ -201,6 +212,7 @@ async fn expired_forged_and_misdirected_tokens_are_refused() {
         };
         assert_refused(&setup.sign_on(BACK, issue).await, why);
     }
+
     assert_refused(&setup.sign_on(BACK, |claims| token(&claims, &key(2))).await, "not signed with a key");
     for (header, why) in [(r#"{"alg":"HS256"}"#, "not signed with a key"), (r#"{"alg":"none"}"#, "unsigned")]
     {
@@ -217,6 +229,7 @@ async fn only_the_browser_that_began_a_sign_on_can_finish_it() {
     let (other, ..) = setup.begin(BACK).await;
     let (own, callback, claims) = setup.begin(BACK).await;
     *setup.id_token.lock() = token(&claims, &key(1));
+
     let send =
         async |path: &str, cookie: &str| setup.server.send("GET", path, &[("Cookie", cookie)], b"").await;
     for (path, cookie) in
@@ -224,6 +237,7 @@ async fn only_the_browser_that_began_a_sign_on_can_finish_it() {
     {
         assert_refused(&send(&path, cookie).await, "another browser");
     }
+
     assert_refused(&send(&format!("{callback}&error=access_denied"), &own).await, "reported access_denied");
     assert_eq!(send(&callback, &format!("{other}; {own}")).await.header("Location"), Some(BACK));
 }

@@ -52,16 +52,19 @@ async fn a_failing_receiver_shows_its_queue_and_error() {
     let handler = json!({"id": "pager", "kind": "post", "options": {"url": url}});
     call(&server, "POST", "alerts/topics/disk/handlers", handler).await;
     fire(&server).await;
+
     let list = until_async("the failure", async || {
         let list = server.get("/console/receivers").await;
         if text(&list).contains("1 failing") { Ok(list) } else { Err(text(&list)) }
     })
     .await;
     shows(&list, &["4 queued since", "503"]);
+
     let address = "/console/receivers/handler?topic=disk&id=pager";
     let tested = Form::new(address, &[("do", "test")]).submit(&server).await;
     shows(&tested, &["The test failed: "]);
     assert!(!list.text().contains(SECRET) && !tested.text().contains(SECRET));
+
     shows(&server.get("/console/receivers?q=other").await, &["No receiver matches the filter."]);
     shows(&Form::new(address, &[("do", "delete")]).save(&server).await, &["It was deleted.", "4 queued"]);
 }
@@ -72,6 +75,7 @@ async fn a_service_is_added_tested_and_deleted() {
     let receiver = Server::start(|_| Response::new(200, &[], "ok"));
     let new_handler = "/console/receivers/new-handler?kind=slack";
     shows(&server.get(new_handler).await, &["This service is not enabled"]);
+
     let url = format!("{}/{SECRET}", receiver.url());
     for (kind, name, settings) in [
         ("slack", "", &[("option-url", &*url), ("option-channel", "#ops")][..]),
@@ -109,6 +113,7 @@ async fn every_kind_has_its_forms() {
             assert!(!form.fields.is_empty(), "{}", kind.name);
         }
     }
+
     for kind in ["log", "jira"] {
         assert_eq!(server.get(&format!("/console/receivers/new-service?kind={kind}")).await.status, 404);
     }

@@ -55,6 +55,7 @@ async fn the_preview_explains_matchers_that_cannot_work() {
     ] {
         shows(&server.get(&page(&["silences"], &[("match", matcher)])).await, &[expected]);
     }
+
     let future = server.get("/console/silences?match=host%3Dweb9").await;
     shows(&future, &["Currently matches no alerts."]);
     assert!(!text(&future).contains("No alert has the label"));
@@ -80,6 +81,7 @@ async fn an_invalid_schedule_keeps_the_form() {
         let kept = Form::of(&refused);
         assert_eq!((kept.get("comment"), kept.get(values[0].0)), ("kept", values[0].1));
     }
+
     assert!(specs(&server).is_empty());
 }
 

@@ -35,6 +35,7 @@ async fn edits_keep_types_and_the_changes_of_others() {
     let server = start().await;
     let form = Form::open(&server, PAGE).await;
     call(&server, "PATCH", "tables/limits", json!({"rows": {"cpu": {"warn": 70}, "web": {"warn": 1}}})).await;
+
     let form = form.with_cell("cpu", "crit", "92").with_cell("cpu", "team", "8").with_cell("db1", "crit", "");
     shows(&form.with_cell("db1", "warn", "60").adding("db2", "crit", "99").save(&server).await, &["Saved."]);
     let expected = json!({
@@ -55,10 +56,12 @@ async fn an_edit_of_the_same_cell_or_row_is_a_conflict() {
     form.fields.push(("delete".to_owned(), attribute(checkbox, "value")));
     call(&server, "PATCH", "tables/limits", json!({"rows": {"cpu": {"crit": 91.0}, "db1": {"warn": 1}}}))
         .await;
+
     let before = rows(&server);
     let conflict = form.submit(&server).await;
     shows(&conflict, &["\"crit\" of \"cpu\" was changed to 91.0", "Someone has changed the row \"db1\""]);
     assert_eq!(rows(&server), before);
+
     Form::of(&conflict).save(&server).await;
     assert_eq!(rows(&server), json!({"cpu": {"crit": 92.0, "warn": 80, "team": "7"}}));
 }

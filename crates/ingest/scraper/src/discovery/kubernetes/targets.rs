@@ -154,6 +154,7 @@ impl Collector {
         let Some((node, kubelet)) = node.zip(status.daemon_endpoints.kubelet_endpoint.as_ref()) else {
             return Ok(());
         };
+
         // The first address of each type counts.
         let meta = addresses.iter().rev().fold(self.meta().object("node", metadata), |meta, address| {
             meta.label(&format!("node_address_{}", address.kind), &address.address)
@@ -167,6 +168,7 @@ impl Collector {
         if ip.is_empty() || matches!(&*status.phase, "Succeeded" | "Failed") {
             return Ok(());
         }
+
         let ready = status.conditions.0.iter().find(|condition| condition.kind == "Ready");
         let pod = self
             .meta()
@@ -175,6 +177,7 @@ impl Collector {
             .label("pod_node_name", &spec.node_name)
             .label("pod_phase", &status.phase)
             .label("pod_ready", &ready.map_or("unknown", |ready| ready.status.as_str()).to_lowercase());
+
         let sidecars = spec.init_containers.0.iter().filter(|container| container.restart_policy == "Always");
         for container in spec.containers.0.iter().chain(sidecars) {
             let meta = pod.clone().label("pod_container_name", &container.name);
@@ -212,6 +215,7 @@ impl Collector {
                 "only 1000 endpoints are scraped: set resource to endpointslice"
             );
         }
+
         let meta = self.behind_service(&metadata.name, metadata).object("endpoints", metadata);
         for subset in &subsets.0 {
             for (hosts, ready) in [(&subset.addresses, "true"), (&subset.not_ready_addresses, "false")] {

@@ -20,16 +20,20 @@ impl Task {
             Ok(None) => return self.reject(Reject::Malformed, at, "", now),
             Err(why) => return self.reject(why, at, "", now),
         };
+
         if envelope.address == self.about.gossip || envelope.id == self.about.id {
             return self.own_voice(&envelope, at, now);
         }
+
         if !self.side.hears(envelope.cluster) {
             let cluster = envelope.cluster.to_owned();
             return self.reject(Reject::WrongCluster, at, &cluster, now);
         }
+
         if !self.is_fresh(&envelope) {
             return self.too_old(&envelope, at, now);
         }
+
         let speaker = Speaker { id: envelope.id, address: envelope.address.to_owned(), at };
         self.names.heard(&speaker.address, at);
         if envelope.belongs {
@@ -38,6 +42,7 @@ impl Task {
                 self.dirty = true;
             }
         }
+
         self.hear(&speaker, envelope.body, now);
     }
 
@@ -121,6 +126,7 @@ impl Task {
             self.counters().reject(Reject::Malformed);
             return false;
         }
+
         let identity =
             Identity { address: speaker.address.clone(), id: speaker.id, generation: card.generation };
         self.learn(card, true, now);

@@ -9,6 +9,7 @@ impl Task {
         for peer in [&self.peers[..], &self.members].concat() {
             self.greet_peer(&peer, now);
         }
+
         let wall = unix_ms();
         let down: Vec<String> = self
             .table
@@ -16,13 +17,16 @@ impl Task {
             .filter(|(_, since)| self.greeter.greets_down(wall.saturating_sub(*since)))
             .map(|(address, _)| address.to_owned())
             .collect();
+
         for address in down {
             self.greet(&address, now);
         }
+
         self.introduce(now);
         for id in self.table.forgotten().collect::<Vec<_>>() {
             self.swim.remove(id, now);
         }
+
         // Others may know a newer generation of this very member, from before its clock went back.
         let newest = self.swim.newest(&self.about.gossip);
         self.swim.outgrow(newest, now);
@@ -61,6 +65,7 @@ impl Task {
             .take(MEMBERS_MAX)
             .cloned()
             .collect();
+
         for stranger in strangers {
             self.introduced.insert(stranger.id, now);
             self.greet(&stranger.address, now);
@@ -68,6 +73,7 @@ impl Task {
                 // Only the member itself can show that its process is another than the forgotten one.
                 continue;
             }
+
             let others: Vec<String> = self
                 .swim
                 .active()
@@ -75,6 +81,7 @@ impl Task {
                 .map(|other| other.address.clone())
                 .take(2)
                 .collect();
+
             for other in others {
                 self.send_to(&other, Body::Ask { id: stranger.id }, now);
             }

@@ -9,6 +9,7 @@ impl Task {
         if address == self.about.gossip {
             return;
         }
+
         let Some(datagram) = self.datagram(body) else { return };
         match self.names.pick(address, now) {
             Some(at) => self.transmit(&datagram, at),

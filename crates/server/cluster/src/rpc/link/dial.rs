@@ -89,6 +89,7 @@ impl Dialer {
         let local = self.options.local_ip;
         let fits = |found: &SocketAddr| local.is_none_or(|local| local.is_ipv4() == found.is_ipv4());
         let found: Vec<SocketAddr> = found.into_iter().filter(fits).collect();
+
         let mut error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
         for (tried, remote) in found.iter().enumerate() {
             // An address that does not answer must leave time for the others.
@@ -135,6 +136,7 @@ fn explain(address: &Address, failure: Failure) -> DialError {
     let unreachable = |why| CarryError::Unreachable { member: member.clone(), why };
     let denied = |why| CarryError::Denied { member: member.clone(), why };
     let mut is_cheap = false;
+
     let error = match failure {
         Failure::Broken(error) if is_refusal(&error) => denied(error.to_string()),
         Failure::Broken(error) => {

@@ -33,6 +33,7 @@ fn explain(status: &Status) -> String {
         }
         cause = error.source();
     }
+
     if text.is_empty() { "the connection ended".to_owned() } else { text }
 }
 

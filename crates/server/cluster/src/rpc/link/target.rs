@@ -140,10 +140,12 @@ impl Target {
             Slot::Dialing(dialing) => return Next::Await(dialing.clone()),
             Slot::Open(_) | Slot::Empty => {}
         }
+
         if let Some((time, error)) = self.backoff.lock().wait(now) {
             *slot = Slot::Empty;
             return Next::Wait(time, error);
         }
+
         self.counters.dials.fetch_add(1, Relaxed);
         let target = self.clone();
         let dialing = tokio::spawn(async move { target.dial(lane).await });

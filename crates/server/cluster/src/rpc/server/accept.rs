@@ -99,6 +99,7 @@ impl Acceptor {
         };
         let acceptor = self.clone();
         let admitted = admitted.clone();
+
         tokio::spawn(async move {
             let wire = acceptor.0.wire(stream, from).await;
             drop(handshake);
@@ -135,6 +136,7 @@ impl Inner {
             }
         };
         self.count(&from, &rejection.failure);
+
         if let Rejection { failure: Failure::Refusing(refusal), pipe: Some(mut pipe) } = rejection {
             // A peer that does not read gets no more time.
             let _ = timeout(self.handshake_limit, refuse(&mut pipe, &refusal)).await;
@@ -149,6 +151,7 @@ impl Inner {
             Some(certificate) => self.check(guest, certificate),
             None => Ok(()),
         };
+
         match admit(&mut pipe, self.me, self.security.secret(), check).await {
             Ok(guest) => Ok((pipe, Caller::new(guest, from, certificate))),
             Err(failure) => Err(Rejection { failure, pipe: Some(pipe) }),
@@ -162,13 +165,16 @@ impl Inner {
             let failure = Failure::Refusing(Refusal::new(Reason::Certificate, why));
             Rejection { failure, pipe: Some(pipe) }
         };
+
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [TLS_HANDSHAKE] {
             return Err(refused("it requires TLS: set [rpc] tls-enabled here as well", Pipe::Plain(stream)));
         }
+
         let stream = TlsAcceptor::from(tls.server.clone()).accept(stream).await?;
         let shown = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let certificate = shown.map(|certificate| certificate.clone().into_owned());
+
         let pipe = Pipe::Tls(Box::new(stream.into()));
         match certificate {
             Some(certificate) => Ok((pipe, Some(certificate))),

@@ -97,6 +97,7 @@ impl Interceptor for Gate {
             }
             return Err(Status::permission_denied(why));
         }
+
         self.counters.requests.fetch_add(1, Relaxed);
         request.extensions_mut().insert(Passed { caller, topic });
         Ok(request)
@@ -115,9 +116,11 @@ impl Gate {
                 return Err((Some(Rejected::Other), why.to_owned()));
             }
         }
+
         if caller.0.certificate.is_none() {
             return Ok(());
         }
+
         let name = match self.names.of(caller.member()) {
             Some(name) => name,
             None if topic.kind == kind::JOIN => caller.name().to_owned(),

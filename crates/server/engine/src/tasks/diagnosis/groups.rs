@@ -25,10 +25,12 @@ pub(super) fn absent_tags(evidence: &Evidence<'_>) -> Vec<String> {
         let known: Vec<&Name> = evidence.samples(source).flat_map(|sample| sample.tags.keys()).collect();
         let absent: Vec<&Name> = grouping.iter().filter(|tag| !known.contains(tag)).collect();
         let node = &task.names[source.node];
+
         let typo = absent.iter().find_map(|tag| Some((tag, known.iter().find(|known| is_typo(tag, known))?)));
         if let Some((tag, near)) = typo {
             return Some(format!("{node} groups by {tag:?}, which no point has; did you mean {near:?}?"));
         }
+
         let others: Vec<&str> = known.iter().map(|tag| &***tag).filter(|tag| *tag != METRIC_NAME).collect();
         let tag = absent.first().filter(|_| absent.len() == grouping.len() && !others.is_empty())?;
         Some(format!(
@@ -48,20 +50,24 @@ pub(super) fn unmatched_joins(evidence: &Evidence<'_>) -> Vec<String> {
         if node.kind.name != "join" || evidence.emitted(at) > 0 || !has_input() {
             return None;
         }
+
         let sources = evidence.sources_above(at);
         let filters_fields = sources.iter().any(|source| {
             let mut read = source.filter.iter().flat_map(|filter| filter.references());
             read.any(|name| evidence.samples(source).any(|sample| sample.fields.contains_key(name)))
         });
+
         let is_selective = |above: &usize| SELECTIVE.contains(&task.graph.nodes[*above].kind.name);
         if filters_fields || task.graph.above(at).iter().any(is_selective) {
             return None;
         }
+
         let by = &task.operators[at].as_ref()?.by_in;
         let is_scraped = sources
             .iter()
             .flat_map(|source| evidence.samples(source))
             .any(|one| one.tags.contains_key(METRIC_NAME));
+
         let remedy = if by.all && is_scraped && !by.exclude.iter().any(|tag| &**tag == METRIC_NAME) {
             "its groups differ in the tag __name__; use |groupBy(*).exclude('__name__') above it"
         } else {
@@ -92,6 +98,7 @@ pub(super) fn conflict(node: &str, row: &Row) -> Option<String> {
         raising.push(format!("{tag}={}", row.tags.get(tag).unwrap_or_default()));
         lowering.push(format!("{tag}={value}"));
     }
+
     Some(format!(
         "series with opposite levels share one alert of {node}: {} keeps resetting what {} raises; group by {} too",
         lowering.join(","),

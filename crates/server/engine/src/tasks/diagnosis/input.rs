@@ -20,14 +20,17 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
     let is_read = |one: &&Ingress| places.iter().any(|(db, rp)| **db == *one.db && **rp == *one.rp);
     let (here, elsewhere): (Vec<&Ingress>, Vec<&Ingress>) = ingress.iter().partition(is_read);
     let node = &task.names[source.node];
+
     let wanted = source.measurement.as_deref();
     if here.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.measurement)) {
         return None;
     }
+
     let is_similar = |one: &Ingress| places.iter().any(|(db, _)| **db == *one.db || is_typo(db, &one.db));
     let has_measurement = |one: &Ingress| wanted == Some(&one.measurement);
     let is_periodic =
         wanted.is_some_and(|wanted| PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX));
+
     // A rare event may occur in another database first.
     let candidates = elsewhere.into_iter().filter(|one| {
         if has_measurement(one) {
@@ -36,6 +39,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
             here.is_empty() && is_similar(one)
         }
     });
+
     if let Some(Ingress { db, rp, .. }) = candidates.max_by_key(|one| (has_measurement(one), is_similar(one)))
     {
         let remedy = match rp.as_str() {
@@ -44,6 +48,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
         };
         return Some(format!("{node} receives no points: they are written to \"{db}\".\"{rp}\"; {remedy}"));
     }
+
     let wanted = wanted?;
     let other = here.first()?;
     if let Some(near) = here.iter().find(|one| is_typo(wanted, &one.measurement)) {
@@ -52,6 +57,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
             "{node} receives no points: no measurement {wanted:?} arrives; did you mean {near:?}?"
         ));
     }
+
     is_periodic.then(|| {
         let Ingress { db, rp, measurement, .. } = other;
         format!(
@@ -72,6 +78,7 @@ pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
     let mut read: Vec<(usize, String)> = in_filters.chain(missing_reference(evidence)).collect();
     read.sort();
     read.dedup();
+
     let diagnosis = |(node, name): (usize, String)| {
         let sources = evidence.sources_above(node);
         let known: Vec<&str> =
@@ -79,10 +86,12 @@ pub(super) fn misspelled_references(evidence: &Evidence<'_>) -> Vec<String> {
         if known.contains(&&*name) {
             return None;
         }
+
         let problem = format!("{} reads {name:?}, which no point has", task.names[node]);
         if let Some(near) = known.iter().find(|known| is_typo(&name, known)) {
             return Some(format!("{problem}; did you mean {near:?}?"));
         }
+
         // A filter may wait for a field that few points have, and other nodes may have replaced the fields.
         let keeps_fields = |above: &usize| KEEPING_FIELDS.contains(&task.graph.nodes[*above].kind.name);
         let is_certain =
@@ -120,11 +129,13 @@ pub(super) fn is_typo(one: &str, other: &str) -> bool {
     {
         (left, right) = (rest, other_rest);
     }
+
     while let ([rest @ .., a], [other_rest @ .., b]) = (left, right)
         && a == b
     {
         (left, right) = (rest, other_rest);
     }
+
     let is_one_edit = match (left, right) {
         ([a, b], [c, d]) => a == d && b == c,
         _ => left.len().max(right.len()) <= 1,
@@ -146,6 +157,7 @@ mod tests {
         {
             assert!(is_typo(one, other) && is_typo(other, one), "{one}");
         }
+
         for (one, other) in
             [("cpu", "cpu"), ("oom", "mem"), ("http_5xx", "http_4xx"), ("http_errors", "http"), ("a", "b")]
         {

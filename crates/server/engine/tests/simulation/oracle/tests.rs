@@ -12,6 +12,7 @@ fn lost_and_false_alerts_are_found_when_points_have_no_order() {
         let deliveries: Vec<_> = events.map(|event| ("key".to_owned(), event)).collect();
         reference.compare_unordered(&reference.rows, &deliveries, levels, &BTreeSet::new()).wrong.join("\n")
     };
+
     let levels = &reference.levels;
     assert_eq!(wrong(|event| Some(event.into()), levels), "");
     assert!(wrong(|event| Some(event.into()), &Levels::new()).contains("the last level"));
@@ -63,6 +64,7 @@ fn a_retraction_is_excused_only_before_the_first_window_of_the_cluster() {
         let event = json!({"id": "windows/h0", "time": time, "level": level, "provisional": provisional});
         (key.to_owned(), event.to_string())
     };
+
     let is_excused = |was_provisional, key, next_time| {
         let deliveries = [
             delivery("id-CRITICAL-1", "1", "CRITICAL", was_provisional),

@@ -85,6 +85,7 @@ impl Judge {
             endpoint.is_failing = !self.is_calm || self.is_muted && endpoint.is_routed;
             endpoint.is_in_doubt |= !self.is_calm;
         }
+
         self.excuse_unlogged();
         self.model.check();
         for (property, why) in std::mem::take(&mut self.model.violations) {
@@ -132,10 +133,12 @@ impl Judge {
         for view in &mut views {
             self.rejoins.include(std::mem::take(&mut view.rejoin));
         }
+
         let is_open = |id: &AlertId| !self.is_calm && !views.iter().any(|view| view.logged.contains(id));
         self.unlogged.retain(|id, _| is_open(id));
         self.unmerged.retain(is_open);
         views.retain(|view| view.is_delivering || !view.is_isolated);
+
         self.replicating.retain(|id, (first, observed)| {
             let alert = self.model.alerts.entry(*id).or_default();
             // A power failure can lose a whole level. Then the next one may be no change.
@@ -164,27 +167,32 @@ impl Judge {
         let is_provisional = body["provisional"] == true;
         let mark = if is_provisional { " (provisional)" } else { "" };
         self.log.note(format!("{endpoint} gets {:?}, resolved {:?}{mark}: {key}", got.firing, got.resolved));
+
         let is_routed = body["alerts"].is_array();
         let excuses = self.excuses(endpoint, &got, is_routed, is_provisional);
         for (id, _) in got.firing.iter().filter(|_| is_routed) {
             self.unlogged.insert(*id, failures());
             self.unmerged.extend(is_provisional.then_some(id));
         }
+
         let model = self.model();
         if body["status"] == "firing" && got.firing.is_empty() && is_provisional {
             // The incident stays as it is, but the receiver has seen the key.
             model.endpoints.get_mut(endpoint).expect("an endpoint").keys.insert(got.key);
             return;
         }
+
         let is_repeat = excuses.iter().any(|(_, excuse)| matches!(excuse, Excuse::RepeatAfterRename));
         let name = got.incident.clone();
         let first_at = model.endpoints[endpoint].incidents.get(&name).map(|incident| incident.at);
         model.receive(endpoint, got);
+
         if let Some(at) = first_at.filter(|_| is_repeat) {
             // Like a repeat with the same key, it does not postpone the reminder.
             let incidents = &mut model.endpoints.get_mut(endpoint).expect("an endpoint").incidents;
             incidents.entry(name).and_modify(|incident| incident.at = at);
         }
+
         for (property, excuse) in excuses {
             model.violations.remove(&property).inspect(|_| excuse.count());
         }
@@ -203,6 +211,7 @@ impl Judge {
         let incident = self.model.endpoints[endpoint].incidents.get(&got.incident);
         let is_split =
             incident.is_some_and(|incident| incident.open.keys().any(|id| self.unmerged.contains(id)));
+
         let excuses = [
             (is_provisional && is_routed, Property::FalsePage, Excuse::StaleAlertInGroup),
             (is_provisional && has_moved, Property::FalsePage, Excuse::ReminderAfterMove),
@@ -213,6 +222,7 @@ impl Judge {
                 Excuse::RepeatAfterRename,
             ),
         ];
+
         excuses
             .into_iter()
             .filter_map(|(applies, property, excuse)| applies.then_some((property, excuse)))
@@ -231,11 +241,13 @@ impl Judge {
         let number =
             |name: &Value| text(name).trim_start_matches(char::is_alphabetic).parse().expect("a number");
         let level = |name: &Value| Level::parse(&text(name)).expect("a level") as u8;
+
         let routed = |alert: &Value| {
             let labels = &alert["labels"];
             let level = if alert["status"] == "firing" { level(&labels["severity"]) } else { 0 };
             ((number(&labels["alertname"]), number(&labels["host"])), level)
         };
+
         let (incident, alerts, time): (_, Vec<(AlertId, u8)>, _) = match body["alerts"].as_array() {
             Some(alerts) => (&body["groupKey"], alerts.iter().map(routed).collect(), 0),
             None => {
@@ -244,6 +256,7 @@ impl Judge {
                 (&body["id"], vec![((0, number(&body["id"])), level(&body["level"]))], written.unwrap_or(0))
             }
         };
+
         Notification {
             key: key.to_owned(),
             incident: text(incident),

@@ -95,17 +95,20 @@ impl Rules {
             (false, true) => ("mute_time_intervals", "night"),
             (false, false) => ("active_time_intervals", "day"),
         };
+
         let mut tree = self.base.clone();
         tree["route"]["routes"].as_array_mut().expect("routes").push(json!({
             "matchers": ["team=pager"], "receiver": receiver, "group_by": self.group_by, kind: [interval],
             "group_wait": delay(), "group_interval": delay(), "repeat_interval": duration(self.repeat),
         }));
+
         let webhooks = endpoints.map(|name| json!({"url": format!("{}/{name}", self.url)}));
         tree["receivers"]
             .as_array_mut()
             .expect("receivers")
             .push(json!({"name": receiver, "webhook_configs": webhooks}));
         tree["inhibit_rules"] = json!([{"source_matchers": ["alertname=rule2"], "target_matchers": ["alertname=rule1"], "equal": ["host"]}]);
+
         // A simulation starts at 15:06, so members with skewed clocks disagree about `now`.
         let intervals = [("now", "14:40", "15:30"), ("day", "08:00", "22:00"), ("night", "00:00", "06:00")];
         tree["time_intervals"] = json!(intervals.map(|(name, start, end)| {

@@ -70,6 +70,7 @@ impl Team {
             format!("{task},host={name},team=pager v={value} {time}\n")
         };
         let lines: String = RULES.into_iter().enumerate().map(line).collect();
+
         loop {
             if let Some(client) = self.member(self.has_homes.then_some(super::home(host)))
                 && write_lines(&client, format!("pager {time}"), lines.clone()).await.is_ok()
@@ -144,6 +145,7 @@ impl Team {
         if self.judge.lock().model().silences.insert(host, i64::MAX).is_some() {
             return self.end_silence(host).await;
         }
+
         let put = |engine| async move {
             let hour = silence(&host_name(host));
             // It outlasts any skew.
@@ -166,6 +168,7 @@ impl Team {
             let engine = on_call(engine);
             let id = host_name(host);
             let task = RULES[rule].0;
+
             let mut alerts = Vec::new();
             for (name, topic) in engine.catalog().alerting().topics.iter() {
                 let firing = topic.firing().filter(|(of, alert)| ***of == *id && *alert.source.task == *task);
@@ -176,6 +179,7 @@ impl Team {
                     level: alert.level(),
                 }));
             }
+
             engine.acknowledge(alerts, "operator".into(), String::new(), None).await
         };
         self.request(&format!("acknowledges {alert:?}"), acknowledge).await;
@@ -190,6 +194,7 @@ impl Team {
             engine.unacknowledge(alerts, None).await
         };
         self.request(&format!("releases host {host}"), release).await;
+
         for rule in 0..RULES.len() {
             self.judge.lock().model().alerts.entry((rule, host)).or_default().is_acknowledged = false;
         }

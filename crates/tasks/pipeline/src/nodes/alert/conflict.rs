@@ -46,6 +46,7 @@ impl Conflict {
         if differing.is_empty() || differing.iter().any(|(tag, _)| is_read(tag)) {
             return None;
         }
+
         Some(Row {
             name: CONFLICT.into(),
             tags: self.raising.clone(),

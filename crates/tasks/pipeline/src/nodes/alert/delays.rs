@@ -36,10 +36,12 @@ impl Clocks {
                 level = level.max(*candidate);
             }
         }
+
         self.left = start(self.left, time, level < current);
         if self.left.is_some_and(|left| time.saturating_sub(left) < delays.keep_firing) {
             return current;
         }
+
         self.left = None;
         level
     }

@@ -39,6 +39,7 @@ impl Departed {
         if known.is_some() || legacy.found {
             self.groups.insert(legacy.group, known);
         }
+
         if self.groups.len() > GROUPS_MAX {
             let mut times: Vec<Time> = self.groups.values().map(last).collect();
             let (_, &mut middle, _) = times.select_nth_unstable(GROUPS_MAX / 2);

@@ -39,6 +39,7 @@ impl Rules {
                 rules[at + 3] = Some(Rule::compile(leaving, at + 3)?);
             }
         }
+
         let remembers = rules[..3].iter().flatten().any(|rule| rule.lambda.is_stateful());
         Ok(Rules { rules, remembers })
     }
@@ -97,6 +98,7 @@ impl<'a> Evaluation<'a> {
             failures: Default::default(),
             silent: true,
         };
+
         for slot in Level::ALL.into_iter().filter_map(enters) {
             let Some(rule) = &rules.rules[slot] else { continue };
             if rule.lambda.is_stateful() {
@@ -140,11 +142,13 @@ impl<'a> Evaluation<'a> {
             let truth = rule.lambda.eval_bool(&scope, state, cx.env);
             return truth.map_err(|error| self.failures[slot].note(|| error.to_string())).ok();
         }
+
         let rows = self.rows;
         let column = self.columns[slot].get_or_insert_with(|| rule.judge(cx, states, rows, slot));
         if !column.failed(row as u32) {
             return Some(column.passed(row as u32));
         }
+
         self.failures[slot].note(|| {
             let truth = rule.lambda.eval_bool(&scope, &mut lambda::State::default(), cx.env);
             truth.err().map(|error| error.to_string()).unwrap_or_default()

@@ -28,6 +28,7 @@ impl Alert {
             let tags = by.tags.iter().filter(|tag| probe.determines(tag)).cloned().collect();
             return GroupBy { tags, ..GroupBy::default() };
         }
+
         let (tags, exclude) =
             probe.words.iter().map(|&word| Name::from(word)).partition(|tag| probe.determines(tag));
         if probe.determines(UNNAMED_TAG) {

@@ -28,6 +28,7 @@ pub(super) fn determine(current: Level, mut ask: impl FnMut(usize) -> Option<boo
     if leaves(current).is_some_and(|slot| ask(slot) == Some(false)) {
         return current;
     }
+
     let mut matches = |level: &Level| enters(*level).is_some_and(|slot| ask(slot) == Some(true));
     let below = Level::ALL.into_iter().rev().skip_while(|level| *level > current);
     below.into_iter().find(&mut matches).unwrap_or(Level::Ok)

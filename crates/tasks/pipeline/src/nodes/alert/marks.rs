@@ -65,6 +65,7 @@ impl Marks {
             run.groups = Arc::new(groups);
             run.rows.tags = TagColumn::Sets(Arc::new(tags));
         }
+
         let states: Vec<&EventState> = states(&cx.effects.events[events..]).collect();
         self.mark_fields(cx, &mut run.rows, &states);
     }
@@ -80,6 +81,7 @@ impl Marks {
             let group = Group { tags: batch.tags.clone(), name: cx.group(batch.group).name.clone() };
             batch.group = cx.spaces[cx.space_out].intern(group);
         }
+
         let states = vec![event; batch.rows.len()];
         self.mark_fields(cx, &mut batch.rows, &states);
     }
@@ -100,6 +102,7 @@ impl Marks {
         texts(&self.level_field, |event| event.level.name());
         texts(&self.message_field, |event| &event.message);
         texts(&self.id_field, |event| &event.id);
+
         if !self.duration_field.is_empty() {
             let durations: Vec<i64> = events.iter().map(|event| event.duration).collect();
             rows.set_field(self.duration_field.as_str().into(), Arc::new(Column::from(durations)));

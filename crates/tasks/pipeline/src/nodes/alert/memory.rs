@@ -62,6 +62,7 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
         if warm_ups.is_empty() && states.iter().all(|memory| memory.timeline == Timeline::default()) {
             return Vec::new();
         }
+
         let timelines: Vec<Timeline> = states.iter().map(|memory| memory.timeline).collect();
         let bytes = if warm_ups.is_empty() {
             postcard::to_allocvec(&timelines)
@@ -75,6 +76,7 @@ pub(super) const TRAILER: Trailer<Memory> = Trailer {
         for (memory, timeline) in states.iter_mut().zip(timelines) {
             memory.timeline = timeline;
         }
+
         let warm_ups: Vec<(u32, WarmUp)> =
             if rest.is_empty() { Vec::new() } else { postcard::from_bytes(rest)? };
         for (at, warm_up) in warm_ups {
@@ -94,6 +96,7 @@ pub(crate) fn continue_clocks(old: &dyn AnyStates, new: &mut dyn AnyStates) {
     else {
         return;
     };
+
     for (group, memory) in old.iter() {
         new.get(group).timeline = memory.timeline;
         if let Some(subject) = memory.subject().filter(|_| memory.level != Level::Ok) {
@@ -154,6 +157,7 @@ impl Memory {
         if let Extra::Expiring(ref mut all) = self.history {
             return all.clocks.get_or_insert_with(new);
         }
+
         if self.clocks().is_none() {
             let history = if let Extra::History(history) = std::mem::take(&mut self.history) {
                 Some(history)
@@ -162,6 +166,7 @@ impl Memory {
             };
             self.history = Extra::Clocks(Box::new((new(), history)));
         }
+
         let Extra::Clocks(both) = &mut self.history else { unreachable!("they were just made") };
         &mut both.0
     }
@@ -208,6 +213,7 @@ impl Memory {
             if matches!(self.history, Extra::None) {
                 self.history = Extra::History(new());
             }
+
             match &mut self.history {
                 Extra::History(history) => history.add(level, flapping),
                 Extra::Clocks(both) => both.1.get_or_insert_with(new).add(level, flapping),
@@ -215,6 +221,7 @@ impl Memory {
                 Extra::None => {}
             }
         }
+
         std::mem::replace(&mut self.level, level) != level
     }
 
@@ -292,6 +299,7 @@ impl History {
         self.newest = (self.newest + 1) % len;
         self.levels[self.newest] = level;
         self.same = if changed { 1 } else { (self.same + 1).min(len) };
+
         let restless = if self.same == len { 0.0 } else { self.restlessness() };
         if self.flapping && restless < flapping.low {
             self.flapping = false;
@@ -309,6 +317,7 @@ impl History {
         let steps = (len - 1) as f64;
         let mut weight = WEIGHT_MAX / WEIGHT_RATIO;
         let step = (WEIGHT_MAX - weight) / steps;
+
         let mut changes = 0.0;
         for offset in 0..len - 1 {
             let at = (self.newest + offset) % len;

@@ -133,6 +133,7 @@ impl Operator {
         let mut templates = Templates::parse(&alert.id, &alert.message, &alert.details, cx.server)?;
         alert.annotations.iter().try_for_each(|(name, source)| templates.add_annotation(name, source))?;
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
+
         let topics = alert.topics(cx);
         Ok(Operator {
             templates,
@@ -222,6 +223,7 @@ impl Node for Operator {
             to.each(|states| departed_of(states).copy_levels(&departed));
             departed_of(to.any()).take_holding(&mut departed);
         }
+
         to.move_groups(states, |place, mut memory| {
             memory.departed = place.departed.take();
             *place = memory;
@@ -233,15 +235,18 @@ impl Node for Operator {
         let level = memory.level;
         let last = memory.last();
         let has_more = memory.legacy.is_some() || memory.departed.is_some();
+
         let (legacy, departed) = if has_more {
             (states.get(group).legacy.take(), states.get(group).departed.take())
         } else {
             (None, None)
         };
+
         states.forget(group);
         if departed.is_some() {
             states.get(group).departed = departed;
         }
+
         if let Some(legacy) = legacy {
             let known = last.filter(|_| level != Level::Ok).map(|time| (level, time));
             departed_of(states).add(*legacy, known.filter(|_| !self.topics.is_empty()));
@@ -271,21 +276,25 @@ impl Operator {
                 late += 1;
                 continue;
             }
+
             self.summarize(cx, states, group, (&run.rows, row), &columns);
             // Nearly all points of nearly all alerts end here.
             if evaluation.is_calm(row) && self.is_idle(states, group, context) {
                 self.trace(cx, group, &run.rows, row, Level::Ok, None);
                 continue;
             }
+
             if self.point(cx, states, &mut evaluation, &run, row, context) {
                 triggered.push(row as u32);
             }
         }
+
         evaluation.report(cx);
         Operator::count_late(cx, late);
         if triggered.is_empty() {
             return Message::None;
         }
+
         let mut out = if triggered.len() == run.rows.len() { run } else { run.gather(&triggered) };
         if self.marks.any() {
             self.marks.mark_run(cx, &mut out, events);
@@ -309,17 +318,20 @@ impl Operator {
         let tags = rows.tags.get(row, series);
         self.restore_earlier(cx, states, group, rows.name(row), tags, context);
         self.reset(cx, states, group, rows.name(row), tags, context);
+
         let current = level_of(states, group);
         let level = determine(current, |slot| evaluation.result(cx, states, group, slot, row));
         let memory = states.peek(group);
         if level != Level::Ok || memory.is_some_and(|memory| memory.conflict.is_some()) {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
         }
+
         let evaluated = Evaluated { level, time: rows.times[row], point: Some((rows, row)) };
         let level = self.warm_up(cx, states, group, evaluated);
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
         Operator::summarize_state(cx, states, group, level, rows.times[row]);
+
         let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
         let Some(turn) = self.observe(cx, states, group, level, point) else { return false };
         let fields = fields(rows, row);
@@ -350,33 +362,40 @@ impl Operator {
     ) -> bool {
         self.restore_earlier(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
         self.reset(cx, states, batch.group, &batch.origin.name, &batch.tags, context);
+
         // An empty batch has no level, not even OK.
         if batch.rows.is_empty() {
             return false;
         }
+
         if !self.accepts(cx, states, batch.group, batch.time) {
             Operator::count_late(cx, 1);
             return false;
         }
+
         let columns = self.watched_columns(cx, states, &batch.rows);
         for row in 0..batch.rows.len() {
             self.summarize(cx, states, batch.group, (&batch.rows, row), &columns);
         }
+
         let before = level_of(states, batch.group);
         let (level, highest) = self.weigh(cx, states, batch);
         let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         Operator::summarize_state(cx, states, batch.group, level, batch.time);
+
         for row in 0..batch.rows.len() {
             let level = if row < highest { before } else { level };
             self.trace(cx, batch.group, &batch.rows, row, level, Some(batch));
         }
+
         let time = if self.all || level == Level::Ok { batch.time } else { batch.rows.times[highest] };
         let name = &batch.origin.name;
         let tags = &batch.tags;
         let rows = &batch.rows;
         let point = Observed { name, tags, time, rows, row: highest, batch: Some(&*batch) };
         let Some(turn) = self.observe(cx, states, batch.group, level, point) else { return false };
+
         let about = About {
             group: batch.group,
             name: &batch.origin.name,
@@ -385,6 +404,7 @@ impl Operator {
             data: batch_row(batch, cx.series),
         };
         let fired = self.fire(cx, states, &turn, about, context);
+
         if fired && self.marks.any() {
             let event = cx.effects.events.last().expect("an event was just made").state.clone();
             self.marks.mark_batch(cx, batch, &event);
@@ -400,6 +420,7 @@ impl Operator {
         if evaluation.is_silent() && current == Level::Ok {
             return (Level::Ok, 0);
         }
+
         let mut lowest = Level::Critical;
         let mut highest = Level::Ok;
         let mut at = 0;
@@ -410,6 +431,7 @@ impl Operator {
                 (highest, at) = (level, row);
             }
         }
+
         evaluation.report(cx);
         (if self.all { lowest } else { highest }, at)
     }
@@ -429,6 +451,7 @@ impl Operator {
         if !context.remembers() || states.peek(group).is_some_and(|memory| memory.looked_up) {
             return;
         }
+
         states.get(group).looked_up = true;
         let group_id: Name = cx.group(group).id().into();
         let subject = Subject { name, task: cx.task, group: &group_id, tags };
@@ -441,6 +464,7 @@ impl Operator {
             }
             return;
         }
+
         let Some(remembered) = context.remembered else { return };
         let Ok(id) = self.templates.id(subject, &mut context.scratch) else { return };
         let found = remembered.get(&id).filter(|(level, _)| *level != Level::Ok);
@@ -470,6 +494,7 @@ impl Operator {
             self.templates.id(Subject { name, task: cx.task, group: &group_id, tags }, &mut context.scratch);
         let (Ok(id), Some(resets)) = (id, context.resets) else { return };
         let Some((level, begun)) = resets.get(last, &id) else { return };
+
         if level != level_of(states, group) {
             states.get(group).warm_up = None;
             if level != Level::Ok && resets.is_imported(&id) {
@@ -477,6 +502,7 @@ impl Operator {
                 self.identify(cx, &group_id, id, (name, tags));
             }
         }
+
         states.get(group).reset(level, begun);
         let inhibits = self.note(cx, states, group, &group_id, level);
         self.tell_inhibitors(cx, &group_id, inhibits);
@@ -517,6 +543,7 @@ impl Operator {
         if is_calm {
             return turn;
         }
+
         let memory = states.get(group);
         let before = memory.suppressed.take();
         if level != Level::Ok
@@ -526,6 +553,7 @@ impl Operator {
         {
             memory.suppressed = Suppressed::keep(cx, before, point);
         }
+
         if level != Level::Ok && turn.is_none() {
             self.confirm_in_isolation(cx, memory, group, point);
         }
@@ -549,11 +577,13 @@ impl Operator {
         if self.flapping.is_none() && before == Level::Ok && level == Level::Ok {
             return None;
         }
+
         let memory = states.get(group);
         let changed = memory.add(level, self.flapping.as_ref());
         let expired = |longest: i64| longest != 0 && memory.is_silent(time, longest);
         let dull = !changed && self.state_changes_only.is_some_and(|longest| !expired(longest));
         let suppressed = memory.is_flapping() || dull;
+
         // Flapping suppresses recoveries only on a stream.
         let heard =
             if level == Level::Ok { changed && (!suppressed || unit == Unit::Batch) } else { !suppressed };
@@ -562,6 +592,7 @@ impl Operator {
             let open = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
             let recovers = open && changed && level == Level::Ok;
             let duration = memory.duration(time);
+
             return recovers.then_some(Turn {
                 level,
                 before,
@@ -570,6 +601,7 @@ impl Operator {
                 audience: Audience::TopicsWhileFlapping,
             });
         }
+
         let duration = memory.trigger(time, before);
         let silent = level == Level::Ok && self.no_recoveries;
         let audience = if silent { Audience::Topics } else { Audience::All };
@@ -594,12 +626,14 @@ impl Operator {
         if self.inhibits.is_empty() && self.topics.is_empty() {
             return None;
         }
+
         let legacy = memory.legacy(id);
         legacy.open = bad;
         let changed = !self.inhibits.is_empty() && std::mem::replace(&mut legacy.inhibits, bad) != bad;
         if !bad && !legacy.found {
             memory.legacy = None;
         }
+
         changed.then(|| if bad { self.held_back(cx, group) } else { Vec::new() })
     }
 

@@ -16,6 +16,7 @@ impl RowScope<'_> {
         if !column.mask.get(self.row) {
             return None;
         }
+
         Some(match &column.data {
             Data::Float(v) => Lookup::Float(v[self.row]),
             Data::Int(v) => Lookup::Int(v[self.row]),

@@ -47,19 +47,24 @@ impl Suppressed {
             let id = OnceCell::new();
             Some(Box::new(Suppressed { name, tags, time, fields, id, batch: None, memory }))
         })?;
+
         if kept.name != *name || kept.tags != *tags {
             (kept.name, kept.tags, kept.id) = (name.clone(), tags.clone(), OnceCell::new());
         }
+
         kept.time = time;
         kept.fields.clear();
         kept.fields.extend(rows.values(row).map(|(name, value)| (name.clone(), value)));
+
         let texts =
             kept.fields.iter().map(|(_, value)| if let Value::Str(text) = value { text.len() } else { 0 });
         let point_bytes = size_of_val(&*kept.fields) + texts.sum::<usize>();
+
         let points = 1 + batch.map_or(0, |batch| batch.rows.len());
         if !kept.memory.resize(size_of::<Suppressed>() + points * point_bytes) {
             return None;
         }
+
         kept.batch = batch.map(|batch| {
             let mut batch = Box::new(batch.clone());
             let tags = (0..rows.len()).map(|row| rows.tags.get(row, cx.series).clone());

@@ -55,6 +55,7 @@ fn entry(points: &[Point], known: &mut Vec<u8>) -> Entry {
         ordinals: (0..points.len() as u32).collect(),
         fields: Vec::new(),
     };
+
     let mut column = Column::of(Kind::Int);
     let mut new_series = Vec::new();
     for &(host, value, _) in points {
@@ -66,6 +67,7 @@ fn entry(points: &[Point], known: &mut Vec<u8>) -> Entry {
         run.series.push(at as u32);
         column.push_option(value.map(model::Value::Int));
     }
+
     run.fields.push(("v".into(), column));
     Entry { clock: 0, first_series, new_series, runs: vec![run], named: Vec::new() }
 }
@@ -75,11 +77,13 @@ fn run(script: &str, restored: Restored, points: &[Point], cut: usize) -> (Vec<E
     let task = task(script);
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::from(&b""[..]), restored);
+
     let mut effects = Effects::default();
     let mut known = Vec::new();
     for (index, points) in points.chunks(cut.max(1)).enumerate() {
         shard.apply(index as u64, entry(points, &mut known), &mut effects);
     }
+
     assert_eq!(shard.failures().next(), None);
     (effects.events, task.stats(2).errors.load(Relaxed))
 }
@@ -99,6 +103,7 @@ fn an_alert_goes_on_where_its_topics_left_it() {
         .crit(lambda: \"v\" > 30).stateChangesOnly().topic('t')";
     let events = [("h=1".to_owned(), (Level::Critical, 5)), ("h=2".to_owned(), (Level::Warning, 7))];
     let restored = Restored(BTreeMap::from([("alert2".to_owned(), BTreeMap::from(events))]));
+
     let points = [
         (1, Some(35), 10),
         (1, Some(0), 20),
@@ -107,6 +112,7 @@ fn an_alert_goes_on_where_its_topics_left_it() {
         (1, Some(35), 50),
         (3, Some(35), 60),
     ];
+
     for cut in 1..=points.len() {
         let (events, errors) = run(script, restored.clone(), &points, cut);
         let expected = [
@@ -149,6 +155,7 @@ fn an_event_names_its_topics_and_counts() {
     let (events, _) =
         run(script, Restored::default(), &[(1, Some(15), 1), (1, Some(35), 2), (1, Some(0), 3)], 3);
     assert_eq!(events.len(), 3);
+
     for (sequence, event) in events.iter().enumerate() {
         assert_eq!(event.topics, ["main:T:alert2".into(), "t".into()] as [model::Name; 2]);
         assert_eq!((&*event.category, &*event.task, &*event.group, &*event.name), ("c", "T", "h=1", "m"));
@@ -180,12 +187,15 @@ impl Config {
                 script += &format!(".{name}Reset(lambda: \"v\" < {v})");
             }
         }
+
         if let Some((low, high, history)) = self.flapping {
             script += &format!(".flapping({low:?}, {high:?}).history({history})");
         }
+
         for ns in self.changes_only.iter() {
             script += &format!(".stateChangesOnly({}u)", ns / 1000);
         }
+
         if self.no_recoveries {
             script += ".noRecoveries()";
         }
@@ -197,6 +207,7 @@ impl Config {
         let share = || (0u8..=10).prop_map(|tenths| f64::from(tenths) / 10.0);
         let flapping = prop::option::of((share(), share(), 2usize..6));
         let changes_only = prop::option::of((0i64..4).prop_map(|us| us * 1000));
+
         (thresholds(), thresholds(), flapping, changes_only, any::<bool>()).prop_map(
             |(above, below, flapping, changes_only, no_recoveries)| Config {
                 above,
@@ -227,12 +238,14 @@ impl Plain {
             }
             (None, _) => false,
         };
+
         let current = current as usize;
         for level in (current.max(1)..=3).rev() {
             if holds(level) {
                 return Level::ALL[level];
             }
         }
+
         if current > 0 && config.above[current - 1].is_some() {
             match (config.below[current - 1], value) {
                 (Some(below), Some(value)) if value >= below => return Level::ALL[current],
@@ -247,6 +260,7 @@ impl Plain {
                 _ => {}
             }
         }
+
         (1..=current).rev().find(|&level| holds(level)).map_or(Level::Ok, |level| Level::ALL[level])
     }
 
@@ -259,6 +273,7 @@ impl Plain {
         let mut pairs = vec![change(0, 1), change(n - 1, 0)];
         pairs.extend((2..n).rev().map(|earlier| change(earlier - 1, earlier)));
         pairs.truncate(n - 1);
+
         let step = (1.2 - 1.2 / 1.5) / (n - 1) as f64;
         let mut weight = 1.2 / 1.5;
         let mut sum = 0.0;
@@ -284,18 +299,22 @@ impl Plain {
             let restless = Plain::restlessness(&padded.take(history).collect::<Vec<_>>());
             self.flapping = if self.flapping { restless >= low } else { restless > high };
         }
+
         let changed = level != before;
         let since = |then: Option<Time>| then.map_or(i64::MAX, |then| time - then);
         let dull = config
             .changes_only
             .is_some_and(|longest| !changed && (longest == 0 || since(self.last) < longest));
+
         if self.flapping || dull || (level == Level::Ok && !changed) {
             return None;
         }
+
         self.last = Some(time);
         if before == Level::Ok {
             self.first = Some(time);
         }
+
         let told = (level, before, time, since(self.first));
         (level != Level::Ok || !config.no_recoveries).then_some(told)
     }
@@ -359,6 +378,7 @@ fn the_latest_values_are_those_of_the_suppressed_event() {
             "stream|from().groupBy('h'){above}|alert().crit(lambda: \"v\" > 80).topic('t')
                 .message('{{{{ .Fields.v }}}}').annotation('a', '{{{{ .Duration }}}}')"
         );
+
         let latest = |points: &[Point], bytes| {
             let budget = crate::budget::Budget::new(0, || false, || ()).with_traces(bytes);
             let mut shard = Shard::new(0, 1, TimeZone::UTC, None).with_budget(Arc::new(budget));
@@ -370,6 +390,7 @@ fn the_latest_values_are_those_of_the_suppressed_event() {
             shard.apply(0, entry(points, &mut Vec::new()), &mut Effects::default());
             shard.latest(&[("T".into(), ["m:h=1".to_owned()].into())].into())
         };
+
         let firing =
             [(2, Some(99), 1), (2, Some(99), 2), (1, Some(86), 1), (1, Some(90), 2), (1, Some(94), 3)];
         let last = run(&script, Restored::default(), &firing, 1).0.pop().expect("events");

@@ -46,6 +46,7 @@ impl Timeline {
             self.newest = Some((time, now));
             return Arrival::InOrder;
         };
+
         let is_ahead = |time: Time| time.saturating_sub(now) > SKEW_MAX;
         // If only older points arrive for long, the clock of their source was set back.
         if time < newest
@@ -54,6 +55,7 @@ impl Timeline {
         {
             return Arrival::Late;
         }
+
         (self.newest, self.late_since) = (Some((time, now)), None);
         let gap = time.saturating_sub(newest);
         let mut gap_max = GAP_MAX.max(self.interval.max(latency).saturating_mul(INTERVALS_MAX));
@@ -61,6 +63,7 @@ impl Timeline {
             // Time that has not passed yet was not observed.
             gap_max = gap_max.min(now.saturating_sub(arrived).saturating_add(SKEW_MAX.max(latency)));
         }
+
         if gap > 0 {
             self.interval = gap;
         }

@@ -52,6 +52,7 @@ struct Comparison<'e> {
 /// The comparisons of order in a condition. Tests for equality follow them.
 fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
     use BinaryOp::{And, Eq, Ge, Gt, Le, Lt, Ne, Or};
+
     let mut ordered = Vec::new();
     let mut equal = Vec::new();
     let mut open = vec![expr];
@@ -67,6 +68,7 @@ fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
                     None => Comparison { value: right, threshold: left, is_falling: matches!(op, Gt | Ge) },
                 };
                 let is_number = matches!(one.threshold.kind, ExprKind::Int { .. } | ExprKind::Float(_));
+
                 match op {
                     Eq | Ne => equal.extend(is_number.then_some(one)),
                     _ => ordered.push(one),
@@ -75,6 +77,7 @@ fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
             _ => {}
         }
     }
+
     ordered.into_iter().chain(equal).filter(|one| first_reference(one.value).is_some()).collect()
 }
 
@@ -139,12 +142,14 @@ impl Watched {
                 .each_ref()
                 .map(|all| Some(all.iter().find(|one| canonical(one.value) == text)?.threshold))
         };
+
         let differs = |one: &&Comparison<'_>| {
             let limits: Vec<String> = thresholds_of(one.value).into_iter().flatten().map(canonical).collect();
             limits.windows(2).any(|pair| pair[0] != pair[1])
         };
         let all = || by_level.iter().rev().flatten();
         let Comparison { value: expr, is_falling, .. } = *all().find(differs).or_else(|| all().next())?;
+
         if let Some(value) = stateless(expr) {
             let limits = thresholds_of(expr).map(|threshold| stateless(threshold?));
             let fields = Level::ALL[1..].iter().zip(thresholds_of(expr)).filter_map(|(level, threshold)| {
@@ -153,6 +158,7 @@ impl Watched {
                     _ => None,
                 }
             });
+
             return Some(Watched {
                 expr: Arc::new(expr.clone()),
                 value,
@@ -161,6 +167,7 @@ impl Watched {
                 is_falling,
             });
         }
+
         // A function such as `sigma` cannot be evaluated a second time, so its input is shown.
         let expr = first_reference(expr)?;
         Some(Watched {

@@ -39,6 +39,7 @@ pub fn decide(limits: &Limits, history: &History, current: i64, wanted: i64, tim
     } else {
         (history.decreased, limits.decrease_cooldown)
     };
+
     if new == current {
         Decision::Keep
     } else if last.is_some_and(|last| time < last.saturating_add(cooldown)) {
@@ -60,6 +61,7 @@ mod tests {
         let impossible = Limits { min: 5, max: 3, ..unlimited };
         let never = History::default();
         let up = History { increased: Some(100), decreased: None };
+
         let down = History { increased: None, decreased: Some(100) };
         for (limits, history, current, wanted, time, expected) in [
             (limits, never, 3, 3, 0, Keep),

@@ -139,6 +139,7 @@ impl Node for Operator {
         let name = name.clone();
         let change = known.call.take().and_then(|asked| asked.change);
         let outcome = postcard::from_bytes(&answer.bytes).unwrap_or_else(|error| Err(error.to_string()));
+
         let mut flows = Vec::new();
         match outcome {
             Ok(count) => {
@@ -156,6 +157,7 @@ impl Node for Operator {
                 self.fail(cx, &name, lost, &why);
             }
         }
+
         self.judge_waiting(cx, memory, &name);
         flows
     }
@@ -186,15 +188,18 @@ impl Operator {
         } else {
             rows.tags.get(row, cx.series).get(tag).unwrap_or_default()
         };
+
         if name.is_empty() {
             return cx
                 .error(1, || format!("failed to scale: the point has no tag {tag:?}, which has the name"));
         }
+
         if !memory.resources.contains_key(name) {
             let cooldowns = self.limits.increase_cooldown.max(self.limits.decrease_cooldown);
             let since = cx.now.saturating_sub(cooldowns.max(REMEMBERED_FOR));
             memory.resources.retain(|_, known| known.is_used_since(since));
         }
+
         let known = memory.resources.entry(name.to_owned()).or_default();
         if known.has_failed_since(cx.now.saturating_sub(PAUSE_AFTER_FAILURE)) {
             return self.fail(cx, name, 1, "the last call failed a moment ago");
@@ -202,6 +207,7 @@ impl Operator {
         if known.waiting.len() >= WAITING_MAX {
             return self.fail(cx, name, 1, "too many points wait for an answer");
         }
+
         let mut point = Kept::new(origin, cx.group(group));
         point.push(rows, row, cx.series);
         known.waiting.push_back(point);
@@ -227,6 +233,7 @@ impl Operator {
                     }
                 }
             };
+
             let identity = cx.next_identity();
             known.call = Some(Asked { id: (identity.index, identity.sequence), change });
             cx.effects.calls.push(Call {
@@ -258,6 +265,7 @@ impl Operator {
                 return None;
             }
         };
+
         match decide(&self.limits, history, count, wanted, rows.times[0]) {
             Decision::Change(new) => Some(new),
             Decision::Keep => None,
@@ -281,9 +289,11 @@ impl Operator {
         if !current.is_empty() && !has_own {
             rows.set_field(current.as_str().into(), Arc::new(Column::from(vec![count])));
         }
+
         let mut none = lambda::State::default();
         let state =
             if self.replicas.is_stateful() { lambdas.entry(group.id()).or_default() } else { &mut none };
+
         let scope = RowScope { rows: &rows, table: cx.series, row: 0 };
         match self.replicas.eval(&scope, state, cx.env).map_err(|error| error.to_string())? {
             Value::Int(wanted) => Ok(wanted),
@@ -309,15 +319,18 @@ impl Operator {
         };
         *last = Some(times[0]);
         cx.stats.count(counter, 1);
+
         let mut tags = point.group.tags.clone();
         for (tag, value) in self.node.own_tags(name) {
             tags = tags.with(tag, value);
         }
+
         let keys: Vec<&str> = point.group.tags.iter().map(|(key, _)| key).collect();
         let group = Group { tags: tags.project(&keys), name: point.group.name.clone() };
         let group = cx.spaces[cx.space_out].intern(group);
         let field =
             |name: &str, value| Field { name: name.into(), column: Arc::new(Column::from(vec![value])) };
+
         let rows = Rows {
             origins: OriginColumn::One(point.origin()),
             times,

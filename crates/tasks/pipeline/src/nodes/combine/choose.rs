@@ -5,6 +5,7 @@ pub fn combinations(n: u64, k: u64) -> u128 {
     if k > n {
         return 0;
     }
+
     let mut count: u128 = 1;
     for i in 0..k.min(n - k) {
         // The division is exact, as always for a product of consecutive numbers.
@@ -22,6 +23,7 @@ pub fn each(n: usize, k: usize, matched: impl Fn(usize, usize) -> bool, mut take
     if k == 0 || wanted.len() < k {
         return;
     }
+
     let mut places: Vec<usize> = (0..k).collect();
     let mut rest: Vec<usize> = Vec::with_capacity(k);
     let mut chosen: Vec<usize> = Vec::with_capacity(k);
@@ -33,9 +35,11 @@ pub fn each(n: usize, k: usize, matched: impl Fn(usize, usize) -> bool, mut take
             let Some(first) = rest.iter().position(|&point| matched(lambda, point)) else { break };
             chosen.push(rest.remove(first));
         }
+
         if chosen.len() == k {
             take(&chosen);
         }
+
         // Advances the last place that can still move, and puts the ones after it right behind it.
         let Some(at) = (0..k).rev().find(|&at| places[at] != at + wanted.len() - k) else { return };
         places[at] += 1;

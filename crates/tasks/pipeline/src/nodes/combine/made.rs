@@ -50,6 +50,7 @@ impl<'a> Made<'a> {
             if known.len() <= row {
                 known.resize(row + 1, None);
             }
+
             if known[row].is_none() {
                 let own = self.points.tags.get(row, cx.series).iter();
                 let own = own.filter(|(key, _)| group.get(key).is_none());
@@ -58,16 +59,19 @@ impl<'a> Made<'a> {
                     Some(own.map(|(key, value)| ([prefix, key].concat(), value.to_owned())).collect());
             }
         }
+
         let renamed = chosen.iter().enumerate().flat_map(|(lambda, &point)| {
             let tags = self.tags[lambda][due.from + point].iter().flatten();
             tags.map(|(key, value)| (key.as_str(), value.as_str()))
         });
+
         // A tag of the group is empty if the points lack it. Such a tag is left out.
         let has = |key: &str| {
             let tags = |&point: &usize| self.points.tags.get(due.from + point, cx.series);
             chosen.iter().any(|point| tags(point).get(key).is_some())
         };
         let own = group.iter().filter(|(key, value)| !value.is_empty() || has(key));
+
         // The group's own tags come last, because the last of equal names counts.
         self.sets.push(TagSet::new(renamed.chain(own)));
         self.groups.push(due.group);
@@ -82,11 +86,13 @@ impl<'a> Made<'a> {
         let empty = Name::from("");
         let origin =
             |name: &Name| Arc::new(Origin { db: empty.clone(), rp: empty.clone(), name: name.clone() });
+
         let origins = if self.names.iter().all(|name| name == first) {
             OriginColumn::One(origin(first))
         } else {
             OriginColumn::Many(Arc::new(self.names.iter().map(origin).collect()))
         };
+
         let mut fields: Vec<Field> = Vec::new();
         for (prefix, rows) in self.prefixes.iter().zip(&self.rows) {
             for field in &points.fields {
@@ -97,6 +103,7 @@ impl<'a> Made<'a> {
                 }
             }
         }
+
         fields.sort_by(|a, b| a.name.cmp(&b.name));
         let groups_end = self.groups.iter().max().map_or(0, |max| max + 1);
         let rows = Rows {
@@ -118,9 +125,11 @@ pub fn joined(parts: Vec<Message>, series: &SeriesTable) -> Message {
             runs.push(run);
         }
     }
+
     if runs.len() < 2 {
         return runs.pop().map_or(Message::None, Message::Stream);
     }
+
     let parts: Vec<&Rows> = runs.iter().map(|run| &run.rows).collect();
     let rows = gather_all(&parts, series);
     let groups = runs.iter().flat_map(|run| run.groups.iter().copied()).collect();

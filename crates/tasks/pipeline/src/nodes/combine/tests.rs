@@ -71,12 +71,14 @@ impl Model<'_> {
         let Some(set) = self.sets.get_mut(group) else { return Vec::new() };
         let points = std::mem::take(&mut set.points);
         set.seen.resize(lambdas.len(), 0);
+
         let Some(time) = set.time else { return Vec::new() };
         let choices = combinations(points.len() as u64, lambdas.len() as u64);
         if choices > self.setup.max as u128 {
             self.errors += points.len() as u64;
             return Vec::new();
         }
+
         let mut matches = vec![Vec::new(); lambdas.len()];
         for (tags, values) in &points {
             for (at, &lambda) in lambdas.iter().enumerate() {
@@ -85,6 +87,7 @@ impl Model<'_> {
                 matches[at].push(said == Some(true));
             }
         }
+
         let mut outs = Vec::new();
         for choice in choices_of(points.len(), lambdas.len()) {
             let mut rest = choice;
@@ -94,6 +97,7 @@ impl Model<'_> {
                     taken.push(rest.remove(at));
                 }
             }
+
             if taken.len() == lambdas.len() {
                 let taken: Vec<&(TagSet, Values)> = taken.iter().map(|&point| &points[point]).collect();
                 outs.push(out(group, time, &taken));
@@ -135,6 +139,7 @@ impl Reference for Model<'_> {
         let waits = self.sets.get(&group).and_then(|set| set.time);
         let over = barrier.is_none_or(|time| waits.is_some_and(|waits| time > waits));
         let outs = if over { self.flush(&group) } else { Vec::new() };
+
         let mark = match barrier {
             Some(time) => Sent::Barrier(id, time),
             None => {
@@ -179,6 +184,7 @@ fn out(group: &TagSet, time: Time, taken: &[&(TagSet, Values)]) -> Out {
             tags.insert(format!("n{at}.{key}"), value.to_owned());
         }
     }
+
     let own = group.iter().filter(|(_, value)| !value.is_empty());
     tags.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
     let tags = TagSet::new(tags);

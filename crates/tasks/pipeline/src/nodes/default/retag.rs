@@ -66,6 +66,7 @@ impl Memory {
             changes += u64::from(known.changes);
             known.to.clone()
         };
+
         let sets: Vec<TagSet> = match &rows.tags {
             TagColumn::Sets(sets) => sets.iter().map(|tags| take(&Known::of(tags, &change))).collect(),
             TagColumn::Series(ids) => {
@@ -97,9 +98,11 @@ impl Memory {
                 any = true;
                 continue;
             }
+
             if at >= self.series.len() {
                 self.series.resize_with(at + 1, || None);
             }
+
             let known = match &mut self.series[at] {
                 Some(known) if known.run == self.run => known,
                 known => check(known, self.run, &series.get(id).tags, &change),
@@ -115,6 +118,7 @@ impl Memory {
         if self.groups.len() < run.groups_end as usize {
             self.groups.resize(run.groups_end as usize, (0, 0));
         }
+
         let mut moved = false;
         for &group in run.groups.iter() {
             let known = &mut self.groups[group as usize];
@@ -123,6 +127,7 @@ impl Memory {
                 moved |= known.1 != group;
             }
         }
+
         if moved {
             let groups: Vec<u32> = run.groups.iter().map(|&group| self.groups[group as usize].1).collect();
             run.groups_end = groups.iter().max().map_or(0, |max| max + 1);

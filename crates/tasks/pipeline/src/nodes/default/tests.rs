@@ -18,6 +18,7 @@ fn model(point: &Point) -> (Point, [u64; 2]) {
             lacked[0] += 1;
         }
     }
+
     for (name, value) in [("h", "dh"), ("t", "dt")] {
         if point.tag(name).is_empty() {
             point.tags.insert(name, value);
@@ -58,6 +59,7 @@ fn heads_of_batches_count() {
     let points = [point(&[], 1), point(&[("t", "own")], 2)];
     let node = "|default().field('v', 1).field('w', 1).tag('t', 'x')";
     let ran = run(&windowed(1, node), &points, 2);
+
     let head = |line: &&String| line.starts_with("begin batch prefix= name=m group=t=x tag_t=x");
     assert_eq!(ran.lines.iter().filter(head).count(), 2);
     assert_eq!(ran.counters, [2 * 2 + 2, 2 + 1]);
@@ -75,6 +77,7 @@ fn what_is_remembered_of_a_series_is_checked() {
         tags: TagColumn::Series(ids.clone()),
         fields: Vec::new(),
     };
+
     let mut memory = Memory::default();
     for round in 0..2 {
         let mut table = SeriesTable::default();
@@ -82,6 +85,7 @@ fn what_is_remembered_of_a_series_is_checked() {
             let tags = TagSet::new([("id", format!("{id} of {round}"))]);
             table.push(Series { origin: origin.clone(), tags });
         }
+
         let change = |tags: &TagSet| Some((tags.with("t", "x"), 1));
         let (tags, changes) = memory.retag(&rows, &table, change).expect("all change");
         let wanted = ids.iter().map(|&id| table.get(id).tags.with("t", "x"));

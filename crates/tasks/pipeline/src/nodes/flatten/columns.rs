@@ -63,6 +63,7 @@ impl<'a> Prefixed<'a> {
                 (prefixes.len() - 1) as u32
             }),
         };
+
         let of_row = match &rows.tags {
             TagColumn::Series(ids) => {
                 let mut known: HashMap<u32, u32> = HashMap::new();
@@ -75,6 +76,7 @@ impl<'a> Prefixed<'a> {
                 sets.iter().map(&mut of).collect()
             }
         };
+
         let columns = vec![UNKNOWN; prefixes.len() * rows.fields.len()];
         Prefixed { naming, rows, of_row, prefixes, columns }
     }

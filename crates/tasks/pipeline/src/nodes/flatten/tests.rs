@@ -31,6 +31,7 @@ impl Model<'_> {
         for tag in &self.flatten.on {
             values.push(tags.get(tag)?);
         }
+
         let prefix = values.join(&self.flatten.delimiter);
         Some(match (self.flatten.drop_name, prefix.is_empty()) {
             (true, _) => prefix,
@@ -61,6 +62,7 @@ impl Model<'_> {
         if points.is_empty() {
             return None;
         }
+
         let values = self.values(points);
         (forced || !values.is_empty()).then(|| Out {
             db: String::new(),
@@ -87,6 +89,7 @@ impl Model<'_> {
             set.time = Some(time);
             set.points.push((written.tags(), written.values(fields, at)));
         }
+
         rows.extend(self.flush(&group, true).map(|out| out.rows[0].clone()));
         Out {
             db: "db".into(),

@@ -77,6 +77,7 @@ impl Reference for Model {
                 Vec::new()
             }
         };
+
         let mark = match barrier {
             Some(time) => Sent::Barrier(group.id(), time),
             None => Sent::Delete(group.id()),

@@ -16,14 +16,17 @@ pub(super) fn json(row: &Row, out: &mut String) -> Result<(), Unsupported> {
         put_string(out, name);
         out.push(':');
     };
+
     if !row.name.is_empty() {
         key(out, "name");
         put_string(out, &row.name);
     }
+
     if !row.tags.is_empty() {
         key(out, "tags");
         encode(out, &Shown::Map(&TagMap(&row.tags)))?;
     }
+
     if !row.columns.is_empty() {
         key(out, "columns");
         list(out, &row.columns, |out, column| {
@@ -31,12 +34,14 @@ pub(super) fn json(row: &Row, out: &mut String) -> Result<(), Unsupported> {
             Ok(())
         })?;
     }
+
     if !row.values.is_empty() {
         key(out, "values");
         list(out, &row.values, |out, cells| {
             list(out, cells, |out, cell| encode(out, &shown(cell.as_ref())))
         })?;
     }
+
     out.push_str("}]}\n");
     Ok(())
 }
@@ -83,6 +88,7 @@ impl<'a> View<'a> {
         let mut order: Vec<usize> = (0..row.columns.len()).collect();
         order.sort_by(|&a, &b| row.columns[a].cmp(&row.columns[b]).then(b.cmp(&a)));
         order.dedup_by(|a, b| row.columns[*a] == row.columns[*b]);
+
         let point = |cells: &'a Vec<Option<Value>>| {
             let cell = |&at: &usize| (&row.columns[at], shown(cells.get(at).and_then(Option::as_ref)));
             Cells(order.iter().map(cell).collect())

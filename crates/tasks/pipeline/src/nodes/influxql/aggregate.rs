@@ -70,6 +70,7 @@ impl Node for Aggregate {
                 }
             }
         }
+
         out.unused.report(cx);
         if out.batches.is_empty() { out.points.into_message() } else { Message::Batches(out.batches) }
     }
@@ -89,6 +90,7 @@ impl Aggregate {
                     self.finish(held, place, cx.series, out);
                 }
             }
+
             let kind = column.and_then(|column| column.kind_at(row));
             if self.function.uses(&mut held.latch, kind, &mut out.unused) {
                 self.hold(held, &run.rows, row, column, cx.series);
@@ -121,6 +123,7 @@ impl Aggregate {
         if held.buffer.is_empty() {
             return;
         }
+
         let origin = nowhere(place.name.clone());
         let rows = held.buffer.rows(&origin);
         held.buffer.drop_until(|_| false);
@@ -152,10 +155,12 @@ impl Aggregate {
             }
             return;
         };
+
         let answers = match self.function.reduce(&points) {
             Ok(answers) => answers,
             Err(why) => return out.unused.add(|| why),
         };
+
         let source = Source { rows, points: &points, series };
         if self.function.method.gives_batches() {
             out.batches.push(self.made(place, answers, &source, origin));
@@ -182,6 +187,7 @@ impl Aggregate {
                         sent.push_field(name, value);
                     }
                 }
+
                 place.tags = source.rows.tags.get(row, source.series).clone();
                 sent.push_place(place);
             }
@@ -206,6 +212,7 @@ impl Aggregate {
             };
             sent.push(Place { tags, time, ..place.clone() }, &self.as_, answer.value);
         }
+
         let time = sent.latest().map_or(place.time, |latest| latest.max(place.time));
         let Place { group, ordinal, tags, .. } = place;
         Batch { group, ordinal, origin: origin.clone(), tags, time, rows: sent.into_batch(origin.clone()) }

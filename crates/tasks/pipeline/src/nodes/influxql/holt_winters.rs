@@ -46,12 +46,14 @@ impl HoltWinters {
         if self.horizon > 0 && self.interval == 0 {
             return Err("holtWinters interval must not be zero: give it the time between points".into());
         }
+
         if self.season > SEASON_MAX {
             return Err(format!(
                 "holtWinters season {} is too long: use up to {SEASON_MAX} points",
                 self.season
             ));
         }
+
         if self.horizon > HORIZON_MAX {
             return Err(format!(
                 "holtWinters cannot forecast {} points: use up to {HORIZON_MAX}",
@@ -82,6 +84,7 @@ impl HoltWinters {
         if self.round(last).wrapping_sub(self.round(first)) / self.interval <= 0 {
             return Ok(Vec::new());
         }
+
         let fit = Fit { values: self.spaced(times, values)?, season };
         if fit.values.len() < season.max(2) {
             let got = fit.values.len();
@@ -89,12 +92,15 @@ impl HoltWinters {
                 "failed to emit: holtWinters needs {season} intervals for a season, and got {got}"
             ));
         }
+
         let mut best = fit.search();
         let forecast = fit.forecast(self.horizon as usize, &mut best);
+
         // The step from the time `from` to the first answer is `offset` intervals.
         let (from, offset, answers) =
             if self.with_fit { (first, 0, &forecast[..]) } else { (last, 1, &forecast[fit.values.len()..]) };
         let steps = answers.iter().zip(offset..).filter(|(value, _)| !value.is_nan());
+
         let answer = |(value, step): (&f64, i64)| Answer {
             time: Some(from.wrapping_add(self.interval.wrapping_mul(step))),
             value: Value::Float(*value),
@@ -117,6 +123,7 @@ impl HoltWinters {
             if rounded <= at {
                 continue;
             }
+
             // At the ends of time two rounded times may be less than an interval apart.
             let missing = (rounded.abs_diff(at) / self.interval.unsigned_abs()).saturating_sub(1);
             if missing.saturating_add(spaced.len() as u64) >= SPAN_MAX as u64 {
@@ -124,6 +131,7 @@ impl HoltWinters {
                     "failed to emit: holtWinters points span more than {SPAN_MAX} intervals: use a longer interval"
                 ));
             }
+
             spaced.extend(std::iter::repeat_n(f64::NAN, missing as usize));
             spaced.push(value);
             at = rounded;
@@ -159,6 +167,7 @@ impl Fit {
                 trend = WEIGHT * (y[1] - y[0]);
             }
         }
+
         let mut guesses = vec![0.0; Fit::SEASONS];
         guesses[Fit::LEVEL] = level;
         guesses[Fit::TREND] = trend;
@@ -180,6 +189,7 @@ impl Fit {
                 best = Some((error, found));
             }
         }
+
         best.map(|(_, found)| found).unwrap_or(start)
     }
 
@@ -202,6 +212,7 @@ impl Fit {
         for rate in &mut parameters[..4] {
             *rate = rate.clamp(0.0, 1.0);
         }
+
         let (rates, seasons) = parameters.split_at_mut(Fit::SEASONS);
         let alpha = rates[0];
         let beta = rates[1];
@@ -210,6 +221,7 @@ impl Fit {
         let mut level = rates[Fit::LEVEL];
         let mut trend = rates[Fit::TREND];
         let mut damping = phi;
+
         let mut settled = false;
         let mut y = self.values[0];
         let mut forecast = vec![y];
@@ -222,9 +234,11 @@ impl Fit {
             let damped = level + phi * trend;
             let next_level = alpha * (y / now) + (1.0 - alpha) * damped;
             let next_trend = beta * (next_level - level) + (1.0 - beta) * phi * trend;
+
             if m > 0 {
                 seasons[(2 * t - 2) % m] = gamma * (y / damped) + (1.0 - gamma) * now;
             }
+
             y = (next_level + damping * next_trend) * ahead;
             (level, trend) = (next_level, next_trend);
             if !settled {
@@ -245,6 +259,7 @@ fn power(x: f64, n: u64) -> f64 {
     if x.is_nan() || x == 0.0 || x == 1.0 || n == 1 {
         return x;
     }
+
     let (mut fraction, mut exponent) = libm::frexp(x);
     let mut product = 1.0;
     let mut product_exponent = 0i32;
@@ -254,10 +269,12 @@ fn power(x: f64, n: u64) -> f64 {
             product_exponent += exponent;
             break;
         }
+
         if rest & 1 == 1 {
             product *= fraction;
             product_exponent += exponent;
         }
+
         fraction *= fraction;
         exponent <<= 1;
         if fraction < 0.5 {
@@ -266,6 +283,7 @@ fn power(x: f64, n: u64) -> f64 {
         }
         rest >>= 1;
     }
+
     libm::ldexp(product, product_exponent)
 }
 

@@ -17,6 +17,7 @@ pub fn minimise(mut of: impl FnMut(&mut [f64]) -> f64, start: &[f64], epsilon: f
             break;
         }
     }
+
     let best = simplex.ends().0;
     let place = simplex.corners[best].clone();
     (of(&mut simplex.corners[best]), place)
@@ -34,6 +35,7 @@ impl Simplex {
         let root = (n + 1.0).sqrt() - 1.0;
         let far = (root + n) / (n * std::f64::consts::SQRT_2);
         let near = root / (n * std::f64::consts::SQRT_2);
+
         let mut corners = vec![start.to_vec()];
         for i in 0..start.len() {
             let step = |j: usize| if i == j { far } else { near };
@@ -77,6 +79,7 @@ impl Simplex {
                 *sum += place;
             }
         }
+
         for sum in centre.iter_mut() {
             *sum /= n as f64;
         }
@@ -97,11 +100,13 @@ impl Simplex {
         };
         let mut reflected = pairs(&self.corners[greatest], &|c, worst| c + REFLECTION * (c - worst));
         let value = of(&mut reflected);
+
         let least = self.values[smallest];
         let next = self.values[second];
         if value < next && value >= least {
             self.replace(greatest, &reflected, value);
         }
+
         if value < least {
             let mut expanded = pairs(&reflected, &|c, r| c + EXPANSION * (r - c));
             let further = of(&mut expanded);
@@ -111,6 +116,7 @@ impl Simplex {
                 self.replace(greatest, &reflected, value);
             }
         }
+
         // Not `next`, because the values may have been replaced.
         if value >= self.values[second] {
             let mut contracted = if value < self.values[greatest] {
@@ -119,6 +125,7 @@ impl Simplex {
                 pairs(&self.corners[greatest], &|c, worst| c - CONTRACTION * (c - worst))
             };
             let nearer = of(&mut contracted);
+
             if nearer < self.values[greatest] {
                 self.replace(greatest, &contracted, nearer);
             } else {
@@ -148,6 +155,7 @@ impl Simplex {
         for value in &self.values {
             sum += value;
         }
+
         let mean = sum / (n + 1) as f64;
         let mut spread = 0.0;
         for value in &self.values {

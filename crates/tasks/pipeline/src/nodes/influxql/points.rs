@@ -71,6 +71,7 @@ pub fn why_not(name: &str, field: &str, among: Among, latch: Option<Kind>, got: 
         Among::Batch => "failed to aggregate point in batch",
         Among::Followed => "failed to aggregate batch point",
     };
+
     match (latch, got) {
         (None, None) => format!("{realize}: field {field:?} missing from point"),
         (None, Some(kind)) => {
@@ -126,15 +127,18 @@ impl<'a> Points<'a> {
             }
             return None;
         };
+
         let whole = match (column.floats(), column.ints()) {
             (Some(floats), _) => Some(Values::Float(Cow::Borrowed(floats))),
             (_, Some(ints)) => Some(Values::Int(Cow::Borrowed(ints))),
             _ => None,
         };
+
         if let Some(values) = whole {
             let times = Cow::Borrowed(&rows.times[..]);
             return (!rows.is_empty()).then_some(Points { times, values, rows: None });
         }
+
         let mut latch = None;
         let used = |row: &u32| function.uses(&mut latch, column.kind_at(*row as usize), unused);
         let used: Vec<u32> = (0..rows.len() as u32).filter(used).collect();

@@ -44,6 +44,7 @@ fn at_end<T>(
             best = at;
         }
     }
+
     Answer { time: Some(times[best]), value: value(&values[best]), at: Some(best) }
 }
 

@@ -99,6 +99,7 @@ impl Sent {
             column.pad_sparse(len);
             Field { name, column: Arc::new(column) }
         };
+
         Rows {
             origins,
             times: Arc::new(self.times),
@@ -119,6 +120,7 @@ fn origins(first: Name, names: Vec<Name>) -> OriginColumn {
     if names.is_empty() {
         return OriginColumn::One(last);
     }
+
     let origin = |name: Name| {
         if name != last.name {
             last = nowhere(name);

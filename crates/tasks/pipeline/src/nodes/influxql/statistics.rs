@@ -23,6 +23,7 @@ pub fn median_of_floats(times: &[Time], values: &[f64]) -> Answer {
     if sorted.len() == 1 {
         return Answer { time: Some(times[0]), ..at_end(Value::Float(sorted[0])) };
     }
+
     at_end(Value::Float(if sorted.len().is_multiple_of(2) {
         let low = sorted[half - 1];
         let high = sorted[half];
@@ -52,6 +53,7 @@ pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Answer {
     if values.len() == 1 {
         return Answer { time: Some(times[0]), ..at_end(values[0].value()) };
     }
+
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_by(|&a, &b| values[a].order(values[b]));
     let first = order[0];
@@ -60,6 +62,7 @@ pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Answer {
     let mut leader_time = times[first];
     let mut value = values[first];
     let mut count = 0;
+
     let mut start = times[first];
     for &at in &order {
         if values[at] != value {
@@ -79,6 +82,7 @@ pub fn stddev<T: Number>(values: &[T]) -> Answer {
     if values.len() < 2 {
         return at_end(Value::Float(f64::NAN));
     }
+
     let numbers = || values.iter().map(|v| v.float()).filter(|v| !v.is_nan());
     let mut mean = 0.0;
     let mut count = 0.0;
@@ -86,6 +90,7 @@ pub fn stddev<T: Number>(values: &[T]) -> Answer {
         count += 1.0;
         mean += (v - mean) / count;
     }
+
     let mut variance = 0.0;
     for v in numbers() {
         variance += (v - mean) * (v - mean);

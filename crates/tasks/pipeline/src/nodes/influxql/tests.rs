@@ -166,6 +166,7 @@ fn arguments_that_end_kapacitor_are_refused() {
     let hw = |horizon, season, interval| {
         Method::HoltWinters(HoltWinters { horizon, season, interval, with_fit: false })
     };
+
     for method in [
         Method::Elapsed(0),
         Method::MovingAverage(0),
@@ -179,6 +180,7 @@ fn arguments_that_end_kapacitor_are_refused() {
     ] {
         assert!(check(method).is_err(), "{method:?}");
     }
+
     for method in [Method::Elapsed(-1), Method::MovingAverage(1), Method::Top(0), hw(0, 0, 0), hw(1, -1, -1)]
     {
         assert!(check(method).is_ok(), "{method:?}");

@@ -64,6 +64,7 @@ pub fn best<T: Number>(times: &[Time], values: &[T], n: i64, best: Best) -> Vec<
         by_sense.then(by_value).then(times[a].cmp(&times[b]))
     };
     let mut heap = Heap { points: Vec::new(), worse: |a, b| order(a, b) == Ordering::Greater };
+
     for at in 0..values.len() {
         if heap.points.len() < n {
             heap.push(at);
@@ -71,6 +72,7 @@ pub fn best<T: Number>(times: &[Time], values: &[T], n: i64, best: Best) -> Vec<
             heap.replace_worst(at);
         }
     }
+
     let mut best = heap.points;
     best.sort_by(|&a, &b| order(a, b));
     let answer = |at: usize| Answer { time: Some(times[at]), value: values[at].value(), at: Some(at) };

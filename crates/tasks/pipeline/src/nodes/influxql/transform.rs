@@ -63,6 +63,7 @@ impl Node for Transform {
                 Message::Batches(batches.into_iter().map(each).collect())
             }
         };
+
         unused.report(cx);
         message
     }
@@ -98,6 +99,7 @@ impl Transform {
                 sent.push(Place { group: *group, ordinal: *ordinal, name, tags, time }, &self.as_, value);
             }
         }
+
         let rows = sent.into_batch(batch.origin.clone());
         Batch { rows, ..batch }
     }
@@ -147,6 +149,7 @@ impl Memory {
                     *sum = sum.minus(values[*next]);
                     values[*next] = value;
                 }
+
                 *sum = sum.plus(value);
                 *time = now;
                 *next = if (*next as i64) + 1 >= window { 0 } else { *next + 1 };

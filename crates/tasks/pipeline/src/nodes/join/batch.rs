@@ -63,6 +63,7 @@ impl Node for OfBatches {
         let spaces = self.rules.spaces(cx, |source| !parts[source].is_empty());
         let mut out = Vec::new();
         self.rules.shed(cx, states, |cx, set, group| out.extend(self.join(cx, set, group, 0)));
+
         let mut came = 0;
         for (source, at) in InOrder::new(ordinals.iter().map(Vec::as_slice)) {
             let batch = &parts[source][at];
@@ -72,6 +73,7 @@ impl Node for OfBatches {
             let group = cx.spaces[cx.space_in].get(group);
             let new = Sent { group, source: source as u32, time, now: cx.now, piece: Held::of(batch) };
             came += new.piece.weight();
+
             for sent in self.matched(cx, states, new) {
                 came += sent.piece.weight();
                 let mut sets = Vec::new();
@@ -81,6 +83,7 @@ impl Node for OfBatches {
                 );
             }
         }
+
         self.rules.came(states, came);
         self.rules.wake(cx, states);
         if out.is_empty() { Message::None } else { Message::Batches(out) }
@@ -142,6 +145,7 @@ impl OfBatches {
         let name = self.rules.stream_name.as_ref().unwrap_or(&first.name);
         let origin = self.rules.origin(name);
         let zipped = Zipped::of(&self.rules, &set.points);
+
         let rows = Rows {
             origins: OriginColumn::One(origin.clone()),
             tags: TagColumn::Sets(Arc::new(vec![first.tags.clone(); zipped.times.len()])),
@@ -149,6 +153,7 @@ impl OfBatches {
             times: Arc::new(zipped.times),
             ordinals: Arc::default(),
         };
+
         let group = self.rules.out(cx, group, name);
         Some(Batch { group, ordinal, tags: first.tags.clone(), time: set.time, origin, rows })
     }
@@ -184,6 +189,7 @@ impl Zipped {
                 if t > least {
                     continue;
                 }
+
                 if t < least {
                     time = Some(t);
                     for (next, picked) in next.iter_mut().zip(&mut picked) {
@@ -194,9 +200,11 @@ impl Zipped {
                     zipped.names = there.map(|(name, _)| name.clone()).collect();
                     zipped.named = zipped.times.len();
                 }
+
                 picked[source] = Some(at as u32);
                 next[source] += 1;
             }
+
             let Some(time) = time else { return zipped };
             if rules.fill.is_some() || picked.iter().all(Option::is_some) {
                 zipped.times.push(time);

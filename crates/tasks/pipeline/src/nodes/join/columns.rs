@@ -15,6 +15,7 @@ impl Fields {
         if column.mask.count() == 0 {
             return;
         }
+
         let name = Name::from([prefix, name].concat());
         match self.0.binary_search_by(|field| (*field.name).cmp(&name)) {
             Err(at) => self.0.insert(at, Field { name, column }),

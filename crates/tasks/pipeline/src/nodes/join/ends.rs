@@ -74,10 +74,12 @@ impl Rules {
             .then(|| states.get(group).on.take())
             .flatten();
         let others = waiting.as_mut().is_some_and(|waiting| waiting.over(input));
+
         states.forget(group);
         if others {
             states.get(group).on = waiting;
         }
+
         if self.delete_all && !self.on.is_empty() {
             let of = cx.spaces[cx.space_in].get(group);
             let (on, _) = self.on_group(cx, &of);
@@ -115,6 +117,7 @@ impl Rules {
                 self.collect(cx, states, sent, |set, group| ended.push((set, group)));
             }
         }
+
         for group in states.used() {
             if states.peek(group).is_some_and(|state| !state.sets.is_empty()) {
                 states.get(group).sets.give_up(to, |set| ended.push((set, group)));
@@ -152,6 +155,7 @@ impl Rules {
                 let waiting = states.peek(on).and_then(|state| state.on.as_ref());
                 waiting.map_or(Time::MAX, |waiting| waiting.idle_at(timeout))
             };
+
             while idle_at(states) <= cx.now {
                 let waiting = states.get(on).on.as_mut();
                 let Some(sent) = waiting.and_then(|waiting| waiting.give_up_first()) else { break };
@@ -159,6 +163,7 @@ impl Rules {
             }
             next = next.min(idle_at(states));
         }
+
         for group in states.used() {
             let idle_at = |states: &States<State<P>>| {
                 states.peek(group).map_or(Time::MAX, |state| state.sets.idle_at(timeout))
@@ -168,6 +173,7 @@ impl Rules {
             }
             next = next.min(idle_at(states));
         }
+
         if next < Time::MAX {
             // Each check scans all groups.
             states.set_due(next.max(cx.now.saturating_add(timeout / IDLE_CHECKS_PER_TIMEOUT)));
@@ -227,10 +233,12 @@ impl Rules {
                 }
                 send(cx, set, group);
             }
+
             left = waiting(states).map(|(_, weight)| weight).sum();
             self.limit.tell(cx, sent);
             self.limit.dropped(cx, dropped);
         }
+
         states.get(0).room = self.limit.room(left);
     }
 }
@@ -266,6 +274,7 @@ fn time_of<P: Saved>(states: &States<State<P>>, excess: usize) -> Time {
         all.select_nth_unstable(last);
         all.truncate(excess);
     }
+
     all.sort_unstable();
     let mut so_far = 0;
     let reached = all.iter().find(|(_, weight)| {

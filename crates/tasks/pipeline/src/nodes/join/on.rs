@@ -114,11 +114,13 @@ impl<P: Piece> Waiting<P> {
     pub fn arrive(&mut self, new: Sent<P>, is_specific: bool) -> Vec<Sent<P>> {
         let mut sent = Vec::new();
         self.marks[new.source as usize] = Some((new.time, new.now));
+
         // The low watermark, if each parent keeps to the order of time.
         let low = self.marks.iter().min().copied().flatten().map(|(time, _)| time);
         while self.specific.front().is_some_and(|waits| low.is_some_and(|low| waits.time < low)) {
             sent.extend(self.specific.pop_front());
         }
+
         give_back(&mut self.specific);
         if is_specific {
             self.specific_arrives(new, low, &mut sent);
@@ -146,6 +148,7 @@ impl<P: Piece> Waiting<P> {
             }
             old += 1;
         }
+
         self.general.drain(..old);
         give_back(&mut self.general);
         match met {

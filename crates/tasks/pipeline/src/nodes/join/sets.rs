@@ -77,6 +77,7 @@ impl<P> Sets<P> {
             let points = (0..sources).map(|_| None).collect();
             self.queue.insert(at, Set { time, since: now, filled: 0, points });
         }
+
         let set = &mut self.queue[at];
         set.points[source] = Some(point);
         set.filled += 1;
@@ -159,6 +160,7 @@ impl<P> Sets<P> {
                 break;
             }
         }
+
         give_back(&mut self.queue);
     }
 

@@ -65,6 +65,7 @@ impl Node for OfStreams {
         let rows: usize = runs.iter().flatten().map(|run| run.rows.len()).sum();
         let mut joined = Joined::new(self.rules.sources(), self.rules.fill.is_none(), rows);
         self.rules.shed(cx, states, |_, set, group| joined.take(set, group, 0));
+
         let came = if self.rules.on.is_empty() {
             self.collect(cx, states, &runs, &mut joined);
             rows
@@ -141,6 +142,7 @@ impl OfStreams {
         let sources = self.rules.sources();
         let spaces = self.rules.spaces(cx, |source| runs[source].is_some());
         let mut left: Vec<Left> = Vec::new();
+
         // Most points have the time of the one before.
         let mut rounded = (0, self.rules.round(0));
         for (source, row) in in_order(runs) {
@@ -150,15 +152,18 @@ impl OfStreams {
             if time != rounded.0 {
                 rounded = (time, self.rules.round(time));
             }
+
             let time = rounded.1;
             let ordinal = run.rows.ordinals[row];
             let sets = &mut states.get(group).sets;
             let send = |set| joined.take(set, group, ordinal);
             sets.collect(sources, (source, cx.now), time, Point::Row(row as u32), send);
+
             if !sets.is_empty() {
                 left.push(Left { group, source: source as u32, row: row as u32, time });
             }
         }
+
         for Left { group, source, row, time } in left {
             let sets = &mut states.get(group).sets;
             let earlier =
@@ -193,6 +198,7 @@ impl OfStreams {
             let time = self.rules.round(run.rows.times[row]);
             let new = Sent { group, source: source as u32, time, now: cx.now, piece };
             let waiting = states.get(on).on.get_or_insert_with(|| Box::new(Waiting::new(sources)));
+
             came += 1;
             for sent in waiting.arrive(new, specific) {
                 came += 1;
@@ -207,14 +213,17 @@ impl OfStreams {
         if joined.times.is_empty() {
             return Message::None;
         }
+
         let fields = self.fields(cx, runs, &joined);
         let origins = self.origins(runs, &joined);
         let Joined { mut groups, times, ordinals, .. } = joined;
         let table = &cx.spaces[cx.space_in];
         let tags = groups.iter().map(|&group| table.get(group).tags).collect();
+
         for (row, group) in groups.iter_mut().enumerate() {
             *group = self.rules.out(cx, *group, &origins.get(row).name);
         }
+
         let rows = Rows {
             origins,
             times: Arc::new(times),
@@ -222,6 +231,7 @@ impl OfStreams {
             tags: TagColumn::Sets(Arc::new(tags)),
             fields,
         };
+
         let groups_end = groups.iter().max().map_or(0, |max| max + 1);
         Message::Stream(Run { rows, groups: Arc::new(groups), groups_end })
     }
@@ -230,17 +240,20 @@ impl OfStreams {
         if let Some(name) = &self.rules.stream_name {
             return OriginColumn::One(self.rules.origin(name));
         }
+
         let name = |row: usize| match joined.first(row) {
             (source, Pick::Row(at)) => runs[source].map_or(&self.rules.empty, |run| run.rows.name(at)),
             (_, Pick::Held(held)) => &held.name,
             (_, Pick::Missing) => &self.rules.empty,
         };
+
         let rows = joined.times.len();
         let mut last = self.rules.origin(name(0));
         let same = |last: &Name, row: usize| Arc::ptr_eq(last, name(row)) || last == name(row);
         if (1..rows).all(|row| same(&last.name, row)) {
             return OriginColumn::One(last);
         }
+
         let origins = (0..rows).map(|row| {
             if !same(&last.name, row) {
                 last = self.rules.origin(name(row));
@@ -364,6 +377,7 @@ impl Joined {
         if self.inner && !set.is_complete() {
             return;
         }
+
         self.groups.push(group);
         self.times.push(set.time);
         self.ordinals.push(ordinal);

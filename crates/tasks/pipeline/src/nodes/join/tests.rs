@@ -47,6 +47,7 @@ fn groupings() -> impl Strategy<Value = (Vec<GroupBy>, Vec<String>)> {
         Just(by(&["c", "h"])),
         Just(GroupBy { all: true, ..by(&[]) })
     ];
+
     let named = GroupBy { by_name: true, ..by(&["h"]) };
     let any = prop_oneof![
         Just(by(&[])),
@@ -55,6 +56,7 @@ fn groupings() -> impl Strategy<Value = (Vec<GroupBy>, Vec<String>)> {
         Just(named),
         Just(GroupBy { all: true, ..by(&[]) })
     ];
+
     let on = prop_oneof![Just(vec!["h".to_owned()]), Just(vec!["c".to_owned(), "h".to_owned()])];
     prop_oneof![
         (alike, 2..4_usize).prop_map(|(by, sources)| (vec![by; sources], Vec::new())),
@@ -113,6 +115,7 @@ fn check(setup: &Setup, written: &[Written], cuts: &[bool], saves: &[bool]) {
         }
         found.extend(fixture.feed(entry));
     }
+
     assert_eq!(found, expected);
 }
 
@@ -175,6 +178,7 @@ fn a_backlog_of_one_time_is_joined_in_order() {
     let mut fixture = fixture(&setup);
     let found: Vec<Out> = written.chunks(500).flat_map(|entry| fixture.feed(entry)).collect();
     assert_eq!(found.len(), 3000);
+
     for (at, out) in (0..).zip(&found) {
         let values: Vec<&Value> = out.rows[0].1.values().collect();
         assert_eq!(values, [&Value::Int(at), &Value::Int(at + 3000)]);
@@ -190,6 +194,7 @@ fn a_point_reaches_the_first_parent_first() {
 #[test]
 fn points_that_agree_on_the_on_tags_meet_in_one_shard() {
     use crate::partition::Placement;
+
     let script = "var a = stream|from().measurement('a').groupBy('h', 'c')
 var b = stream|from().measurement('b').groupBy('h', 'c')
 a|join(b).as('a', 'b').on('h')";
@@ -229,9 +234,11 @@ fn a_barrier_is_as_good_as_a_later_point() {
     let filled = Join { fill: Fill::With(Value::Null), ..Join::default() };
     let mut fixture = fixture(&plain(filled));
     assert_eq!(fixture.feed(&[point(1, 1, 7), point(1, 2, 8)]), []);
+
     // This is no later than the first point, so the partner can still come.
     let sent = mark(&mut fixture, 1, Some(SECOND));
     assert_eq!(sent, [Sent::Barrier(String::new(), SECOND)]);
+
     fixture.save_and_load();
     let sent = mark(&mut fixture, 1, Some(2 * SECOND));
     assert_eq!(values(&sent), [[Value::Int(7), Value::Null]]);
@@ -262,6 +269,7 @@ fn the_end_of_the_task_sends_what_waits_in_order_of_time() {
     let mut fixture = fixture(&setup);
     let other = |second, at| Written { h: 1, ..point(2, second, at) };
     assert_eq!(fixture.feed(&[other(3, 1), point(1, 2, 2), point(1, 4, 3), other(4, 4)]), []);
+
     fixture.save_and_load();
     let null = Value::Null;
     let expected = [
@@ -292,6 +300,7 @@ fn delete_all_forgets_how_far_the_other_parents_are() {
         let other = Written { c: 1, ..point(1, 9, 2) };
         assert_eq!(fixture.feed(&[point(1, 9, 0), point(2, 9, 1), other.clone()]).len(), 2);
         assert_eq!(fixture.mark(0, &other, None).len(), 1);
+
         // Late points of a group that continues. `deleteAll` forgets the last time of the less specific
         // parent.
         let late: Vec<Written> = (1..4).map(|second| point(1, second, second)).collect();

@@ -78,6 +78,7 @@ impl Series {
                 }
             }
         }
+
         for (_, column) in self.fields.iter_mut() {
             column.pad(self.times.len());
         }
@@ -88,6 +89,7 @@ impl Series {
         if self.fields.iter().any(|(_, column)| column.mask.is_full()) {
             return;
         }
+
         let has_value = |row: &u32| self.fields.iter().any(|(_, column)| column.mask.get(*row as usize));
         let kept: Vec<u32> = (0..self.times.len() as u32).filter(has_value).collect();
         if kept.len() < self.times.len() {

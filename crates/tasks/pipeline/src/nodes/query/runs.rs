@@ -92,6 +92,7 @@ impl<Q: Question> Runner<Q> {
             series.drop_empty_rows();
             cx.stats.count(BATCHES, 1);
             cx.stats.count(POINTS, series.times.len() as u64);
+
             let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: series.name });
             let last = series.times.iter().max().copied();
             let fields = series.fields.into_iter();
@@ -110,6 +111,7 @@ impl<Q: Question> Runner<Q> {
                 tags: series.tags,
             });
         }
+
         let message = if batches.is_empty() { Message::None } else { Message::Batches(batches) };
         vec![message.into()]
     }
@@ -150,6 +152,7 @@ impl<Q: Question> Node for Runner<Q> {
             states.set_due(Time::MAX);
             return Vec::new();
         }
+
         let runs = states.get(0);
         let next = match runs.next {
             None => self.schedule.after(cx.now, &cx.env.zone),
@@ -158,10 +161,12 @@ impl<Q: Question> Node for Runner<Q> {
                 let room = ASKED_MAX.max(2 * self.schedule.runs_per_tick()).saturating_sub(runs.asked.len());
                 due.missed += due.runs.len().saturating_sub(room) as u64;
                 due.runs.truncate(room);
+
                 for run in due.runs {
                     let asked = self.ask(cx, run);
                     runs.asked.push_back(asked);
                 }
+
                 if due.missed > 0 {
                     cx.error(due.missed, || {
                         "queries were not made: the server was down, or InfluxDB takes longer than 'every'"
@@ -185,6 +190,7 @@ impl<Q: Question> Node for Runner<Q> {
             cx.expect_bytes(series.bytes());
             return self.batches(cx, vec![series], |_| time);
         }
+
         let runs = states.get(0);
         let Some(at) = runs.asked.iter().position(|run| run.call == answer.call) else { return Vec::new() };
         let part = Part::decode(&answer.bytes).unwrap_or_else(|error| Part {
@@ -192,10 +198,12 @@ impl<Q: Question> Node for Runner<Q> {
             series: Vec::new(),
             end: End::Failed(format!("the answer cannot be read: {error}")),
         });
+
         let run = &mut runs.asked[at];
         if part.first {
             run.series.clear();
         }
+
         for series in part.series {
             cx.expect_bytes(series.bytes());
             match run.series.last_mut().filter(|_| series.continues) {
@@ -203,6 +211,7 @@ impl<Q: Question> Node for Runner<Q> {
                 None => run.series.push(series),
             }
         }
+
         let ended = match part.end {
             End::More => return Vec::new(),
             End::Done => runs.asked.remove(at),
@@ -212,6 +221,7 @@ impl<Q: Question> Node for Runner<Q> {
                 None
             }
         };
+
         ended.map_or_else(Vec::new, |Run { stop, series, .. }| {
             self.batches(cx, series, |last| self.question.batch_time(stop, last))
         })

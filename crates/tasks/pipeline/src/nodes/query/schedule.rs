@@ -106,10 +106,12 @@ impl Schedule {
             due.missed = (runs as u64).saturating_sub(kept as u64);
             next = next.saturating_add((due.missed as i64).saturating_mul(*every));
         }
+
         while next <= now {
             due.runs.push(next);
             next = self.after(next, zone);
         }
+
         let surplus = due.runs.len().saturating_sub(kept);
         due.runs.drain(..surplus);
         Due { missed: due.missed + surplus as u64, next, ..due }
@@ -142,6 +144,7 @@ fn to_jiff(time: NaiveDateTime) -> Option<civil::DateTime> {
     let hour = time.hour();
     let minute = time.minute();
     let second = time.second();
+
     civil::DateTime::new(
         year.try_into().ok()?,
         month.try_into().ok()?,
@@ -187,6 +190,7 @@ mod tests {
     #[test]
     fn missed_runs_are_counted_or_made_up_for() {
         const S: i64 = 1_000_000_000;
+
         let every = schedule(10 * S, true, "");
         let due = |next, now, catch_up| every.due(next * S, now * S, &TimeZone::UTC, catch_up);
         assert_eq!(due(20, 20, false), Due { runs: vec![20 * S], missed: 0, next: 30 * S });
@@ -195,8 +199,10 @@ mod tests {
             due(20, 55, true),
             Due { runs: vec![20 * S, 30 * S, 40 * S, 50 * S], missed: 0, next: 60 * S }
         );
+
         let late = due(0, 1_000_000_000, true);
         assert_eq!((late.runs.len(), late.missed, late.next), (CATCH_UP_MAX, 99_999_001, 1_000_000_010 * S));
+
         let minutes = schedule(0, false, "* * * * *");
         let minute = 60_000_000_000;
         let due = minutes.due(minute, 3 * minute + 1, &TimeZone::UTC, false);
@@ -221,9 +227,11 @@ mod tests {
         assert_eq!(refused(0, ""), "must define one of 'every' or 'cron'");
         assert_eq!(refused(1, "* * * * *"), "must not set both 'every' and 'cron' properties");
         assert_eq!(refused(-1, ""), "'every' duration must be non-negative");
+
         for impossible in ["61 * * * *", "every day", "* * * *", ""] {
             assert!(!refused(0, impossible).is_empty(), "{impossible}");
         }
+
         // The 30th of February: it parses, and never comes.
         assert_eq!(schedule(0, false, "0 0 30 2 *").after(0, &TimeZone::UTC), Time::MAX);
     }

@@ -105,6 +105,7 @@ pub(super) fn clean(key: &str) -> String {
             part => parts.push(part),
         }
     }
+
     match (rooted, parts.join("/")) {
         (true, path) => format!("/{path}"),
         (false, path) if path.is_empty() => ".".into(),

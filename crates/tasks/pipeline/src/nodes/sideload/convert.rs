@@ -22,6 +22,7 @@ pub(super) fn convert(datum: &Datum, default: &Value) -> Result<Value, String> {
         (Value::Str(_), Datum::Text(text)) => Some(Value::str(text)),
         _ => None,
     };
+
     let from = datum.go_type();
     let to = go_type(default);
     converted.ok_or_else(|| format!("cannot convert value of type {from} to type {to}"))
@@ -61,6 +62,7 @@ fn float(text: &str) -> Result<f64, String> {
         let quoted = tick::quote(text);
         Err(format!("cannot convert string to float64: strconv.ParseFloat: parsing {quoted}: {why}"))
     };
+
     match text.parse::<f64>() {
         Ok(number) if number.is_infinite() && text.contains(|c: char| c.is_ascii_digit()) => {
             failed("value out of range")

@@ -103,6 +103,7 @@ impl Memory {
         if at >= self.series.len() {
             self.series.resize_with(at + 1, || None);
         }
+
         match &mut self.series[at] {
             Some(known) if known.run == self.run || known.tags == *tags => {
                 known.run = self.run;
@@ -125,6 +126,7 @@ impl Rules {
                 return Resolved { fields: Vec::new(), tags: tags.clone(), problems: vec![problem] };
             }
         };
+
         let mut problems = Vec::new();
         let mut value = |wanted: &Wanted| {
             let Some(datum) = content.lookup(&order, &wanted.key) else { return wanted.default.clone() };
@@ -137,6 +139,7 @@ impl Rules {
                 wanted.default.clone()
             })
         };
+
         let fields = self.fields.iter().map(&mut value).collect();
         let mut all = tags.clone();
         for wanted in &self.tags {
@@ -144,6 +147,7 @@ impl Rules {
                 all = all.with(&wanted.name, &text);
             }
         }
+
         Resolved { fields, tags: all, problems }
     }
 

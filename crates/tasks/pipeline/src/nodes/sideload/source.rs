@@ -19,6 +19,7 @@ impl Source {
         let failed = |error: template::Error| error.to_string();
         let template = Template::text_with_json(template, "body")
             .map_err(|error| format!("failed to parse template: {}", failed(error)))?;
+
         let mut url = String::new();
         let nothing: &[(&str, &str)] = &[];
         template.render_value(Value::Map(&TextMap(nothing)), &mut url).map_err(failed)?;
@@ -76,10 +77,12 @@ mod tests {
             ..Default::default()
         };
         server.endpoints.insert("ep".into(), endpoint);
+
         let http = |url: &str, basic: Option<(&str, &str)>| {
             let basic = basic.map(|(user, password)| (user.to_owned(), password.to_owned()));
             Ok(Source::Http { url: url.into(), basic })
         };
+
         let wrong = |why: &str| Err(why.to_owned());
         for (text, expected) in [
             ("file:///a/b/../c%20d/", Ok(Source::Folder("/a/c d".into()))),

@@ -33,6 +33,7 @@ fn values_become_what_the_default_is() {
     let truth = Value::Bool(false);
     let string = Value::str("");
     let ok = |value: Value| Ok(value);
+
     let err = |why: &str| Err(why.to_owned());
     for (datum, default, expected) in [
         (number(5.0), &int, ok(Value::Int(5))),
@@ -78,6 +79,7 @@ fn only_wanted_values_are_kept_and_a_null_ends_the_search() {
     assert_eq!(content.lookup(&order, "b"), Some(&Datum::Number(3.0)));
     assert_eq!(content.lookup(&order, "c"), None);
     assert_eq!(Content::decode(&content.encode()), Ok(content));
+
     for wrong in ["", "[]", r#"{"x":1}"#] {
         assert!(Content::of_places(wrong.as_bytes(), &keys).is_err(), "{wrong}");
     }
@@ -104,6 +106,7 @@ fn by_hand(point: &Point, content: &Content) -> (Point, u64) {
     let first = point.tags.get("h").copied().unwrap_or("<no value>");
     let order = [first.to_owned(), "all".to_owned()];
     let mut errors = 0;
+
     let mut value = |key: &str, default: Value| match content.lookup(&order, key) {
         None => default,
         Some(datum) => convert(datum, &default).unwrap_or_else(|_| {
@@ -113,6 +116,7 @@ fn by_hand(point: &Point, content: &Content) -> (Point, u64) {
     };
     out.fields.insert("v", value("v", Value::Float(7.0)));
     out.fields.insert("n", value("n", Value::Int(5)));
+
     for (tag, default) in [("t", "none"), ("new", "x")] {
         if let Value::Str(text) = value(tag, Value::str(default)) {
             out.tags.insert(tag, Box::leak(text.to_string().into_boxed_str()));

@@ -43,6 +43,7 @@ pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<Sent>) -> O
     let local = wrote_before(isolation, stats.interval, cx, &groups);
     let active = local.iter().filter(|group| states.peek(**group).is_some_and(|sent| sent.entry >= first));
     let most_are_active = active.count() * 2 > local.len();
+
     groups.retain(|group| {
         let sent = states.get(*group);
         sent.note_seen(first);

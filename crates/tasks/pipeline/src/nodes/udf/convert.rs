@@ -80,14 +80,17 @@ pub fn encode(cx: &Cx<'_>, input: &Message) -> Vec<Input> {
                 let group = id.clone();
                 let size = batch.rows.len() as i64;
                 pieces.push(&Data::Begin(Begin { name: begun, group, tags: tags.clone(), size, by_name }));
+
                 for row in 0..batch.rows.len() {
                     pieces.push(&Data::Point(point(cx, &batch.rows, row, &id)));
                 }
+
                 pieces.push(&Data::End(End { name, group: id, time: batch.time, tags, by_name }));
                 pieces.cut(PIECE_BYTES);
             }
         }
     }
+
     pieces.cut(0);
     pieces.done
 }
@@ -141,6 +144,7 @@ pub fn decode(cx: &mut Cx<'_>, output: &[u8]) -> Result<Message, String> {
             }
         }
     }
+
     Ok(match (batches.is_empty(), points.is_empty() || is_in_batch) {
         (false, _) => Message::Batches(batches),
         (true, false) => Message::Stream(run(cx, points)),
@@ -155,6 +159,7 @@ fn run(cx: &mut Cx<'_>, points: Vec<Point>) -> Run {
         space.intern(Group { tags: point.tags.project(&point.dimensions), name })
     };
     let groups: Vec<u32> = points.iter().map(group).collect();
+
     let origin = |point: &Point| {
         let db = point.database.clone();
         let rp = point.retention_policy.clone();
@@ -163,6 +168,7 @@ fn run(cx: &mut Cx<'_>, points: Vec<Point>) -> Run {
     };
     let origins = OriginColumn::Many(Arc::new(points.iter().map(origin).collect()));
     let ordinals = (0..points.len() as u32).collect();
+
     let groups_end = groups.iter().max().map_or(0, |last| last + 1);
     Run {
         rows: Rows { ordinals: Arc::new(ordinals), ..rows(points, origins) },
@@ -197,10 +203,12 @@ fn rows(points: Vec<Point>, origins: OriginColumn) -> Rows {
         times.push(point.time);
         tags.push(point.tags);
     }
+
     let field = |(name, mut column): (Name, Column)| {
         column.pad_sparse(times.len());
         Field { name, column: Arc::new(column) }
     };
+
     Rows {
         origins,
         fields: fields.into_iter().map(field).collect(),

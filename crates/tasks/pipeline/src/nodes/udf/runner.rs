@@ -66,12 +66,14 @@ impl Node for Runner {
                 dropped += input.points;
                 continue;
             }
+
             session.waiting_bytes += bytes;
             if session.agent.is_some() {
                 self.call(cx, ToAgent::Input(input.data.clone()));
             }
             session.waiting.push_back(input);
         }
+
         if dropped > 0 {
             let waiting = session.waiting_bytes;
             cx.error(dropped, || {
@@ -110,12 +112,14 @@ impl Node for Runner {
         if session.agent != Some(answer.call) {
             return Vec::new();
         }
+
         let part = Part::decode(&answer.bytes).unwrap_or_else(|why| {
             Part::only(End::Failed(Failure::Final, format!("the answer of the agent cannot be read: {why}")))
         });
         cx.expect_bytes(part.output.len() + part.snapshot.len());
         session.output.extend(part.output);
         session.next_snapshot.extend(part.snapshot);
+
         match part.end {
             End::More => Vec::new(),
             End::Taken(count) => {
@@ -182,9 +186,11 @@ impl Runner {
         let provides = self.provides;
         let options = self.options.clone();
         session.agent = Some(self.call(cx, ToAgent::Start { wants, provides, options, restores }));
+
         if restores {
             self.call(cx, ToAgent::Restore(session.snapshot.clone()));
         }
+
         for input in &session.waiting {
             self.call(cx, ToAgent::Input(input.data.clone()));
         }

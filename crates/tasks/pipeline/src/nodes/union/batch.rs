@@ -95,6 +95,7 @@ impl Edge for Batches {
             };
             out.extend(sent.map(|batch| renamed(rules, Batch { ordinal, ..batch })));
         }
+
         if out.is_empty() { Message::None } else { Message::Batches(out) }
     }
 
@@ -117,6 +118,7 @@ impl Edge for Batches {
             let mut rows = Kept::default();
             let all: Vec<u32> = (0..batch.rows.len() as u32).collect();
             rows.append(&batch.rows, &all, cx.series);
+
             let Origin { db, rp, name } = &*batch.origin;
             kept.put(Held {
                 group: cx.spaces[space].get(batch.group),

@@ -194,6 +194,7 @@ impl Queues {
     pub fn settle(&mut self, source: usize) -> Vec<u32> {
         give_back(&mut self.0[source].items);
         let mut left = Vec::new();
+
         // New items come after all kept ones.
         for item in self.0[source].items.iter_mut().rev() {
             match item.what {
@@ -205,6 +206,7 @@ impl Queues {
                 What::Over(_) => {}
             }
         }
+
         left.reverse();
         left
     }

@@ -55,6 +55,7 @@ impl Edge for Stream {
         if lets.is_empty() {
             return Message::None;
         }
+
         let (picks, groups) = picked(cx, rules, kept, inputs, lets);
         let none = Rows::empty(rules.origin(&Arc::new(model::Origin {
             db: "".into(),
@@ -65,17 +66,20 @@ impl Edge for Stream {
         let parts: Vec<&Rows> = kept.iter().map(|kept| kept.rows.rows()).chain(new).collect();
         let mut rows = gather(&parts, &picks, cx.series);
         rows.ordinals = Arc::new(ordinals.to_vec());
+
         if rules.rename.is_some() {
             rows.origins = rules.origins(rows.origins);
             // The points no longer have the measurement of their series.
             own_tags(&mut rows.tags, cx.series);
         }
+
         for (source, kept) in kept.iter_mut().enumerate() {
             let gone = picks.iter().filter(|pick| pick.part as usize == source).count();
             kept.rows.give(gone);
             kept.groups.drain(..gone);
             give_back(&mut kept.groups);
         }
+
         let groups_end = groups.iter().max().map_or(0, |max| max + 1);
         Message::Stream(Run { rows, groups: Arc::new(groups), groups_end })
     }

@@ -67,6 +67,7 @@ impl Model<'_> {
         } else {
             vec![(written.time, written.values(written.fields, 0))]
         };
+
         Out {
             db: "db".into(),
             name: self.name(written),
@@ -111,6 +112,7 @@ impl Model<'_> {
                     mark = Some(mark.map_or(*time, |mark| mark.min(*time)));
                     *low = Some(*time);
                 }
+
                 if let Some(low) = *low {
                     valid += 1;
                     if !drain {
@@ -118,9 +120,11 @@ impl Model<'_> {
                     }
                 }
             }
+
             if !drain && valid < self.queues.len() {
                 return;
             }
+
             let mut emitted = false;
             for parent in (1..self.queues.len()).chain([0]) {
                 let queue = &mut self.queues[parent];
@@ -134,6 +138,7 @@ impl Model<'_> {
                     });
                 }
             }
+
             if !emitted {
                 return;
             }
@@ -173,12 +178,14 @@ fn check(setup: &Setup, steps: &[Step], cuts: &[bool], saves: &[bool]) {
         put_off: Vec::new(),
         sent: Vec::new(),
     };
+
     let mut entry: Vec<Written> = Vec::new();
     let mut expected: Vec<Out> = Vec::new();
     for (at, step) in steps.iter().enumerate() {
         if saves[at % saves.len()] {
             fixture.save_and_load();
         }
+
         if !matches!(step, Step::Point(_)) || cuts[at % cuts.len()] {
             if entry.is_empty() {
                 model.begin();
@@ -187,17 +194,20 @@ fn check(setup: &Setup, steps: &[Step], cuts: &[bool], saves: &[bool]) {
             assert_eq!(fixture.feed(&entry), std::mem::take(&mut expected));
             entry.clear();
         }
+
         match step {
             Step::Point(written) => {
                 if entry.is_empty() {
                     model.begin();
                     expected.extend(model.fed());
                 }
+
                 for parent in (0..sources).filter(|&parent| written.reaches(parent)) {
                     let item = Item::Data(model.data(parent, written));
                     model.queues[parent].push_back((written.time, item));
                     model.release(false);
                 }
+
                 expected.extend(model.fed());
                 entry.push(written.clone());
             }
@@ -216,15 +226,18 @@ fn check(setup: &Setup, steps: &[Step], cuts: &[bool], saves: &[bool]) {
                     }
                     (None, None) => model.sent.push(Sent::Delete(group)),
                 }
+
                 assert_eq!(fixture.mark(parent, written, *barrier), model.walked());
             }
             Step::Tick => assert_eq!(fixture.turn(Turn::Tick), model.walked()),
         }
     }
+
     if entry.is_empty() {
         model.begin();
         expected.extend(model.fed());
     }
+
     assert_eq!(fixture.feed(&entry), expected);
     model.release(true);
     assert_eq!(fixture.turn(Turn::Finish), model.walked());
@@ -243,6 +256,7 @@ fn setups(edge: EdgeKind) -> impl Strategy<Value = Setup> {
         Just(GroupBy { all: true, ..by(&[]) }),
     ];
     let alike = (any.clone(), 1..4_usize).prop_map(|(by, sources)| vec![by; sources]);
+
     let mixed = prop::collection::vec(any, 2..4);
     let rename = prop_oneof![2 => Just(""), 1 => Just("u")];
     let limit = prop_oneof![2 => Just(1000), 1 => 0..20_usize];
@@ -326,11 +340,14 @@ fn of_too_many_points_the_oldest_go_on_and_none_is_lost() {
     assert_eq!(fixture.feed(&entry(0..20)), []);
     assert_eq!(fixture.feed(&entry(20..40)), []);
     assert_eq!(fixture.take_logs(), [""; 0]);
+
     fixture.save_and_load();
     // When more than the limit waits, the excess and a sixteenth of the limit are sent on.
     assert_eq!(seconds(&fixture.feed(&entry(40..41))), (0..10).collect::<Vec<_>>());
+
     let told = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
     assert_eq!(fixture.take_logs(), [told]);
+
     // The parent sends again. Its late points are sent on, and the rest is in order again.
     assert_eq!(seconds(&fixture.feed(&[point(2, 5), point(2, 12)])), [5, 10, 11, 12, 12]);
     assert_eq!(fixture.turn(Turn::Finish).len(), 28);

@@ -59,6 +59,7 @@ impl Node for ByLateTime {
                 waiting.held.buffer.drop_from(|buffered| ahead.is_ahead(buffered, time));
                 waiting.phase = Phase::New;
             }
+
             if waiting.phase == Phase::New {
                 waiting.held.started(run.rows.origins.get(row));
                 waiting.newest = time;
@@ -68,14 +69,17 @@ impl Node for ByLateTime {
                 newest = newest.max(waiting.newest);
                 continue;
             }
+
             waiting.held.buffer.push(&run.rows, row, cx.series, &self.wanted);
             waiting.meet(time);
             let certain = self.certain(waiting);
             self.advance(cx, waiting, group, run.rows.ordinals[row], certain, &mut batches);
         }
+
         if let Some((windows, why)) = ahead.reset_error() {
             cx.error_of((cx.stats, cx.name), windows, why, String::new);
         }
+
         if late > 0 {
             let ahead = newest > cx.now;
             cx.error(late, || if ahead { format!(
@@ -83,6 +87,7 @@ impl Node for ByLateTime {
                     rfc3339(newest)
                 ) } else { "late point dropped: older than the window's lateness allows".into() });
         }
+
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
     }
 
@@ -156,6 +161,7 @@ impl ByLateTime {
             (0..times.len() as u32).filter(|&row| (oldest..due).contains(&times[row as usize])).collect();
         rows.sort_by_key(|&row| times[row as usize]);
         batch.rows = batch.rows.gather(&rows);
+
         let next = times.iter().copied().filter(|time| *time >= due).min();
         (batch, next.unwrap_or(Time::MAX))
     }
@@ -166,8 +172,10 @@ impl ByLateTime {
             waiting.held.started(&marks::origin());
             waiting.newest = newest;
         }
+
         waiting.newest = waiting.newest.max(newest);
         self.advance(cx, waiting, group, 0, time, batches);
+
         // A barrier has the effect of a point with its time.
         match waiting.phase {
             Phase::New | Phase::First { .. } => {

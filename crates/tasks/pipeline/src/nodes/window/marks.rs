@@ -35,6 +35,7 @@ pub fn each<N: Node>(
             }
         }
     }
+
     let mut flows = Vec::new();
     if !batches.is_empty() {
         flows.push(Flow::Data(Message::Batches(batches)));

@@ -42,11 +42,13 @@ impl Fused {
                 Mark::Delete { group } => over.push((group, mark)),
             }
         }
+
         self.count(cx, &mut done);
         // Not earlier, because `count` adds the groups of completed windows to the groups seen.
         for (_, mark) in &over {
             self.forget_marked(cx, states, std::slice::from_ref(mark));
         }
+
         let mut flows = Vec::new();
         let points = done.points.into_message();
         if points.count() > 0 {

@@ -72,6 +72,7 @@ fn only_tumbling_windows_over_one_plain_function_are_fused() {
     let whole = [Some(Half::Window), Some(Half::Function)];
     assert_eq!(of("window().period(10s).every(10s)|count('v')"), whole);
     assert_eq!(of("window().period(10s).every(10s).align()|mean('v').as('x')|max('x')"), whole);
+
     for chain in [
         "window().period(10s).every(5s)|mean('v')",
         "window().period(10s).every(10s).fillPeriod()|mean('v')",

@@ -52,6 +52,7 @@ impl Fixture {
             })
         };
         let series: Vec<u32> = hosts.iter().map(&mut number).collect();
+
         let run = SourceRun {
             origin: origin.clone(),
             times: vec![now; hosts.len()],
@@ -59,6 +60,7 @@ impl Fixture {
             ordinals: (0..hosts.len() as u32).collect(),
             fields: vec![("v".into(), Column::from(vec![1.0; hosts.len()]))],
         };
+
         self.index += 1;
         let entry = Entry { clock: now, first_series, new_series, runs: vec![run], named: Vec::new() };
         self.shard.apply(self.index, entry, &mut Effects::default());
@@ -109,8 +111,10 @@ fn a_group_ends_with_its_time_and_starts_afresh() {
     fixture.write(START + 50 * SECOND, &[2]);
     fixture.tick(START + 70 * SECOND);
     assert_eq!(fixture.shown(), BTreeMap::from([(2, (2, 2))]));
+
     fixture.write(START + 71 * SECOND, &[3, 1, 2]);
     assert_eq!(fixture.shown(), BTreeMap::from([(1, (1, 1)), (2, (3, 3)), (3, (1, 1))]));
+
     // Three hosts in each of two groupings. One number was reused.
     assert_eq!((fixture.shard.groups(), fixture.shard.take_expired()), (6, 2));
 }
@@ -119,17 +123,21 @@ fn a_group_ends_with_its_time_and_starts_afresh() {
 fn when_memory_is_short_the_longest_idle_groups_go() {
     const PLAIN: &str = "stream|from().groupBy('h')|stateCount(lambda: TRUE)|groupBy('h', 'r')\
         |stateCount(lambda: TRUE).as('fine')|httpOut('o')";
+
     let mut fixture = Fixture::new(PLAIN, Lifetimes { ttl: 0, ranked: true });
     for host in 0..10 {
         fixture.write(START + i64::from(host) * 10 * SECOND, &[host]);
     }
+
     let now = START + 100 * SECOND;
     let idle = fixture.shard.oldest(now, 0.3).expect("it is known how long groups have been idle");
     fixture.shard.tick(1000, now, Some(idle), &mut Effects::default());
+
     let left: Vec<u32> = fixture.shown().into_keys().collect();
     assert_eq!(left, [3, 4, 5, 6, 7, 8, 9]);
     assert_eq!(fixture.shard.oldest(now, 0.3), Some(50 * SECOND), "groups that have ended do not count");
     assert_eq!(fixture.shard.oldest(now, 0.0), None, "no group is older than the oldest");
+
     fixture.write(now, &[0]);
     assert_eq!(fixture.shown()[&0], (1, 1));
 }

@@ -32,6 +32,7 @@ fn written(bytes: u64, minutes: i64, value: impl Fn(i64) -> f64) -> Shard {
         let first_series = if minute == 0 { 0 } else { HOSTS };
         let series =
             |host: u32| Series { origin: origin.clone(), tags: TagSet::new([("h", host.to_string())]) };
+
         let run = SourceRun {
             origin: origin.clone(),
             times: vec![clock; HOSTS as usize],
@@ -39,6 +40,7 @@ fn written(bytes: u64, minutes: i64, value: impl Fn(i64) -> f64) -> Shard {
             ordinals: (0..HOSTS).collect(),
             fields: vec![("v".into(), Column::from(vec![value(minute); HOSTS as usize]))],
         };
+
         let new_series = (first_series..HOSTS).map(series).collect();
         let entry = Entry { clock, first_series, new_series, runs: vec![run], named: Vec::new() };
         shard.apply(minute as u64 + 1, entry, &mut Effects::default());
@@ -90,6 +92,7 @@ fn records_are_deleted_after_a_leader_that_did_not_update_them() {
         (shard.arrivals().map_or(0, |arrivals| arrivals.iter().count()), readings(&shard).len())
     };
     assert_eq!(load_and_save(empty(1 << 20), &mut store), (3, 3));
+
     load_and_save(Shard::new(0, 1, jiff::tz::TimeZone::UTC, None), &mut store);
     for _ in 0..2 {
         assert_eq!(load_and_save(empty(1 << 20), &mut store), (0, 0));

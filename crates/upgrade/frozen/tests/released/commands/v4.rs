@@ -179,6 +179,7 @@ impl Draw {
         if self.below(4) == 0 {
             return Command::DeleteTable { name };
         }
+
         let rows = self.pick(&[
             r#"{"x":{"crit":90}}"#,
             r#"{"x":{"crit":null,"warn":80}}"#,

@@ -26,10 +26,12 @@ impl Operator {
             }
             _ => self.note(cx, states, about.group, &group, turn.level),
         };
+
         if turn.audience != Audience::All && self.topics.is_empty() {
             self.tell_inhibitors(cx, &group, inhibits);
             return false;
         }
+
         let subject = Subject { name: about.name, task: cx.task, group: &group, tags: about.tags };
         let level = turn.level;
         let time = turn.time;
@@ -39,6 +41,7 @@ impl Operator {
             let (message, details) = self.templates.texts(&id, subject, happening, &mut context.scratch)?;
             Ok((id, message, details))
         });
+
         let (id, message, details) = match rendered {
             Ok(texts) => texts,
             Err(error) => {
@@ -48,6 +51,7 @@ impl Operator {
             }
         };
         let annotations = self.templates.annotations(&id, subject, happening);
+
         let mut fields = about.fields;
         for annotation in annotations {
             match annotation {
@@ -58,11 +62,13 @@ impl Operator {
                 }
             }
         }
+
         let told = turn.audience == Audience::All;
         if told {
             cx.stats.count(TRIGGERED, 1);
             cx.stats.count(OKS_TRIGGERED + turn.level as usize, 1);
         }
+
         let state = EventState { id, message, details, time, duration, level };
         let event = Event {
             identity: cx.next_identity(),

@@ -22,8 +22,10 @@ impl Operator {
         if recoveries.is_empty() {
             return;
         }
+
         // The numbers of groups depend on other tasks.
         recoveries.sort_by(|a, b| a.group.cmp(&b.group));
+
         // Groups that share an ID send one recovery, when the last of them ends.
         let firing =
             states.iter().filter_map(|(group, memory)| self.firing_id(cx, group, memory, memory.subject()?));
@@ -74,6 +76,7 @@ impl Operator {
                 ids.extend(id.filter(|id| request.alerts.contains_key(id)));
             }
         }
+
         let with_group = request.alerts.iter().filter(|(_, alert)| !missing_groups.contains(&*alert.group));
         ids.extend(with_group.map(|(id, _)| id.clone()));
         ids
@@ -91,17 +94,20 @@ impl Operator {
         if run.rows.is_empty() || !stats::is_count(run.rows.origins.get(0)) || self.isolation.is_some() {
             return;
         }
+
         let name = run.rows.name(0).clone();
         let tags = TagSet::empty();
         let placeholder = Group { tags: tags.clone(), name: None };
         let id = |group: &str, tags: &TagSet| {
             self.templates.id(Subject { name: &name, task: cx.task, group, tags }, &mut String::new()).ok()
         };
+
         // A real group with the same ID continues the alert.
         let own_id = id("", &tags);
         if id(&cx.group(run.groups[0]).id(), run.rows.tags.get(0, cx.series)) == own_id {
             return;
         }
+
         let is_remembered = context.remembered.zip(own_id).is_some_and(|(all, id)| all.contains_key(&id));
         let space = &mut cx.spaces[cx.space_in];
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
@@ -143,6 +149,7 @@ impl Operator {
         {
             self.restore_earlier(cx, states, group, &subject.0, &subject.1, &mut context);
         }
+
         self.reset(cx, states, group, &subject.0, &subject.1, &mut context);
         let memory = states.get(group);
         let id = self.firing_id(cx, group, memory, &subject)?;
@@ -151,10 +158,12 @@ impl Operator {
         let time = memory.last().map_or(cx.now, |last| last.max(cx.now));
         let message = format!("{id} is OK, resolved: {reason}");
         let details = String::new();
+
         let duration = memory.duration(time);
         let state = EventState { id, message, details, time, duration, level: Level::Ok };
         let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
         Operator::summarize_state(cx, states, group, Level::Ok, time);
+
         Some(Event {
             previous_level,
             data: vec![Row { name, tags, columns: Vec::new(), values: Vec::new() }],

@@ -22,6 +22,7 @@ impl Operator {
         if !is_isolated || std::mem::replace(&mut memory.is_confirmed, true) {
             return;
         }
+
         let group: Name = cx.group(group).id().into();
         let subject = Subject { name: point.name, task: cx.task, group: &group, tags: point.tags };
         if let Ok(id) = self.templates.id(subject, &mut String::new()) {
@@ -45,15 +46,18 @@ impl Operator {
         let id = request.ids.get(id.as_ref()?)?.clone();
         let group = group();
         let subject = Subject { group: &group, ..subject };
+
         let level = memory.level;
         let time = point.time;
         let duration = memory.duration(point.time);
         let happening = Happening { fields: &point.fields, level, time, duration, zone: request.zone };
         let (message, details) = self.templates.texts(&id, subject, happening, scratch).ok()?;
+
         let mut fields = point.fields.clone();
         for annotation in self.templates.annotations(&id, subject, happening).into_iter().flatten() {
             annotate(&mut fields, annotation);
         }
+
         let state = EventState { id, message, details, time, duration, level };
         let event = self.event((request.task, request.node), (&point.name, &point.tags), group.into(), state);
         Some(Event { fields, data: vec![point.data()], ..event })

@@ -67,11 +67,13 @@ impl Operator {
             };
             let memory = states.get(group);
             let was_pending = memory.clocks().is_some_and(|clocks| clocks.is_pending(current));
+
             level = memory.clocks_mut(new).advance(self.delays, current, reached, time);
             if !was_pending {
                 memory.timeline.end_pending_period();
             }
         }
+
         if (!has_delays || reached.max(level) == Level::Ok)
             && states.peek(group).is_some_and(|one| one.clocks().is_some())
         {

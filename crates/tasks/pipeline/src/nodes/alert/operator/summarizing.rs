@@ -46,6 +46,7 @@ impl Operator {
                 readings.is_falling = watched.is_falling;
             }
         }
+
         if self.watched.is_some() {
             for (threshold, column) in readings.thresholds.iter_mut().zip(columns.limits) {
                 if let Some(column) = column {

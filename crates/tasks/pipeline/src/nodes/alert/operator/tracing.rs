@@ -42,6 +42,7 @@ impl Operator {
         else {
             return;
         };
+
         traces.add(group, reading, || {
             let (name, tags) = match batch {
                 Some(batch) => (&batch.origin.name, &batch.tags),

@@ -34,6 +34,7 @@ impl Operator {
         let Some(mut warm_up) = is_warming_up.then(|| states.get(group).warm_up.take()).flatten() else {
             return evaluated.level;
         };
+
         if !warm_up.is_filling(evaluated.time, &self.lookback) {
             let longest = evaluated.point.and_then(|(rows, row)| self.with_endless_states(rows, row));
             let possible = longest.map_or(Level::Ok, |rows| {
@@ -45,6 +46,7 @@ impl Operator {
                 return evaluated.level;
             }
         }
+
         let level = warm_up.level.max(evaluated.level);
         states.get(group).warm_up = Some(warm_up);
         level
@@ -56,6 +58,7 @@ impl Operator {
         if self.lookback.counters.is_empty() || self.rules.is_stateful() {
             return None;
         }
+
         let mut point = rows.slice(row, row + 1);
         for (name, value) in rows.values(row).filter(|(name, _)| self.lookback.is_counter(name)) {
             let endless: Column = match value {

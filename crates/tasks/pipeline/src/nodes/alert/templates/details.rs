@@ -20,21 +20,25 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
     out.push_str(",&#34;Group&#34;:");
     put_string(out, subject.shown_group());
     out.push_str(",&#34;Tags&#34;:{");
+
     for (at, (key, value)) in subject.tags.iter().enumerate() {
         put_key(out, at, key);
         put_string(out, value);
     }
+
     out.push_str("},&#34;ServerInfo&#34;:");
     out.push_str(&info.id_info.server.in_html);
     out.push_str(",&#34;ID&#34;:");
     put_string(out, info.id);
     out.push_str(",&#34;Fields&#34;:{");
+
     for (at, (name, value)) in happening.fields.iter().enumerate() {
         put_key(out, at, name);
         if let Err(impossible) = put_value(out, value) {
             return Encoded::Impossible(impossible);
         }
     }
+
     out.push_str("},&#34;Level&#34;:");
     put_string(out, happening.level.name());
     out.push_str(",&#34;Time&#34;:");
@@ -53,10 +57,12 @@ pub(super) fn server(server: &Server) -> String {
     let texts =
         [("Hostname", &server.hostname), ("ClusterID", &server.cluster_id), ("ServerID", &server.server_id)];
     out.push('{');
+
     for (at, (key, text)) in texts.into_iter().enumerate() {
         put_key(&mut out, at, key);
         put_string(&mut out, text);
     }
+
     out.push('}');
     out
 }

@@ -44,11 +44,13 @@ fn entry(points: &[Point], mut time: i64, with_series: bool, layout: Layout) -> 
         times.push(time);
         column.push_option(value.clone());
     }
+
     let len = points.len();
     if layout == Layout::Mixed {
         let values = (0..len).map(|row| column.get(row).unwrap_or(Value::Null));
         column.data = Data::Mixed(values.collect());
     }
+
     let fields = vec![("v".into(), column), ("w".into(), Column::from(vec![1.0; len]))];
     let run = SourceRun {
         origin: origin.clone(),
@@ -58,6 +60,7 @@ fn entry(points: &[Point], mut time: i64, with_series: bool, layout: Layout) -> 
         // A field that no point has is no column.
         fields: fields.into_iter().filter(|(_, column)| column.mask.count() > 0).collect(),
     };
+
     let new_series = if with_series { (0..GROUPS).map(series).collect() } else { Vec::new() };
     (Entry { clock: 0, first_series: 0, new_series, runs: vec![run], named: Vec::new() }, time)
 }
@@ -76,6 +79,7 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
         shard.apply(from as u64, entry, &mut effects);
         (from, time) = (to, last);
     }
+
     assert_eq!(shard.failures().count(), 0);
     let mut seen = Seen::default();
     for log in effects.logs {
@@ -85,6 +89,7 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
             _ => seen.lines.push((node, log.message + &log.pairs)),
         }
     }
+
     let counters = (0..task.operators.len()).map(|node| {
         let stats = task.stats(node);
         [stats.collected.get(), stats.emitted.get(), stats.errors.load(Relaxed), stats.working_cardinality()]

@@ -28,13 +28,16 @@ fn of_too_many_points_the_oldest_go_on_alone_if_something_fills_in() {
     assert_eq!(feed(&mut fixture, 1, 0..20), []);
     assert_eq!(feed(&mut fixture, 1, 20..40), []);
     assert_eq!(fixture.take_logs(), [""; 0]);
+
     fixture.save_and_load();
     let out = feed(&mut fixture, 1, 40..41);
     assert_eq!(seconds(&out), (0..10).collect::<Vec<_>>());
     assert_eq!(out[0].rows[0].1.values().collect::<Vec<_>>(), [&Value::Int(0), &Value::Null]);
+
     let told = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
     assert_eq!(fixture.take_logs(), [told]);
     assert_eq!(fixture.errors(), 0);
+
     // The parent sends again, and its points meet those that still wait.
     assert_eq!(seconds(&feed(&mut fixture, 2, 10..13)), [10, 11, 12]);
     assert_eq!(values(&fixture.turn(Turn::Finish)).len(), 28);
@@ -58,10 +61,12 @@ fn what_waits_is_that_of_all_groups() {
     let join = Join { fill: null(), limit: Limit(3), ..Join::default() };
     let mut setup = plain(join);
     setup.parents = vec![by(&["h"]); 2];
+
     let mut fixture = fixture(&setup);
     let of = |h: u8, second: i64| Written { h, ..point(1, second, second) };
     assert_eq!(fixture.feed(&[of(0, 4), of(1, 2)]), []);
     assert_eq!(fixture.feed(&[of(2, 2), of(3, 3)]), []);
+
     // All points of one time are given up, whatever the numbers of their groups.
     let out = fixture.feed(&[of(1, 9)]);
     assert_eq!(out.iter().map(|out| &*out.group).collect::<Vec<_>>(), ["h=h1", "h=h2"]);
@@ -81,12 +86,15 @@ fn points_that_wait_for_others_of_their_on_group_count() {
     let on = vec!["h".into()];
     let mut setup = plain(Join { on, fill: null(), limit: Limit(4), ..Join::default() });
     setup.parents = vec![by(&["c", "h"]), by(&["h"])];
+
     // Specific points are sent on alone.
     let mut specific = fixture(&setup);
     assert_eq!(feed(&mut specific, 1, 0..6), []);
+
     specific.save_and_load();
     assert_eq!(seconds(&feed(&mut specific, 1, 6..7)), [0, 1]);
     assert_eq!(specific.errors(), 0);
+
     // General points can only be dropped.
     let mut general = fixture(&setup);
     assert_eq!(feed(&mut general, 2, 0..6), []);

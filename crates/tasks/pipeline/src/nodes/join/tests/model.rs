@@ -50,6 +50,7 @@ pub fn run(setup: &Setup, written: &[Written]) -> Vec<Out> {
             }
         }
     }
+
     let emitted = std::mem::take(&mut model.emitted);
     emitted.iter().filter_map(|(group, time, set)| model.out(group, *time, set)).collect()
 }
@@ -73,6 +74,7 @@ impl Model<'_> {
         let key = Group { tags: new.group.tags.project(on), name: new.group.name.clone() }.id();
         let mut of = self.on.remove(&key).unwrap_or_default();
         of.marks.insert(new.source, new.time);
+
         let all_reported = of.marks.len() == self.setup.parents.len();
         let low = of.marks.values().min().copied().filter(|_| all_reported);
         if let Some(low) = low {
@@ -81,6 +83,7 @@ impl Model<'_> {
                 self.collect(alone);
             }
         }
+
         if new.group.tags.len() > on.len() {
             let mut matched = false;
             let mut i = 0;
@@ -91,14 +94,17 @@ impl Model<'_> {
                     self.collect(Arrival { group: new.group.clone(), ..general.clone() });
                     matched = true;
                 }
+
                 if low.is_none_or(|low| general.time >= low) {
                     break;
                 }
                 i += 1;
             }
+
             if all_reported {
                 of.general.drain(..i);
             }
+
             if !matched {
                 if low.is_some_and(|low| new.time < low) {
                     self.collect(new);
@@ -122,9 +128,11 @@ impl Model<'_> {
         let sources = self.setup.parents.len();
         let of = self.groups.entry(new.group.id()).or_default();
         of.heads.resize(sources, None);
+
         let source = new.source;
         let time = new.time;
         let group = new.group.clone();
+
         let sets = of.sets.entry(time).or_default();
         match sets.iter_mut().find(|set| set[source].is_none()) {
             Some(set) => set[source] = Some(new),
@@ -134,6 +142,7 @@ impl Model<'_> {
                 sets.push(set);
             }
         }
+
         of.heads[source] = Some(time);
         loop {
             let Some(oldest) = of.sets.keys().next().copied() else { return };
@@ -142,6 +151,7 @@ impl Model<'_> {
             while sets.first().is_some_and(|set| !only_ready || set.iter().all(Option::is_some)) {
                 self.emitted.push((group.clone(), oldest, sets.remove(0)));
             }
+
             if !sets.is_empty() {
                 of.sets.insert(oldest, sets);
             }
@@ -165,6 +175,7 @@ impl Model<'_> {
             }
             EdgeKind::Batch => self.rows(set),
         };
+
         let by_name = group.name.as_ref().map(|_| Name::from(name.as_str()));
         let tags: TagSet = group.tags.clone();
         let group = Group { tags: tags.clone(), name: by_name }.id();
@@ -199,6 +210,7 @@ impl Model<'_> {
                 .collect()
             })
             .collect();
+
         let sources = batches.len();
         let mut indexes = vec![0; sources];
         let mut empty = vec![false; sources];
@@ -212,6 +224,7 @@ impl Model<'_> {
                 if empty[source] {
                     continue;
                 }
+
                 let Some((t, values)) = batches[source].get(indexes[source]) else {
                     empty[source] = true;
                     continue;
@@ -236,6 +249,7 @@ impl Model<'_> {
                     count += 1;
                 }
             }
+
             if count > 0
                 && let Some(time) = time
                 && let Some(fields) = self.fields(&picked, names.as_deref().unwrap_or_default())
