@@ -1,7 +1,7 @@
 //! A real InfluxDB 1.x on its usual port. Each scenario has a network of its own.
 
 use crate::failure::{Failure, Outcome, Trying};
-use crate::{http, parting, wait};
+use crate::{http, parent_death, wait};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -27,7 +27,7 @@ impl InfluxDb {
         let log = std::fs::File::create(folder.join("influxdb.log")).trying("open the log of InfluxDB")?;
         let mut command = Command::new("influxd");
         command.arg("-config").arg(&config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        parting::end_with_us(&mut command);
+        parent_death::end_with_us(&mut command);
 
         let started = command.spawn().map_err(|error| {
             Failure::Skipped(format!("cannot start influxd: {error}; install the package influxdb"))

@@ -4,7 +4,7 @@ use crate::clock::Clock;
 use crate::disk;
 use crate::failure::{Failure, Outcome, Trying};
 use crate::http::{self, Answer};
-use crate::parting;
+use crate::parent_death;
 use crate::wait;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -123,7 +123,7 @@ impl Member {
         }
 
         command.current_dir(&self.plan.folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        parting::end_with_us(&mut command);
+        parent_death::end_with_us(&mut command);
         self.child = Some(command.spawn().trying("start kapacitord")?);
         Ok(())
     }

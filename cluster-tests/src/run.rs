@@ -5,7 +5,7 @@ use crate::catalogs;
 use crate::cluster::Cluster;
 use crate::failure::{Failure, Outcome, Trying};
 use crate::feeder::{Feeder, Journal};
-use crate::figures::{Figures, Mark};
+use crate::statistics::{Figures, Mark};
 use crate::http::{self, WriteLimits, Written};
 use crate::member::{NO_INFLUXDB, Plan};
 use crate::oracle::{self, Reference, Totals, Verdict};

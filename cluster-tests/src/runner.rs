@@ -6,12 +6,12 @@ mod interrupt;
 mod options;
 
 use crate::failure::{Failure, Outcome, Trying};
-use crate::figures::{Figures, Row, tables};
+use crate::statistics::{Figures, Row, tables};
 use crate::isolation::{Isolation, REQUIRE};
 use crate::member::tail;
 use crate::run::{FIGURES, Stage};
 use crate::timeline::say;
-use crate::{binary, parting};
+use crate::{binary, parent_death};
 use options::Options;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitCode, ExitStatus};
@@ -126,7 +126,7 @@ fn run_one(scenario: &Scenario, isolation: &Isolation, reports: &Reports) -> Out
     let begun = Instant::now();
     let mut command = isolation.command(own.as_os_str());
     command.args([child::FLAG, name]).arg(folder.path());
-    parting::end_with_us(&mut command);
+    parent_death::end_with_us(&mut command);
 
     let mut process = command.spawn().trying("start a scenario")?;
     let ended = wait(&mut process, (scenario.deadline)())?;

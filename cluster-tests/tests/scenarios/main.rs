@@ -1,10 +1,10 @@
 //! Scenarios: a cluster under load, its faults, and what must hold all the same. Each reads as a timeline.
 //! Run one with `cargo test -p farad-cluster-tests --test scenarios -- NAME`.
 
-mod again;
+mod retries;
 mod agents;
-mod alone;
-mod apart;
+mod standalone;
+mod isolated;
 mod burst;
 mod clocks;
 mod disks;
@@ -30,8 +30,8 @@ use std::process::ExitCode;
 
 /// In the order in which they are run.
 const SCENARIOS: [Scenario; 44] = [
-    Scenario::new("alone_killed_and_stopped", alone::killed_and_stopped),
-    Scenario::new("alone_with_a_full_disk", alone::with_a_full_disk),
+    Scenario::new("alone_killed_and_stopped", standalone::killed_and_stopped),
+    Scenario::new("alone_with_a_full_disk", standalone::with_a_full_disk),
     Scenario::new("alone_with_clock_jumps", clocks::jumps_alone),
     Scenario::new("alone_short_of_memory", memory::short),
     Scenario::new("rules_of_the_network", network::rules),
@@ -41,7 +41,7 @@ const SCENARIOS: [Scenario; 44] = [
     Scenario::new("kill_topic_owner", kill::topic_owner),
     Scenario::new("kill_follower", kill::follower),
     Scenario::new("kill_twice_in_a_row", kill::twice_in_a_row),
-    Scenario::new("sent_again_after_a_lost_quorum", again::after_a_lost_quorum),
+    Scenario::new("sent_again_after_a_lost_quorum", retries::after_a_lost_quorum),
     Scenario::new("kill_all_at_once", kill::all_at_once),
     Scenario::new("burst_of_alerts_and_a_kill", burst::of_alerts_and_a_kill),
     Scenario::new("holding_back_across_a_kill", holding::back_across_a_kill),
@@ -57,11 +57,11 @@ const SCENARIOS: [Scenario; 44] = [
     Scenario::new("pause_leader", pause::leader),
     Scenario::new("quorum_lost_by_leader", quorum::lost_by_leader),
     Scenario::new("quorum_lost_by_follower", quorum::lost_by_follower),
-    Scenario::new("apart_two_of_three_die", apart::two_of_three_die),
-    Scenario::new("apart_either_of_a_pair_dies", apart::either_of_a_pair_dies),
-    Scenario::new("witness", apart::one_of_two_with_a_witness_dies),
-    Scenario::new("recovered", apart::recovered),
-    Scenario::new("apart_data_on_both_sides", apart::data_on_both_sides),
+    Scenario::new("apart_two_of_three_die", isolated::two_of_three_die),
+    Scenario::new("apart_either_of_a_pair_dies", isolated::either_of_a_pair_dies),
+    Scenario::new("witness", isolated::one_of_two_with_a_witness_dies),
+    Scenario::new("recovered", isolated::recovered),
+    Scenario::new("apart_data_on_both_sides", isolated::data_on_both_sides),
     Scenario::new("partition_leader", network::leader),
     Scenario::new("partition_two_of_three", network::two_of_three),
     Scenario::new("partition_followers", network::followers),
