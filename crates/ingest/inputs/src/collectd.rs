@@ -27,7 +27,7 @@ mod part {
 pub struct Reader {
     pub types: Types,
     pub users: Users,
-    /// What a packet must at least be.
+    /// The minimum protection that a packet must have.
     pub security: Security,
     /// Writes the values of a list as fields of one point, instead of a point for each.
     pub join: bool,
@@ -75,7 +75,7 @@ impl Reader {
         Ok(dropped)
     }
 
-    /// Checks a signature. Where none is asked for, those of unknown users do not matter.
+    /// Checks a signature. If none is required, one from an unknown user is ignored.
     fn is_signed(&self, signature: &[u8], signed: &[u8]) -> Result<bool, Error> {
         match self.users.verify(signature, signed) {
             Err(secure::Refusal::UnknownUser(_)) if self.security == Security::None => Ok(false),
@@ -118,7 +118,7 @@ impl Reader {
     }
 }
 
-/// What the parts before a list of values say about it. A part holds until the next one of its kind.
+/// The metadata of a list of values, from the preceding parts. A part applies until the next one of its kind.
 #[derive(Default)]
 struct List<'a> {
     host: &'a str,
@@ -166,7 +166,7 @@ fn values(part: &[u8]) -> Option<Vec<f64>> {
     }
 
     let value = |(kind, bytes): (&u8, &[u8; 8])| match kind {
-        // Gauges are in the order of x86, all others in that of the network: counter, derive, absolute.
+        // Gauges are little-endian. Counters, derives and absolutes are big-endian.
         1 => Some(f64::from_le_bytes(*bytes)),
         2 => Some(i64::from_be_bytes(*bytes) as f64),
         0 | 3 => Some(u64::from_be_bytes(*bytes) as f64),

@@ -1,11 +1,11 @@
 //! Errors of the parsers.
 
-/// Input that cannot be read. The points before the mistake may be written already.
+/// Input that cannot be read. The points before the error may be written already.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("{0}")]
     Malformed(String),
-    /// A point or a series that cannot be taken. Others beside it can.
+    /// A point or a series is rejected. The rest of the input is still accepted.
     #[error("{0}")]
     Rejected(String),
     /// A compression or a message type that is not implemented.

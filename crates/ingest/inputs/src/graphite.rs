@@ -10,7 +10,7 @@ use template::{Template, Tree};
 /// A timestamp of -1.
 const NOW: i64 = -NANOS_PER_SECOND;
 
-/// Turns the names of metrics into measurements, tags and fields, as the configuration says.
+/// Maps the names of metrics to measurements, tags and fields, according to the configuration.
 #[derive(Debug)]
 pub struct Templates {
     tree: Tree,
@@ -21,7 +21,7 @@ pub struct Templates {
 }
 
 impl Templates {
-    /// Reads the keys `templates`, `separator` and `tags` of a `[[graphite]]` table. A template is `[FILTER] TEMPLATE
+    /// Reads the keys `templates`, `separator` and `tags` of a `[[graphite]]` section. A template is `[FILTER] TEMPLATE
     /// [TAG=VALUE,...]`, and means what it means to InfluxDB 1.8.
     pub fn new(templates: &[String], separator: &str, tags: &[String]) -> Result<Templates, Error> {
         let mut tree = Tree::default();

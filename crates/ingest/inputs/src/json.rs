@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use std::fmt;
 use std::str::FromStr;
 
-/// A number, which may be written as a text.
+/// A number, which may be written as a string.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Number<T>(pub T);
 
@@ -30,9 +30,9 @@ pub fn check_length(point: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Calls `each` with the text of every element of a list.
-pub fn elements<'a>(list: &'a str, each: impl FnMut(&'a str) -> Result<(), Error>) -> Result<(), Error> {
-    let mut elements = Elements { each, failed: None };
+/// Calls `visit` with the text of every element of a list.
+pub fn elements<'a>(list: &'a str, visit: impl FnMut(&'a str) -> Result<(), Error>) -> Result<(), Error> {
+    let mut elements = Elements { visit, failed: None };
     let mut json = serde_json::Deserializer::from_str(list);
     let read = json.deserialize_seq(&mut elements).and_then(|()| json.end());
     match elements.failed {
@@ -42,8 +42,8 @@ pub fn elements<'a>(list: &'a str, each: impl FnMut(&'a str) -> Result<(), Error
 }
 
 struct Elements<F> {
-    each: F,
-    /// The error of `each`, which serde cannot carry.
+    visit: F,
+    /// The error of `visit`, which serde cannot carry.
     failed: Option<Error>,
 }
 
@@ -56,7 +56,7 @@ impl<'a, F: FnMut(&'a str) -> Result<(), Error>> Visitor<'a> for &mut Elements<F
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut list: A) -> Result<(), A::Error> {
         while let Some(element) = list.next_element::<&'a RawValue>()? {
-            if let Err(error) = (self.each)(element.get()) {
+            if let Err(error) = (self.visit)(element.get()) {
                 self.failed = Some(error);
                 return Err(serde::de::Error::custom("refused"));
             }

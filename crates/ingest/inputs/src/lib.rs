@@ -1,6 +1,5 @@
-//! Parsers for what senders of metrics speak besides line protocol. Each turns bytes into line protocol, which goes the
-//! way of any other write ([`Lines`]), with the measurements, tags and fields that InfluxDB 1.x, Telegraf or Kapacitor
-//! give them.
+//! Parsers for metric formats other than line protocol. Each converts its input to line protocol ([`Lines`]), which then
+//! follows the normal write path. Measurements, tags and fields are named as in InfluxDB 1.x, Telegraf or Kapacitor.
 
 pub mod collectd;
 mod error;

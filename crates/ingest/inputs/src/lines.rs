@@ -20,7 +20,8 @@ const POINT_BYTES: usize = 48;
 /// Memory that a field takes, and a tag at least.
 const VALUE_BYTES: usize = 16;
 
-/// Counts for a point that is rejected. It takes no memory, but time for its reason, so their number must have an end.
+/// Charged for a rejected point. It uses no memory, but formatting its reason takes time, so their number must be
+/// bounded.
 const REJECTED_BYTES: usize = 1 << 10;
 
 /// The value of a field.
@@ -88,22 +89,23 @@ impl<'a> Series<'a> {
             .map_err(|error| Error::Rejected(format!("{}: {error}", shown(&self.measurement))))
     }
 
-    /// Memory that a point takes until it is written, about.
+    /// Approximate memory of a point until it is written.
     fn point_bytes(&self, fields: usize) -> usize {
         let key = self.measurement.len() + self.tags.bytes.max(self.tags.tags.len() * VALUE_BYTES);
         key + POINT_BYTES + fields * VALUE_BYTES
     }
 }
 
-/// The lines so far, with their counts.
+/// Statistics of a conversion to line protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Written ConversionStats"]
 pub struct Written {
     pub points: u64,
-    /// Memory that the points take until they are written, about.
+    /// Approximate memory of the points until they are written.
     pub bytes: usize,
-    /// Values without a place in a point, with those that were rejected.
+    /// Values that did not become part of a point, including rejected ones.
     pub dropped: u64,
-    /// Points that cannot be taken. The sender should know of them.
+    /// Rejected points, which should be reported to the sender.
     pub rejected: u64,
     /// Why the first of them was rejected.
     pub rejection: String,
@@ -111,7 +113,7 @@ pub struct Written {
     pub without_time: u64,
 }
 
-/// Takes line protocol.
+/// Receives line protocol.
 type Sink<'s> = &'s mut dyn FnMut(&[u8]);
 
 /// Passes points on as line protocol, in chunks that end with a line.
@@ -129,7 +131,7 @@ impl<'s> Lines<'s> {
         Lines { sink: Some(sink), text: Vec::new(), bytes_max, written: Written::default() }
     }
 
-    /// Measures the points in [`Written::bytes`] without writing them.
+    /// Measures the points in [`ConversionStats::bytes`] without writing them.
     pub fn measure(bytes_max: usize) -> Lines<'s> {
         Lines { sink: None, text: Vec::new(), bytes_max, written: Written::default() }
     }
@@ -158,7 +160,7 @@ impl<'s> Lines<'s> {
         let fields = fields.iter().map(|(field, value)| (field.trim_matches(['\\', '\t', '\0']), value));
         let mut fields = fields.filter(|(field, value)| !field.is_empty() && finite(value)).peekable();
 
-        // White space, byte order marks and comments before a point count for nothing.
+        // The line protocol parser would skip leading white space and byte order marks, and treat `#` as a comment.
         let measurement = name(&series.measurement).trim_start_matches(['\t', '\0', '#', '\u{feff}']);
         if measurement.is_empty() {
             return Err(Error::Rejected("a point has no name".to_owned()));
@@ -199,7 +201,7 @@ impl<'s> Lines<'s> {
             self.text.push(separator);
             separator = b',';
 
-            // A backslash in the name of a field takes the meaning of whatever follows.
+            // Backslashes are removed from field names, because they would escape the next character.
             for part in field.split('\\') {
                 escape(&mut self.text, part, b",= ");
             }
@@ -230,7 +232,7 @@ impl<'s> Lines<'s> {
         if self.written.bytes > self.bytes_max { Err(Error::TooLarge(self.bytes_max)) } else { Ok(()) }
     }
 
-    /// Counts values without a place in a point.
+    /// Counts values that do not become part of a point.
     pub fn drop_values(&mut self, count: u64) {
         self.written.dropped += count;
     }
@@ -250,7 +252,7 @@ impl<'s> Lines<'s> {
         }
     }
 
-    /// Passes on what is left.
+    /// Flushes the remaining lines.
     pub fn finish(self) -> Written {
         if let Some(sink) = self.sink.filter(|_| !self.text.is_empty()) {
             sink(&self.text);
@@ -264,8 +266,8 @@ fn too_long(measurement: &str) -> Error {
     Error::Rejected(format!("the tags of {name} have more than {KEY_BYTES_MAX} bytes"))
 }
 
-/// The part of a name or a tag's value that line protocol can express: a backslash at the end would take the meaning of the
-/// character behind it.
+/// The part of a name or a tag's value that line protocol can express: a trailing backslash would escape the separator
+/// after it.
 fn name(text: &str) -> &str {
     text.trim_end_matches('\\')
 }

@@ -50,36 +50,37 @@ struct Point<'a> {
     tags: BTreeMap<Cow<'a, str>, Cow<'a, str>>,
 }
 
-/// A point that was not taken.
+/// A point that was not accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Failed RejectedPoint"]
 pub struct Failed {
     /// As it was sent, in JSON.
     pub point: String,
     pub error: String,
 }
 
-/// Reads the body of a request: one point, or a list of points. Points that cannot be taken are left out. Returns the first
-/// of them.
+/// Reads the body of a request: one point, or a list of points. Invalid points are skipped, and returned up to a size
+/// limit.
 pub fn points(body: &[u8], lines: &mut Lines<'_>) -> Result<Vec<Failed>, Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
     let mut failed = Vec::new();
-    let mut room = FAILED_BYTES_MAX;
-    let mut each = |point: &str| {
+    let mut bytes_left = FAILED_BYTES_MAX;
+    let mut read_point = |point: &str| {
         let written = json_point(point, lines);
         let Err(Error::Rejected(error)) = written else { return written };
         let why = format!("{error}: {}", shown(point));
-        if let Some(left) = room.checked_sub(point.len() + error.len()) {
-            room = left;
+        if let Some(left) = bytes_left.checked_sub(point.len() + error.len()) {
+            bytes_left = left;
             failed.push(Failed { point: point.to_owned(), error });
         }
         lines.or_reject(Err(Error::Rejected(why)))
     };
 
     if body.trim_start().starts_with('[') {
-        elements(body, each)?;
+        elements(body, read_point)?;
     } else {
         let point = serde_json::from_str::<&RawValue>(body);
-        each(point.map_err(|error| Error::new(format!("invalid JSON: {error}")))?.get())?;
+        read_point(point.map_err(|error| Error::new(format!("invalid JSON: {error}")))?.get())?;
     }
     Ok(failed)
 }

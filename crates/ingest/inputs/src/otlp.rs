@@ -13,14 +13,14 @@
 //!
 //! `start_time_unix_nano` is a field of each. Exemplars are left out.
 
-mod answer;
 mod any;
 mod json;
 mod protobuf;
+mod response;
 
 use crate::lines::Tags;
 use crate::{Error, Lines, Series, Value};
-pub use answer::{json_answer, protobuf_answer, protobuf_error};
+pub use response::{json_answer, protobuf_answer, protobuf_error};
 use std::borrow::Cow;
 
 /// Reads requests.
@@ -65,7 +65,7 @@ impl Kind {
 const NO_VALUE: u64 = 1;
 
 /// The tags of resource and scope, or the error that all data points below them get.
-type Above<'a> = Result<Tags<'a>, Error>;
+type InheritedTags<'a> = Result<Tags<'a>, Error>;
 
 /// A data point of any kind.
 #[derive(Debug, Default)]
@@ -86,15 +86,21 @@ struct DataPoint<'a> {
 }
 
 impl DataPoint<'_> {
-    /// Writes the point. Its own tags replace those above it.
-    fn write(&self, kind: Kind, metric: &str, above: &Above<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
+    /// Writes the point. Its own tags override the inherited ones.
+    fn write(
+        &self,
+        kind: Kind,
+        metric: &str,
+        inherited: &InheritedTags<'_>,
+        lines: &mut Lines<'_>,
+    ) -> Result<(), Error> {
         if self.flags & NO_VALUE != 0 {
             return Ok(());
         }
 
         let mut series = Series::new(metric);
-        let above = above.as_ref().map_err(Error::clone)?;
-        series.tags.append(above)?;
+        let inherited = inherited.as_ref().map_err(Error::clone)?;
+        series.tags.append(inherited)?;
         series.tags.append(&self.attributes)?;
 
         let mut fields: Vec<(Cow<'_, str>, Value)> = Vec::new();

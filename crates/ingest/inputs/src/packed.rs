@@ -10,6 +10,7 @@ const PIECE_BYTES: usize = 64 << 10;
 
 /// A body as it was sent.
 #[derive(Clone, Copy, Debug)]
+#[deprecated = "RENAME Packed EncodedBody"]
 pub enum Packed<'a> {
     Plain(&'a [u8]),
     /// Any number of members.
@@ -21,19 +22,21 @@ pub enum Packed<'a> {
 }
 
 impl<'a> Packed<'a> {
-    /// Unpacks the body. `reserve` is asked for memory before it is taken, and returns false when there is none.
+    /// Unpacks the body. `reserve` is called before each allocation, and returns false when there is no memory.
     pub fn unpack(
         self,
         bytes_max: usize,
         reserve: &mut dyn FnMut(usize) -> bool,
     ) -> Result<Cow<'a, [u8]>, Error> {
-        let mut ask = |bytes| if reserve(bytes) { Ok(()) } else { Err(Error::NoMemory(bytes)) };
+        let mut try_reserve = |bytes| if reserve(bytes) { Ok(()) } else { Err(Error::NoMemory(bytes)) };
         match self {
             Packed::Plain(body) if body.len() > bytes_max => Err(Error::TooLarge(bytes_max)),
             Packed::Plain(body) => Ok(Cow::Borrowed(body)),
-            Packed::Gzip(body) => inflate("gzip", MultiGzDecoder::new(body), bytes_max, ask).map(Cow::Owned),
+            Packed::Gzip(body) => {
+                inflate("gzip", MultiGzDecoder::new(body), bytes_max, try_reserve).map(Cow::Owned)
+            }
             Packed::Deflate(body) => {
-                inflate("deflate", ZlibDecoder::new(body), bytes_max, ask).map(Cow::Owned)
+                inflate("deflate", ZlibDecoder::new(body), bytes_max, try_reserve).map(Cow::Owned)
             }
             Packed::Snappy(body) => {
                 let invalid = |error| Error::new(format!("cannot unpack snappy: {error}"));
@@ -41,23 +44,23 @@ impl<'a> Packed<'a> {
                 if bytes > bytes_max {
                     return Err(Error::TooLarge(bytes_max));
                 }
-                ask(bytes)?;
+                try_reserve(bytes)?;
                 snap::raw::Decoder::new().decompress_vec(body).map(Cow::Owned).map_err(invalid)
             }
         }
     }
 }
 
-/// Reads a stream of unknown length piece by piece, and asks for the memory of each piece first.
+/// Reads a stream of unknown length piece by piece, and reserves the memory of each piece first.
 fn inflate(
     format: &str,
     mut decoder: impl Read,
     bytes_max: usize,
-    mut ask: impl FnMut(usize) -> Result<(), Error>,
+    mut try_reserve: impl FnMut(usize) -> Result<(), Error>,
 ) -> Result<Vec<u8>, Error> {
     let mut unpacked = Vec::new();
     loop {
-        ask(PIECE_BYTES)?;
+        try_reserve(PIECE_BYTES)?;
         let read = decoder.by_ref().take(PIECE_BYTES as u64).read_to_end(&mut unpacked);
         match read.map_err(|error| Error::new(format!("cannot unpack {format}: {error}")))? {
             _ if unpacked.len() > bytes_max => return Err(Error::TooLarge(bytes_max)),

@@ -29,10 +29,10 @@ impl Format {
     }
 }
 
-/// Reads the answer of a target. Points are those of Kapacitor's scraper: the metric's name is the measurement, all labels are
-/// tags (`__name__` too), the field is `value`. `target` has the labels of the target; a metric's own label of the same name
-/// becomes `exported_NAME`. `now` is the time of samples without one. A sample that is no number (`NaN`) says that there is no
-/// value now, and becomes no point. Returns the number of samples before relabelling.
+/// Reads the response of a target. Points are those of Kapacitor's scraper: the metric's name is the measurement, all
+/// labels are tags (`__name__` too), the field is `value`. `target` has the labels of the target; a metric's own label of
+/// the same name becomes `exported_NAME`. `now` is the time of samples without one. A `NaN` sample means that there is no
+/// current value, and becomes no point. Returns the number of samples before relabelling.
 pub fn scrape(
     text: &str,
     format: Format,
@@ -93,7 +93,7 @@ impl<'a> Sample<'a> {
         }
 
         self.skip_space();
-        if self.takes('{') {
+        if self.consume('{') {
             self.labels(target, &mut series)?;
         }
         if series.measurement.is_empty() {
@@ -124,8 +124,10 @@ impl<'a> Sample<'a> {
             }
 
             series = Series::new(labels.get("__name__").cloned().unwrap_or_default());
-            if let Err(error) = labels.into_iter().try_for_each(|(name, value)| series.tag(name, value)) {
-                return lines.or_reject(Err(error));
+            for (name, value) in labels {
+                if let Err(error) = series.tag(name, value) {
+                    return lines.or_reject(Err(error));
+                }
             }
         }
 
@@ -140,7 +142,7 @@ impl<'a> Sample<'a> {
     fn labels(&mut self, target: &[(String, String)], series: &mut Series<'a>) -> Result<(), Error> {
         loop {
             self.skip_space();
-            if self.takes('}') {
+            if self.consume('}') {
                 return Ok(());
             }
 
@@ -149,7 +151,7 @@ impl<'a> Sample<'a> {
                 if is_quoted { self.quoted()? } else { self.until(&['=', ' ', '\t', ',', '}']).into() };
             self.skip_space();
 
-            if self.takes('=') {
+            if self.consume('=') {
                 self.skip_space();
                 let value = self.quoted()?;
                 let is_taken = target.iter().any(|(key, _)| *key == name);
@@ -162,7 +164,7 @@ impl<'a> Sample<'a> {
             }
 
             self.skip_space();
-            if !self.takes(',') && !self.rest.starts_with('}') {
+            if !self.consume(',') && !self.rest.starts_with('}') {
                 return Err(self.error("labels are separated by commas and end with `}`"));
             }
         }
@@ -172,7 +174,7 @@ impl<'a> Sample<'a> {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
     }
 
-    fn takes(&mut self, expected: char) -> bool {
+    fn consume(&mut self, expected: char) -> bool {
         let rest = self.rest.strip_prefix(expected);
         self.rest = rest.unwrap_or(self.rest);
         rest.is_some()
@@ -189,14 +191,14 @@ impl<'a> Sample<'a> {
         self.until(&[' ', '\t'])
     }
 
-    /// Reads a text in quotes. A backslash takes its meaning from a quote, another backslash or an `n`.
+    /// Reads a quoted string. A backslash escapes a quote, another backslash or an `n`.
     fn quoted(&mut self) -> Result<Cow<'a, str>, Error> {
-        if !self.takes('"') {
+        if !self.consume('"') {
             return Err(self.error("the value of a label must be quoted"));
         }
 
         let mut text = Cow::Borrowed(self.until(&['"', '\\']));
-        while self.takes('\\') {
+        while self.consume('\\') {
             let mut characters = self.rest.chars();
             let text = text.to_mut();
             match characters.next() {
@@ -210,7 +212,7 @@ impl<'a> Sample<'a> {
             text.push_str(self.until(&['"', '\\']));
         }
 
-        if self.takes('"') { Ok(text) } else { Err(self.error("a quote is missing")) }
+        if self.consume('"') { Ok(text) } else { Err(self.error("a quote is missing")) }
     }
 
     fn error(&self, what: &str) -> Error {

@@ -11,7 +11,7 @@ pub enum Wire<'a> {
     Varint(u64),
     Fixed64(u64),
     Fixed32,
-    /// A text, a message or packed numbers.
+    /// A string, a message or packed numbers.
     Bytes(&'a [u8]),
 }
 
@@ -23,7 +23,7 @@ impl<'a> Message<'a> {
     fn varint(&mut self) -> Result<u64, Error> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
-            let (byte, rest) = self.0.split_first().ok_or_else(ends)?;
+            let (byte, rest) = self.0.split_first().ok_or_else(truncated)?;
             self.0 = rest;
             value |= u64::from(byte & 0x7f) << shift;
             if byte & 0x80 == 0 {
@@ -36,13 +36,13 @@ impl<'a> Message<'a> {
 
     fn take(&mut self, bytes: u64) -> Result<&'a [u8], Error> {
         let taken = usize::try_from(bytes).ok().and_then(|bytes| self.0.split_at_checked(bytes));
-        let (taken, rest) = taken.ok_or_else(ends)?;
+        let (taken, rest) = taken.ok_or_else(truncated)?;
         self.0 = rest;
         Ok(taken)
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], Error> {
-        self.take(N as u64)?.try_into().map_err(|_| ends())
+        self.take(N as u64)?.try_into().map_err(|_| truncated())
     }
 
     fn field(&mut self) -> Result<(u64, Wire<'a>), Error> {
@@ -76,7 +76,7 @@ pub fn varints(packed: &[u8]) -> impl Iterator<Item = Result<u64, Error>> {
     })
 }
 
-fn ends() -> Error {
+fn truncated() -> Error {
     Error::new("invalid protobuf: it ends in the middle of a field")
 }
 
@@ -95,8 +95,8 @@ impl<'a> Iterator for Message<'a> {
     }
 }
 
-/// A text. Bytes that are not UTF-8 become U+FFFD, which is three times as long. So only the beginning of a text is read
-/// that is too long for the key of a series: it will be refused.
+/// Decodes a string. Invalid UTF-8 becomes U+FFFD, which is three times as long, so a string that is too long for a
+/// series key is truncated first. It will be rejected anyway.
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {
     String::from_utf8_lossy(&bytes[..bytes.len().min(KEY_BYTES_MAX + 1)])
 }

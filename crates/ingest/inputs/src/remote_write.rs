@@ -80,7 +80,11 @@ impl<'a> Labels<'a> {
         let mut labels = Labels { symbols, series: Series::new(NAMELESS), name: None };
         for field in Message(timeseries) {
             match field? {
-                (1, Wire::Bytes(packed)) => varints(packed).try_for_each(|number| labels.push(number?))?,
+                (1, Wire::Bytes(packed)) => {
+                    for number in varints(packed) {
+                        labels.push(number?)?;
+                    }
+                }
                 (1, Wire::Varint(number)) => labels.push(number)?,
                 _ => {}
             }
@@ -119,7 +123,7 @@ fn pair(message: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Error> {
     Ok(pair)
 }
 
-/// Writes the samples of a series and returns their number. A series that is rejected takes only its own samples along.
+/// Writes the samples of a series and returns their number. A rejected series loses only its own samples.
 fn samples(
     timeseries: &[u8],
     version: Version,

@@ -1,5 +1,5 @@
 //! The cases of `cases/*.md`. A case is the input, three dashes and the line protocol that it becomes. Lines of the input that
-//! begin with `!` are settings. `LONG` stands for a text of 70,000 characters.
+//! begin with `!` are settings. `LONG` stands for a string of 70,000 characters.
 
 use crate::encode;
 use inputs::collectd::{Reader, Security, Types, Users};
@@ -38,8 +38,8 @@ fn setting<'a>(settings: &[(&str, &'a str)], name: &str) -> Vec<&'a str> {
     settings.iter().filter(|(key, _)| *key == name).map(|(_, value)| *value).collect()
 }
 
-fn owned(texts: Vec<&str>) -> Vec<String> {
-    texts.into_iter().map(str::to_owned).collect()
+fn owned(strings: Vec<&str>) -> Vec<String> {
+    strings.into_iter().map(str::to_owned).collect()
 }
 
 fn graphite(settings: &[(&str, &str)], input: &str) -> String {
@@ -153,11 +153,11 @@ fn run(path: &Path, failed: &mut Vec<String>) -> (String, usize) {
 
 #[test]
 fn cases() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
     let mut total = 0;
     let mut failed = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("there are cases") {
-        let path = entry.expect("a readable folder").path();
+    for entry in std::fs::read_dir(directory).expect("there are cases") {
+        let path = entry.expect("a readable directory").path();
         let (updated, count) = run(&path, &mut failed);
         total += count;
         if std::env::var_os("UPDATE").is_some() {

@@ -13,9 +13,9 @@ use std::sync::Arc;
 
 /// Remembers the series that a write has.
 #[derive(Default)]
-struct Seen(Vec<(String, TagSet)>);
+struct SeriesRecorder(Vec<(String, TagSet)>);
 
-impl Router for Seen {
+impl Router for SeriesRecorder {
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
         self.0.push((measurement.to_owned(), tags.clone()));
         Slot { origin: 0, plan: 0, lane: LANE_NONE, series: 0, more: MORE_NONE }
@@ -31,25 +31,25 @@ impl Router for Seen {
 }
 
 /// Runs a parser, and writes what it makes as the server does.
-fn accepted(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> Seen {
+fn accepted(parse: impl FnOnce(&mut Lines<'_>) -> Result<(), Error>) -> SeriesRecorder {
     let mut index = SeriesIndex::default();
-    let mut seen = Seen::default();
+    let mut recorder = SeriesRecorder::default();
     let mut builder = Builder::default();
     let mut server = Parser::new(Precision::Nano, 0, Limits::default());
     let mut text = Vec::new();
     let mut sink = |chunk: &[u8]| {
         text.extend_from_slice(chunk);
-        server.feed(chunk, &mut index, &mut seen, &mut builder);
+        server.feed(chunk, &mut index, &mut recorder, &mut builder);
     };
     let mut lines = Lines::new(1 << 20, &mut sink);
 
     // Refusing is fine.
     let _ = parse(&mut lines);
     let points = lines.finish().points;
-    let summary = server.finish(&mut index, &mut seen, &mut builder);
+    let summary = server.finish(&mut index, &mut recorder, &mut builder);
     let summary = summary.unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&text)));
     assert_eq!(summary.points, points, "{}", String::from_utf8_lossy(&text));
-    seen
+    recorder
 }
 
 /// A request that has nearly everything.
@@ -111,7 +111,7 @@ proptest! {
             series.tag(&**key, &**value).expect("few tags");
         }
         let fields = [(&*field, Value::Int(1)), ("v", Value::Float(0.1))];
-        let seen = accepted(|lines| lines.point(&mut series, &fields, Some(5)));
+        let recorder = accepted(|lines| lines.point(&mut series, &fields, Some(5)));
         let is_plain = |text: &str| !text.contains(['\\', '\n', '\t', '\0', '#']);
         if !measurement.is_empty() && is_plain(&measurement) && tags.iter().all(|(key, value)| is_plain(key) && is_plain(value)) {
             let mut expected: Vec<(&str, &str)> = Vec::new();
@@ -121,7 +121,7 @@ proptest! {
             }
             expected.retain(|(_, value)| !value.is_empty());
             expected.sort_unstable();
-            let (name, tags) = &seen.0[0];
+            let (name, tags) = &recorder.0[0];
             let tags: Vec<(&str, &str)> = tags.iter().collect();
             prop_assert_eq!((&**name, tags), (&*measurement, expected));
         }
@@ -152,7 +152,7 @@ proptest! {
 
 #[test]
 fn undamaged_requests_have_points() {
-    let points = |seen: Seen| seen.0.len();
+    let points = |recorder: SeriesRecorder| recorder.0.len();
     let otlp = encode::message("ExportMetricsServiceRequest", OTLP);
     assert_eq!(points(accepted(|lines| otlp::Reader { scope_attributes: true }.protobuf(&otlp, lines))), 3);
     let remote = encode::message("WriteRequest", REMOTE);
@@ -176,14 +176,14 @@ fn little_input_never_becomes_much() {
         assert_eq!(packed.unpack(1 << 20, &mut |_| true), Err(Error::TooLarge(1 << 20)));
     }
 
-    let mut room = 1 << 20;
+    let mut bytes_left = 1 << 20;
     let mut reserve = |bytes| {
-        let left = usize::checked_sub(room, bytes);
-        room = left.unwrap_or(room);
+        let left = usize::checked_sub(bytes_left, bytes);
+        bytes_left = left.unwrap_or(bytes_left);
         left.is_some()
     };
     let unpacked = Packed::Gzip(&bomb).unpack(64 << 20, &mut reserve);
-    assert_eq!(unpacked, Err(Error::NoMemory(64 << 10)), "memory is asked for before it is taken");
+    assert_eq!(unpacked, Err(Error::NoMemory(64 << 10)), "memory is reserved before it is allocated");
 
     let mut series = Series::new("m");
     series.tag("t", "x".repeat(60_000)).expect("one tag");
@@ -212,7 +212,7 @@ fn points_are_measured_without_writing_them() {
     assert_eq!((measured.points, measured.bytes), (0, written.bytes));
     assert!(written.bytes > 3 * 64, "{written:?}");
 
-    // Neither good points nor mistakes go on without end.
+    // Both valid and rejected points count against the limit.
     for body in [
         format!("[{}1]", r#"{"metric":"a","timestamp":1,"value":1},"#.repeat(20_000)),
         format!("[{}1]", "{},".repeat(2000)),

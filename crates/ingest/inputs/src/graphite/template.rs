@@ -4,7 +4,7 @@ use crate::Error;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Says what each part of a metric's name is.
+/// Assigns a meaning to each part of a metric's name.
 #[derive(Debug)]
 pub struct Template {
     parts: Vec<Part>,
@@ -23,7 +23,7 @@ enum Part {
     Ignored,
 }
 
-/// What the parts of a name are. Those with the same meaning are joined.
+/// The parts of a name, grouped by their meaning.
 #[derive(Debug, Default)]
 pub struct Parts<'a> {
     pub measurement: Vec<&'a str>,
@@ -125,7 +125,7 @@ impl Tree {
             if part.is_empty() || part.contains('*') && part != "*" {
                 return Err(Error::new(format!("invalid filter {filter:?}: each part is a name or `*`")));
             }
-            // What no longer filter matches goes to the template of the shorter one.
+            // Names that match none of the longer filters fall back to the template of the shorter one.
             let inherited = node.template.clone().filter(|_| part == "*");
             let new = || Tree { children: BTreeMap::new(), template: inherited };
             node = node.children.entry(part.to_owned()).or_insert_with(new);
@@ -135,8 +135,8 @@ impl Tree {
         Ok(())
     }
 
-    /// The template of the filter that matches a name. A part that is named in a filter goes before `*`, also if nothing
-    /// matches behind it.
+    /// The template of the filter that matches a name. A literal part takes precedence over `*`, even if nothing matches
+    /// after it.
     pub fn find(&self, path: &str) -> Option<&Template> {
         let mut node = self;
         for part in path.split('.') {

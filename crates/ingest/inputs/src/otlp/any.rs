@@ -1,4 +1,4 @@
-//! Values of attributes, which may be nested, as texts of tags.
+//! Converts attribute values, which may be nested, to tag values.
 
 use crate::Error;
 use crate::protobuf::{Message, Wire, text};
@@ -31,7 +31,7 @@ pub fn tag(value: Value) -> Cow<'static, str> {
     }
 }
 
-/// Reads an `AnyValue` in protobuf. Texts, which nearly all are, stay where they are.
+/// Reads an `AnyValue` in protobuf. Strings, by far the most common kind, are borrowed.
 pub fn from_protobuf(message: &[u8]) -> Result<Cow<'_, str>, Error> {
     check_length(message.len())?;
     let mut value = Cow::default();
@@ -98,7 +98,7 @@ pub fn from_json(value: Value) -> Value {
     };
 
     match (&*kind, value) {
-        // 64-bit integers are written as texts.
+        // 64-bit integers are written as strings.
         ("intValue", Value::String(text)) => text.parse::<i64>().map_or(Value::Null, Value::from),
         ("arrayValue", list) => values(list).into_iter().map(from_json).collect(),
         ("kvlistValue", list) => {

@@ -1,6 +1,6 @@
 //! `ExportMetricsServiceRequest` in JSON.
 
-use super::{Above, DataPoint, Kind, Reader, any, check_parts};
+use super::{DataPoint, InheritedTags, Kind, Reader, any, check_parts};
 use crate::json::{Number, check_length, elements};
 use crate::lines::Tags;
 use crate::{Error, Lines, Value};
@@ -118,35 +118,38 @@ fn read<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, Error> {
     serde_json::from_str(text).map_err(|error| Error::new(format!("invalid JSON: {error}")))
 }
 
-fn each<'a>(list: List<'a>, each: impl FnMut(&'a str) -> Result<(), Error>) -> Result<(), Error> {
-    list.map_or(Ok(()), |list| elements(list.get(), each))
+fn for_each_element<'a>(
+    list: List<'a>,
+    visit: impl FnMut(&'a str) -> Result<(), Error>,
+) -> Result<(), Error> {
+    list.map_or(Ok(()), |list| elements(list.get(), visit))
 }
 
 /// Reads a request.
 pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(), Error> {
     let body = std::str::from_utf8(body).map_err(|_| Error::new("the body is not UTF-8"))?;
-    each(read::<Request<'_>>(body)?.resource_metrics, |text| {
+    for_each_element(read::<Request<'_>>(body)?.resource_metrics, |text| {
         let ResourceMetrics { resource, scope_metrics } = read(text)?;
         let resource = with_attributes(Tags::default(), resource.unwrap_or_default().attributes);
-        each(scope_metrics, |text| {
+        for_each_element(scope_metrics, |text| {
             let ScopeMetrics { scope, metrics } = read(text)?;
-            let above = match scope {
+            let inherited = match scope {
                 Some(scope) => resource.clone().and_then(|tags| with_scope(tags, scope, reader)),
                 None => resource.clone(),
             };
-            each(metrics, |text| metric(&read(text)?, &above, lines))
+            for_each_element(metrics, |text| metric(&read(text)?, &inherited, lines))
         })
     })
 }
 
-fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader) -> Above<'a> {
+fn with_scope<'a>(mut tags: Tags<'a>, scope: Scope<'a>, reader: Reader) -> InheritedTags<'a> {
     tags.push("otel.library.name".into(), scope.name)?;
     tags.push("otel.library.version".into(), scope.version)?;
     with_attributes(tags, scope.attributes.filter(|_| reader.scope_attributes))
 }
 
-fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> Above<'a> {
-    each(list, |text| {
+fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> InheritedTags<'a> {
+    for_each_element(list, |text| {
         let Attribute { key, value } = read(text)?;
         let value = value.map_or("null", RawValue::get);
         any::check_length(value.len())?;
@@ -158,7 +161,7 @@ fn with_attributes<'a>(mut tags: Tags<'a>, list: List<'a>) -> Above<'a> {
     Ok(tags)
 }
 
-fn metric(metric: &Metric<'_>, above: &Above<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
+fn metric(metric: &Metric<'_>, inherited: &InheritedTags<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
     let kind_of_sum = |sum: &Data<'_>| Kind::of_sum(sum.aggregation_temporality, sum.is_monotonic);
     let all = [
         (Kind::Gauge, &metric.gauge),
@@ -170,12 +173,12 @@ fn metric(metric: &Metric<'_>, above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
 
     for (kind, data) in all {
         let points = data.as_ref().and_then(|data| data.data_points);
-        each(points, |text| {
+        for_each_element(points, |text| {
             let point = match check_length(text) {
                 Ok(()) => data_point(read(text)?),
                 Err(error) => Err(error),
             };
-            let written = point.and_then(|point| point.write(kind, &metric.name, above, lines));
+            let written = point.and_then(|point| point.write(kind, &metric.name, inherited, lines));
             lines.or_reject(written)
         })?;
     }

@@ -1,6 +1,6 @@
 //! `ExportMetricsServiceRequest` in protobuf.
 
-use super::{Above, DataPoint, Kind, Reader, any, check_parts};
+use super::{DataPoint, InheritedTags, Kind, Reader, any, check_parts};
 use crate::lines::Tags;
 use crate::protobuf::{Message, Wire, fixed64, text};
 use crate::{Error, Lines, Value};
@@ -13,9 +13,9 @@ pub fn request(body: &[u8], reader: Reader, lines: &mut Lines<'_>) -> Result<(),
         let resource = resource_tags(resource_metrics);
         for scope_metrics in messages(resource_metrics, 2) {
             let scope_metrics = scope_metrics?;
-            let above = resource.clone().and_then(|tags| with_scope(tags, scope_metrics, reader));
+            let inherited = resource.clone().and_then(|tags| with_scope(tags, scope_metrics, reader));
             for metric in messages(scope_metrics, 2) {
-                write_metric(metric?, &above, lines)?;
+                write_metric(metric?, &inherited, lines)?;
             }
         }
     }
@@ -31,7 +31,7 @@ fn messages(message: &[u8], wanted: u64) -> impl Iterator<Item = Result<&[u8], E
     })
 }
 
-fn resource_tags(resource_metrics: &[u8]) -> Above<'_> {
+fn resource_tags(resource_metrics: &[u8]) -> InheritedTags<'_> {
     let mut tags = Tags::default();
     for resource in messages(resource_metrics, 1) {
         for attribute in messages(resource?, 1) {
@@ -41,7 +41,7 @@ fn resource_tags(resource_metrics: &[u8]) -> Above<'_> {
     Ok(tags)
 }
 
-fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader) -> Above<'a> {
+fn with_scope<'a>(mut tags: Tags<'a>, scope_metrics: &'a [u8], reader: Reader) -> InheritedTags<'a> {
     for scope in messages(scope_metrics, 1) {
         for field in Message(scope?) {
             match field? {
@@ -75,7 +75,7 @@ fn add_attribute<'a>(message: &'a [u8], tags: &mut Tags<'a>) -> Result<(), Error
     tags.push(key, any::from_protobuf(value)?)
 }
 
-fn write_metric(metric: &[u8], above: &Above<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
+fn write_metric(metric: &[u8], inherited: &InheritedTags<'_>, lines: &mut Lines<'_>) -> Result<(), Error> {
     let mut name = Cow::default();
     for field in messages(metric, 1) {
         name = text(field?);
@@ -94,7 +94,7 @@ fn write_metric(metric: &[u8], above: &Above<'_>, lines: &mut Lines<'_>) -> Resu
         let is_exponential = number == 10;
         for point in messages(data, 1) {
             let point = data_point(point?, kind, is_exponential);
-            let written = point.and_then(|point| point.write(kind, &name, above, lines));
+            let written = point.and_then(|point| point.write(kind, &name, inherited, lines));
             lines.or_reject(written)?;
         }
     }

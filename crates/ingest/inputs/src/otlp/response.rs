@@ -1,4 +1,4 @@
-//! Answers to senders.
+//! Responses to OTLP requests.
 
 use crate::Written;
 use prost::Message;
@@ -26,7 +26,8 @@ struct Status {
     message: String,
 }
 
-/// The answer in protobuf, which is empty when all data points were taken.
+/// The response in protobuf, which is empty when all data points were accepted.
+#[deprecated = "RENAME protobuf_answer protobuf_response"]
 pub fn protobuf_answer(written: &Written) -> Vec<u8> {
     let partial_success = (written.rejected > 0).then(|| PartialSuccess {
         rejected_data_points: written.rejected.cast_signed(),
@@ -35,7 +36,8 @@ pub fn protobuf_answer(written: &Written) -> Vec<u8> {
     Response { partial_success }.encode_to_vec()
 }
 
-/// The answer in JSON.
+/// The response in JSON.
+#[deprecated = "RENAME json_answer json_response"]
 pub fn json_answer(written: &Written) -> String {
     let rejected = written.rejected.to_string();
     let why = &written.rejection;

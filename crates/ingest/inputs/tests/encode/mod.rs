@@ -1,4 +1,4 @@
-//! Writes protobuf messages that stand as JSON in the cases.
+//! Encodes the protobuf messages that the cases give as JSON.
 
 use serde_json::Value;
 
@@ -127,7 +127,7 @@ fn varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// An integer, which may be written as a text.
+/// An integer, which may be written as a string.
 fn integer(value: &Value) -> u64 {
     match value {
         Value::Bool(flag) => u64::from(*flag),
@@ -140,7 +140,7 @@ fn double(value: &Value) -> f64 {
     value.as_str().map_or_else(|| value.as_f64().expect("a number"), |text| text.parse().expect("a number"))
 }
 
-fn one(out: &mut Vec<u8>, number: u64, kind: Type, value: &Value) {
+fn encode_field(out: &mut Vec<u8>, number: u64, kind: Type, value: &Value) {
     let list = || value.as_array().expect("a list").iter();
     let bytes = match kind {
         Varint => {
@@ -180,10 +180,10 @@ fn encode(message: &str, value: &Value) -> Vec<u8> {
         match value {
             Value::Array(values) if !matches!(kind, PackedVarint | PackedFixed64 | PackedDouble) => {
                 for value in values.iter() {
-                    one(&mut out, *number, *kind, value);
+                    encode_field(&mut out, *number, *kind, value);
                 }
             }
-            value => one(&mut out, *number, *kind, value),
+            value => encode_field(&mut out, *number, *kind, value),
         }
     }
     out
