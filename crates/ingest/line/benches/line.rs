@@ -77,7 +77,7 @@ fn irregular(noise: &mut Noise) -> String {
     fields.join(",")
 }
 
-fn texts(noise: &mut Noise) -> String {
+fn strings(noise: &mut Noise) -> String {
     format!(
         "usage={}.25,state=\"running since {}\",up=true,count={}i",
         noise.next() % 90,
@@ -127,7 +127,7 @@ fn line_protocol(criterion: &mut Criterion) {
     measure(criterion, "200k_series", SHARDS, bodies("cpu", 200_000, 5000, 200_000, false, usual));
     measure(criterion, "200k_series_shuffled", SHARDS, bodies("cpu", 600_000, 5000, 200_000, true, usual));
     measure(criterion, "irregular_fields", SHARDS, bodies("cpu", POINTS, 5000, 1000, false, irregular));
-    measure(criterion, "texts", SHARDS, bodies("cpu", POINTS, 5000, 1000, false, texts));
+    measure(criterion, "texts", SHARDS, bodies("cpu", POINTS, 5000, 1000, false, strings));
     measure(criterion, "long_floats", SHARDS, bodies("cpu", POINTS, 5000, 1000, false, long_floats));
     measure(criterion, "unwanted", SHARDS, bodies("unwanted", POINTS, 5000, 1000, false, usual));
     measure(criterion, "every_shard_of_4", 4, bodies("all", POINTS, 5000, 1000, false, usual));

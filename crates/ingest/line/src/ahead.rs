@@ -1,7 +1,7 @@
 //! Hashes the keys of the next lines before their turn comes.
 //!
 //! With more series than the caches hold, finding one series waits for memory three times. Looking
-//! ahead requests the memory for many lines at once. The result is a hint: newlines inside quotes
+//! ahead requests the memory for many lines in parallel. The result is a hint: newlines inside quotes
 //! are not recognised, so a key found here must be compared in full.
 
 use crate::index::key_len;
@@ -9,7 +9,7 @@ use crate::index::key_len;
 /// Number of lines to look ahead.
 const LINES: usize = 16;
 
-/// Keys found ahead, in the order in which they stand in the buffer.
+/// Keys found ahead, in buffer order.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ahead {
     keys: [Key; LINES],
@@ -26,7 +26,7 @@ struct Key {
 }
 
 impl Ahead {
-    /// Forgets what was found: another buffer may stand at the same addresses.
+    /// Forgets the keys, because the next buffer may have the same addresses.
     pub(crate) fn forget(&mut self) {
         self.count = 0;
         self.next = 0;

@@ -12,7 +12,7 @@ const FIELDS_KEPT_MAX: usize = 1024;
 /// Origins whose shape is remembered from write to write.
 const SHAPES_KEPT_MAX: usize = 1 << 14;
 
-/// Places for shapes, of eight bytes each, that are kept from write to write.
+/// Slots for shapes, of eight bytes each, that are kept from write to write.
 const ORIGINS_KEPT_MAX: usize = 1 << 20;
 
 /// Runs whose bookkeeping is kept allocated.
@@ -48,6 +48,7 @@ pub struct Builder {
 
 /// The runs of a write: lanes in ascending order, each with its runs. Several runs of one lane may
 /// have the same origin.
+#[deprecated = "RENAME Taken LaneRuns"]
 pub type Taken = std::vec::IntoIter<(u32, Vec<SourceRun>)>;
 
 impl Builder {

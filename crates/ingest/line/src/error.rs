@@ -1,10 +1,10 @@
-//! The errors of a write, with Kapacitor's texts.
+//! The errors of a write, with Kapacitor's messages.
 
 /// Bounds on one write.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     pub line_bytes_max: usize,
-    /// One more sentence may follow, which says how many lines were left out.
+    /// One more sentence may follow, with the number of omitted lines.
     pub message_bytes_max: usize,
 }
 
@@ -48,7 +48,7 @@ pub struct BadLine {
     pub message: String,
 }
 
-/// The reason why one line was refused. The texts are Kapacitor's.
+/// Why a line was rejected. The messages are Kapacitor's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Reason {
     #[error("missing measurement")]

@@ -1,6 +1,6 @@
 //! The fast reader: parses lines in the form that agents write, straight into columns.
 //!
-//! It takes a line with a known key, fields without backslashes and with plain names, then a
+//! It accepts a line with a known key, fields without backslashes and with plain names, then a
 //! newline or one space, digits and a newline. On anything else it undoes what it wrote and leaves
 //! the line to the strict reader, which alone decides what is an error.
 
@@ -55,9 +55,9 @@ impl Sink for Row<'_> {
 }
 
 /// Drops the values of a line that is only checked.
-struct Unwanted;
+struct NullSink;
 
-impl Sink for Unwanted {
+impl Sink for NullSink {
     #[inline]
     fn name(&mut self, bytes: &[u8], at: usize) -> Option<usize> {
         name_end(bytes, at).map(|equals| equals + 1)
@@ -124,7 +124,7 @@ pub(crate) fn read<R: Router>(
             builder.end_row(&slot, full, router);
             end
         }
-        _ => rest(line, start, clock, &mut Unwanted)?.1,
+        _ => rest(line, start, clock, &mut NullSink)?.1,
     };
 
     if ordinal.is_some() {
@@ -136,9 +136,9 @@ pub(crate) fn read<R: Router>(
 }
 
 /// Checks a line whose key is not in the index. Returns the length with the newline if [`read`]
-/// would take the line.
+/// would accept the line.
 pub(crate) fn check(line: &[u8], key_end: usize, clock: &mut Clock) -> Option<usize> {
-    rest(line, key_end + 1, clock, &mut Unwanted).map(|(_, len)| len)
+    rest(line, key_end + 1, clock, &mut NullSink).map(|(_, len)| len)
 }
 
 /// Reads the fields and the timestamp.
@@ -183,7 +183,7 @@ fn fields<S: Sink>(line: &[u8], start: usize, sink: &mut S) -> Option<usize> {
     }
 }
 
-/// Reads a text up to its closing quote and returns the position after that.
+/// Reads a string up to its closing quote and returns the position after that.
 #[inline]
 fn text(line: &[u8], start: usize) -> Option<(&str, usize)> {
     let end = start + memchr::memchr2(b'"', b'\\', &line[start..])?;

@@ -18,8 +18,8 @@ const CACHED_MAX: usize = 1 << 14;
 /// that followed it last. Comparing a line with that key finds the end of the key and saves the
 /// hash. An entry takes 32 bytes, 10 to 21 in the table, and the key itself.
 ///
-/// The index only grows until it is cleared. Past its limit it starts empty, tells the router and
-/// asks it again. One index serves one database and retention policy.
+/// The index only grows until it is cleared. At its limit it resets itself, notifies the router, and resolves keys again.
+/// One index serves one database and retention policy.
 #[derive(Debug)]
 pub struct SeriesIndex {
     entries: Vec<Entry>,
@@ -61,8 +61,7 @@ impl Default for SeriesIndex {
 }
 
 impl SeriesIndex {
-    /// An empty index that may use `bytes_max` bytes (at most 4 GiB of keys) before it starts
-    /// anew.
+    /// An empty index that may use `bytes_max` bytes (at most 4 GiB of keys) before it is reset.
     pub fn new(bytes_max: usize) -> SeriesIndex {
         SeriesIndex {
             entries: Vec::new(),
@@ -118,8 +117,8 @@ impl SeriesIndex {
         let entry = self.entries.get(id as usize)?;
         let len = usize::from(entry.len);
         let head = line.get(..len)?;
-        let fits = same(head, self.key(entry)) && line.get(len) == Some(&b' ') && entry.plain;
-        fits.then_some((id, len))
+        let is_match = same(head, self.key(entry)) && line.get(len) == Some(&b' ') && entry.plain;
+        is_match.then_some((id, len))
     }
 
     fn search_line(&mut self, rest: &[u8]) -> Option<(u32, usize)> {
@@ -212,14 +211,14 @@ impl SeriesIndex {
         self.last = id;
     }
 
-    /// Empties the index if the limit leaves no room for a key. Returns true if it did.
-    pub(crate) fn make_room(&mut self, key_len: usize) -> bool {
+    /// Empties the index if another key would exceed the limit. Returns true if it did.
+    pub(crate) fn reset_if_full(&mut self, key_len: usize) -> bool {
         let full = self.entries.len() >= NONE as usize - 1;
-        let anew = (full || self.bytes() + key_len > self.bytes_max) && !self.is_empty();
-        if anew {
+        let must_reset = (full || self.bytes() + key_len > self.bytes_max) && !self.is_empty();
+        if must_reset {
             *self = SeriesIndex::new(self.bytes_max);
         }
-        anew
+        must_reset
     }
 
     /// Adds a key that the index does not have, of at most 65535 bytes.
@@ -235,7 +234,7 @@ impl SeriesIndex {
         id
     }
 
-    /// Makes room for one more key. Vectors grow by a quarter, because with hundreds of thousands
+    /// Reserves capacity for one more key. Vectors grow by a quarter, because with hundreds of thousands
     /// of keys the slack of doubling takes too much memory.
     fn reserve(&mut self, key_bytes: usize) {
         let entries = &mut self.entries;
@@ -305,7 +304,7 @@ mod tests {
         for n in 0..count {
             let key = format!("cpu,host=server{n:06}");
             assert_eq!(index.lookup(key.as_bytes()), None);
-            index.make_room(key.len());
+            index.reset_if_full(key.len());
             index.insert(key.as_bytes(), slot(n));
         }
     }
@@ -368,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn starts_anew_at_the_limit() {
+    fn resets_at_the_limit() {
         let mut index = SeriesIndex::new(100_000);
         fill(&mut index, 10_000);
         assert!(index.bytes() <= 110_000, "{} bytes", index.bytes());

@@ -12,7 +12,7 @@ pub(crate) const KEY_BYTES_MAX: usize = 65535;
 /// A checked key: the positions of its parts in the line, still escaped.
 #[derive(Debug)]
 pub(crate) struct Key {
-    /// First byte behind the key: the space before the fields.
+    /// First byte after the key: the space before the fields.
     pub(crate) end: usize,
     measurement: Range<usize>,
     tags: Vec<(Range<usize>, Range<usize>)>,
@@ -27,7 +27,7 @@ impl Key {
     /// The tags, unescaped.
     pub(crate) fn tags(&self, line: &[u8]) -> TagSet {
         if memchr::memchr(b'\\', &line[..self.end]).is_none() {
-            // Checking the whole key for UTF-8 is cheaper than checking each text.
+            // Checking the whole key for UTF-8 is cheaper than checking each string.
             if let Ok(key) = simdutf8::basic::from_utf8(&line[..self.end]) {
                 let text = |at: &Range<usize>| &key[at.clone()];
                 let plain = || self.tags.iter().map(|(k, v)| (text(k), text(v)));

@@ -3,7 +3,7 @@
 //! A [`Parser`] takes the body of one write in chunks. For each line it asks the [`SeriesIndex`]
 //! which series the raw key bytes name (the [`Router`] is asked once per key), and writes the
 //! fields into the columns of a [`Builder`], one run per lane (shard) and origin. It accepts and
-//! refuses the same lines as Kapacitor 1.5.7, with the same error texts, but also accepts CRLF and byte order marks.
+//! refuses the same lines as Kapacitor 1.5.7, with the same error messages, but also accepts CRLF and byte order marks.
 //!
 //! `fast` reads lines in the form that agents write, and leaves anything else to `strict`, which
 //! defines the language.

@@ -1,6 +1,6 @@
 //! Parses numbers for the fast reader. Unusual and wrong numbers are left to the strict reader.
 //!
-//! The digits are read one by one, which was measured to be faster than eight at once: the
+//! The digits are read one by one, which was measured to be faster than eight at a time: the
 //! processor predicts the usual number of digits and reads on.
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -132,7 +132,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn floats_round_rightly(text in "-?[0-9]{1,22}(\\.[0-9]{0,25})?(e-?[0-9]{1,2})?") {
+        fn floats_round_correctly(text in "-?[0-9]{1,22}(\\.[0-9]{0,25})?(e-?[0-9]{1,2})?") {
             let line = format!("{text} 1234567890");
             let want: f64 = text.parse().unwrap();
             let (Number::Float(value), end) = read(line.as_bytes(), 0).unwrap() else { panic!("int") };

@@ -19,7 +19,7 @@ const POINTS_MAX: u64 = u32::MAX as u64;
 /// Bytes of an unfinished line that are kept allocated from write to write.
 const CARRY_KEPT_MAX: usize = 64 << 10;
 
-/// Longest line whatever the [`Limits`] are, because the texts of a column must stay below 4 GiB.
+/// Longest line whatever the [`Limits`] are, because the strings of a column must stay below 4 GiB.
 const LINE_BYTES_MAX: usize = 1 << 30;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -103,13 +103,13 @@ impl Parser {
         builder.expect(chunk.len());
         index.begin_chunk();
 
-        let mut bench = Bench { index, router, builder };
-        let Some(mut rest) = self.complete_carry(chunk, &mut bench) else {
+        let mut cx = Context { index, router, builder };
+        let Some(mut rest) = self.complete_carry(chunk, &mut cx) else {
             return;
         };
 
         while !rest.is_empty() && self.fatal.is_none() {
-            if let Some(len) = self.fast(rest, &mut bench).or_else(|| self.first_sight(rest, &mut bench)) {
+            if let Some(len) = self.fast(rest, &mut cx).or_else(|| self.read_new_series(rest, &mut cx)) {
                 rest = &rest[len..];
                 continue;
             }
@@ -124,7 +124,7 @@ impl Parser {
             let mut scan = LineScan::default();
             match scan.end(rest) {
                 Some(end) => {
-                    self.strict(&rest[..end], &mut bench);
+                    self.strict(&rest[..end], &mut cx);
                     rest = &rest[end + 1..];
                 }
                 None => {
@@ -144,14 +144,14 @@ impl Parser {
         router: &mut R,
         builder: &mut Builder,
     ) -> Result<Summary, Error> {
-        let mut bench = Bench { index, router, builder };
+        let mut cx = Context { index, router, builder };
         let mut carry = std::mem::take(&mut self.carry);
         if !carry.is_empty() && self.fatal.is_none() {
             carry.push(b'\n');
-            let read = self.fast(&carry, &mut bench);
+            let read = self.fast(&carry, &mut cx);
             carry.pop();
             if read.is_none() {
-                self.strict(&carry, &mut bench);
+                self.strict(&carry, &mut cx);
             }
         }
 
@@ -175,7 +175,7 @@ impl Parser {
     fn complete_carry<'a, R: Router>(
         &mut self,
         chunk: &'a [u8],
-        bench: &mut Bench<'_, R>,
+        cx: &mut Context<'_, R>,
     ) -> Option<&'a [u8]> {
         if self.carry.is_empty() || self.fatal.is_some() {
             return self.fatal.is_none().then_some(chunk);
@@ -189,8 +189,8 @@ impl Parser {
             if let Some(end) = self.scan.end(&self.carry) {
                 // Bytes are added up to the next newline, so `carry` ends with the one that was found.
                 let carry = std::mem::take(&mut self.carry);
-                if self.fast(&carry, bench).is_none() {
-                    self.strict(&carry[..end], bench);
+                if self.fast(&carry, cx).is_none() {
+                    self.strict(&carry[..end], cx);
                 }
                 self.carry = carry;
                 self.carry.clear();
@@ -206,9 +206,9 @@ impl Parser {
     }
 
     #[inline]
-    fn fast<R: Router>(&mut self, line: &[u8], bench: &mut Bench<'_, R>) -> Option<usize> {
-        let known = bench.index.find_line(line)?;
-        self.fast_known(line, known, bench)
+    fn fast<R: Router>(&mut self, line: &[u8], cx: &mut Context<'_, R>) -> Option<usize> {
+        let known = cx.index.find_line(line)?;
+        self.fast_known(line, known, cx)
     }
 
     /// Reads a line with the fast reader. `known` is its entry and the length of its key.
@@ -217,20 +217,20 @@ impl Parser {
         &mut self,
         line: &[u8],
         known: (u32, usize),
-        bench: &mut Bench<'_, R>,
+        cx: &mut Context<'_, R>,
     ) -> Option<usize> {
         let ordinal = self.ordinal();
-        let Bench { index, router, builder } = bench;
+        let Context { index, router, builder } = cx;
         let len = fast::read(line, known, ordinal, &mut self.clock, index, &**router, builder)?;
         self.lines += 1;
-        self.point();
+        self.count_point();
         self.check_length(len - 1, self.lines);
         Some(len)
     }
 
     /// Reads a plain line of a new series. The line is checked first, so that the router is asked
     /// only about series that have a valid line.
-    fn first_sight<R: Router>(&mut self, rest: &[u8], bench: &mut Bench<'_, R>) -> Option<usize> {
+    fn read_new_series<R: Router>(&mut self, rest: &[u8], cx: &mut Context<'_, R>) -> Option<usize> {
         self.ordinal()?;
         // Comments, indented lines and byte order marks are left to the strict reader.
         if matches!(rest.first()?, b'#' | b' ' | b'\t' | b'\n' | 0) || rest.starts_with(BYTE_ORDER_MARK) {
@@ -238,16 +238,16 @@ impl Parser {
         }
 
         let key_end = key::end(rest)?;
-        if !is_plain_key(&rest[..key_end]) || bench.index.lookup(&rest[..key_end]).is_some() {
+        if !is_plain_key(&rest[..key_end]) || cx.index.lookup(&rest[..key_end]).is_some() {
             return None;
         }
 
         let len = fast::check(rest, key_end, &mut self.clock)?;
         let line = &rest[..len - 1];
         let key = key::parse(line).ok()?;
-        let id = bench.add_series(line, &key);
+        let id = cx.add_series(line, &key);
         self.check_encoding(line);
-        self.fast_known(rest, (id, key_end), bench)
+        self.fast_known(rest, (id, key_end), cx)
     }
 
     /// The number of the next point. `None` if a bad line has made the write fail.
@@ -257,7 +257,7 @@ impl Parser {
     }
 
     #[inline]
-    fn point(&mut self) {
+    fn count_point(&mut self) {
         self.summary.points += 1;
         if self.summary.points >= POINTS_MAX {
             self.fatal = Some(Error::TooManyPoints { max: POINTS_MAX - 1 });
@@ -276,7 +276,7 @@ impl Parser {
     }
 
     /// Reads one whole line, without its newline.
-    fn strict<R: Router>(&mut self, block: &[u8], bench: &mut Bench<'_, R>) {
+    fn strict<R: Router>(&mut self, block: &[u8], cx: &mut Context<'_, R>) {
         self.lines += 1;
         self.check_length(block.len(), self.lines);
         let line = trim(block);
@@ -287,47 +287,48 @@ impl Parser {
         self.check_encoding(line);
         // A line can end with a newline only if a backslash precedes that newline.
         let line = line.strip_suffix(b"\n").unwrap_or(line);
-        if let Err(reason) = self.strict_point(line, bench) {
+        if let Err(reason) = self.strict_point(line, cx) {
             self.bad.push(self.lines, line, &reason, self.limits.message_bytes_max);
         }
     }
 
-    fn strict_point<R: Router>(&mut self, line: &[u8], bench: &mut Bench<'_, R>) -> Result<(), Reason> {
-        let known = key::end(line).and_then(|end| Some((bench.index.lookup(&line[..end])?, end)));
+    fn strict_point<R: Router>(&mut self, line: &[u8], cx: &mut Context<'_, R>) -> Result<(), Reason> {
+        let known = key::end(line).and_then(|end| Some((cx.index.lookup(&line[..end])?, end)));
         let new = match known {
             Some(_) => None,
             None => Some(key::parse(line)?),
         };
         let key_end = known.map_or_else(|| new.as_ref().map_or(0, |key| key.end), |(_, end)| end);
+
         let range = strict::fields(line, key_end)?;
         let time = strict::time(line, range.end, self.clock.precision)?.unwrap_or(self.clock.now);
-
         let fields = fields::split(&line[range])?;
+
         if let Some(ordinal) = self.ordinal() {
             let id = match (known, new) {
                 (Some((id, _)), _) => id,
-                (None, Some(key)) => bench.add_series(line, &key),
+                (None, Some(key)) => cx.add_series(line, &key),
                 (None, None) => return Err(Reason::MissingMeasurement),
             };
-            bench.index.follow(id);
-            bench.keep(bench.index.slot(id), time, ordinal, &fields);
+            cx.index.follow(id);
+            cx.keep(cx.index.slot(id), time, ordinal, &fields);
         }
 
-        self.point();
+        self.count_point();
         Ok(())
     }
 }
 
 /// The arguments of [`Parser::feed`] that reading a line needs.
-struct Bench<'a, R> {
+struct Context<'a, R> {
     index: &'a mut SeriesIndex,
     router: &'a mut R,
     builder: &'a mut Builder,
 }
 
-impl<R: Router> Bench<'_, R> {
+impl<R: Router> Context<'_, R> {
     fn add_series(&mut self, line: &[u8], key: &key::Key) -> u32 {
-        if self.index.make_room(key.end) {
+        if self.index.reset_if_full(key.end) {
             self.router.cleared();
         }
         let slot = self.router.resolve(&key.measurement(line), &key.tags(line));
@@ -341,7 +342,7 @@ impl<R: Router> Bench<'_, R> {
         }
 
         let mut row = self.builder.row(&slot, &*self.router);
-        for field in fields.iter() {
+        for field in fields {
             row.add(field);
         }
 

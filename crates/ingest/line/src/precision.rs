@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts() {
+    fn names_are_parsed() {
         let cases = [
             ("n", 1),
             ("ns", 1),

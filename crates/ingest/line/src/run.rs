@@ -51,7 +51,7 @@ impl Run {
         }
     }
 
-    /// Begins anew, with buffers for `rows`.
+    /// Starts an empty run, with buffers for `rows`.
     pub(crate) fn start(&mut self, spare: &mut Spare, rows: usize) {
         self.rows_wanted = rows;
         self.times = spare.ints(rows);
@@ -146,7 +146,7 @@ impl Run {
     #[cold]
     pub(crate) fn undo_row(&mut self) {
         let rows = self.times.len();
-        for (_, column) in self.columns.iter_mut() {
+        for (_, column) in &mut self.columns {
             column.truncate(rows);
         }
     }
@@ -213,7 +213,8 @@ impl Run {
         self.places.clear();
         self.places.shrink_to(KEPT_MAX);
         self.columns.shrink_to(KEPT_MAX);
-        (self.values, self.text_bytes) = (0, 0);
+        self.values = 0;
+        self.text_bytes = 0;
     }
 }
 

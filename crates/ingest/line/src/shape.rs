@@ -70,8 +70,8 @@ impl Shape {
         let field = self.names.get(id as usize)?;
         let name = field.name.as_bytes();
         let end = at + name.len();
-        let fits = bytes.get(end) == Some(&b'=') && same(&bytes[at..end], name) && field.plain;
-        fits.then_some((id, end + 1))
+        let is_match = bytes.get(end) == Some(&b'=') && same(&bytes[at..end], name) && field.plain;
+        is_match.then_some((id, end + 1))
     }
 
     /// The field with that name, if a line had the name without escapes.
@@ -87,7 +87,7 @@ impl Shape {
         self.by_name.find(hash(&self.hasher, name), same).copied()
     }
 
-    /// The field with that name, which is added if there is none. `plain` says that the line has
+    /// The field with that name, which is added if there is none. `plain` means that the line has
     /// the name without escapes.
     pub(crate) fn find_or_add(&mut self, name: &str, plain: bool) -> u32 {
         if let Some(id) = self.find(name.as_bytes()) {

@@ -52,8 +52,8 @@ pub(crate) fn fields(line: &[u8], key_end: usize) -> Result<Range<usize>, Reason
     Ok(start..at)
 }
 
-/// Checks what surrounds the equals sign at `at`. Returns the position to go on from: after a
-/// number or boolean, at the opening quote of a text.
+/// Checks the bytes around the equals sign at `at`. Returns the position to continue from: after a number or boolean, or
+/// at the opening quote of a string.
 fn value(line: &[u8], at: usize) -> Result<usize, Reason> {
     let before = |back: usize| at.checked_sub(back).and_then(|i| line.get(i)).copied();
     if matches!(before(1), Some(b' ' | b',')) && before(2) != Some(b'\\') {
@@ -154,7 +154,7 @@ pub(crate) fn float(text: &[u8]) -> Option<f64> {
     fast_float2::parse::<f64, _>(text).ok().filter(|value| value.is_finite())
 }
 
-/// Reads the timestamp behind the fields; `None` when there is none.
+/// Reads the timestamp after the fields; `None` when there is none.
 pub(crate) fn time(line: &[u8], fields_end: usize, precision: Precision) -> Result<Option<Time>, Reason> {
     let start = skip_space(line, fields_end);
     let len = memchr::memchr2(b' ', b'\n', &line[start..]);

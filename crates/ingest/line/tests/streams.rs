@@ -82,7 +82,7 @@ proptest! {
             let read = read.map_err(|e| TestCaseError::fail(e.to_string()))?;
             prop_assert_eq!(read.iter().collect::<Vec<_>>(), wanted(&points));
         }
-        prop_assert!(bench.router.asked <= points.len(), "asked again for a known key");
+        prop_assert!(bench.router.resolutions <= points.len(), "asked again for a known key");
     }
 
     #[test]
@@ -178,7 +178,7 @@ fn sparse_fields_do_not_fill_memory() {
 }
 
 #[test]
-fn a_full_index_starts_anew() {
+fn a_full_index_is_reset() {
     let mut bench = Bench::new(3);
     bench.index = SeriesIndex::new(20_000);
     for round in 0..3 {
@@ -240,9 +240,9 @@ fn valid_lines_can_be_kept() {
             let Bench { mut index, mut router, mut builder, limits } = Bench::new(1);
             let mut parser = line::Parser::new(Precision::Nano, 0, limits);
             parser.keep_valid_lines();
-            body.as_bytes()
-                .chunks(size)
-                .for_each(|chunk| parser.feed(chunk, &mut index, &mut router, &mut builder));
+            for chunk in body.as_bytes().chunks(size) {
+                parser.feed(chunk, &mut index, &mut router, &mut builder);
+            }
             assert_eq!(
                 parser.finish(&mut index, &mut router, &mut builder).unwrap_err().to_string(),
                 expected

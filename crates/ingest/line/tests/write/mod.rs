@@ -15,7 +15,7 @@ pub struct Turns {
     pub series: Vec<Vec<(u32, TagSet)>>,
     known: HashMap<(String, TagSet), Slot>,
     lists: Vec<Vec<(u32, u32)>>,
-    pub asked: usize,
+    pub resolutions: usize,
     pub cleared: usize,
 }
 
@@ -27,7 +27,7 @@ impl Turns {
             series: vec![Vec::new(); lanes as usize],
             known: HashMap::new(),
             lists: Vec::new(),
-            asked: 0,
+            resolutions: 0,
             cleared: 0,
         }
     }
@@ -56,7 +56,7 @@ impl Router for Turns {
     }
 
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
-        self.asked += 1;
+        self.resolutions += 1;
         let key = (measurement.to_owned(), tags.clone());
         if let Some(slot) = self.known.get(&key) {
             return *slot;
