@@ -41,7 +41,7 @@ pub(crate) fn serve(listeners: &Arc<Listeners>) {
 }
 
 /// The last response of each member to [`GetAddress`].
-type Reported = BTreeMap<MemberId, Option<String>>;
+type ReportedAddresses = BTreeMap<MemberId, Option<String>>;
 
 /// The generation in each member's last [`GetAddress`].
 pub(crate) type Generations = BTreeMap<MemberId, i64>;
@@ -51,7 +51,7 @@ pub(crate) type Generations = BTreeMap<MemberId, i64>;
 pub(crate) struct Addresses {
     /// A response outlives an outage of its member, because InfluxDB loses points whenever the destinations of a subscription
     /// change.
-    reported: Mutex<BTreeMap<String, Reported>>,
+    reported: Mutex<BTreeMap<String, ReportedAddresses>>,
     generations: Mutex<BTreeMap<String, Generations>>,
 }
 
@@ -68,7 +68,7 @@ impl Addresses {
         let responses =
             join_all(peers.iter().map(|id| engine.membership.call(*id, call, CALL_TIMEOUT))).await;
 
-        let received: Reported = peers
+        let received: ReportedAddresses = peers
             .into_iter()
             .zip(responses)
             .filter_map(|(id, response)| Some((id, response.ok()?)))
@@ -164,7 +164,7 @@ mod tests {
             ("a:1", down.clone(), None, "a:1"),
             ("api1:9092", down, None, "api1:9092 api2:9092"),
         ] {
-            let reported: Reported =
+            let reported: ReportedAddresses =
                 response.map(|address| (2, address.map(str::to_owned))).into_iter().collect();
             let addresses = Addresses::default();
             addresses.reported.lock().insert("main".to_owned(), reported);

@@ -18,7 +18,7 @@ pub(crate) enum Owner {
     ThisCluster,
     /// Describes the server.
     Other(String),
-    /// Says why. InfluxDB may reach an address that this member cannot.
+    /// Has the reason. InfluxDB may reach an address that this member cannot.
     Unknown(String),
 }
 

@@ -244,7 +244,7 @@ impl Listeners {
     async fn subscribe_everywhere(&self, wanted: bool) -> Result<(), Failure> {
         self.is_unsubscribed.store(!wanted, Relaxed);
         self.engine.ready().await.map_err(Failure::transient)?;
-        let mut failed = Ok(());
+        let mut outcome = Ok(());
         let clusters = self.engine.host.effects.influx.load_full();
         for (cluster, named) in clusters.iter() {
             let Some(settings) = &named.subscriptions else { continue };
@@ -253,10 +253,10 @@ impl Listeners {
             }
             if let Err(error) = self.synchronize(cluster, named, settings).await {
                 let why = failure(error).context(format!("cannot subscribe to the InfluxDB {cluster}"));
-                failed = failed.and(Err(why));
+                outcome = outcome.and(Err(why));
             }
         }
-        failed
+        outcome
     }
 
     /// Drops the subscriptions of InfluxDBs that were removed or had subscriptions disabled.
@@ -382,6 +382,7 @@ impl Listeners {
             let call = OpenPorts { influxdb: cluster.to_owned(), places: places.clone() };
             ports.extend(self.engine.membership.call_all(&call).await.values());
         }
+
         let of_place = |at: usize| ports.iter().filter_map(move |ports| ports.get(at));
         let urls = |at: usize| of_place(at).filter(|url| !url.is_empty()).cloned().collect();
         places.into_iter().enumerate().map(|(at, place)| (place, urls(at))).collect()
@@ -391,8 +392,8 @@ impl Listeners {
     fn subscribers(&self, cluster: &str, settings: &Subscriptions) -> Option<Subscribers> {
         let catalog = self.engine.catalog();
         let own = &self.engine.host.options.server.server_id;
-        let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
 
+        let removed = catalog.removed_members().map(|removed| format!("{PREFIX}{}", removed.uuid));
         let is_standalone = catalog.members().next().is_none();
         if is_standalone || settings.of_each_member {
             let id = if settings.of_each_member { own.clone() } else { String::new() };

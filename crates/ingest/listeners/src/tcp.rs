@@ -159,16 +159,17 @@ impl Lines {
             let mut points = Vec::new();
             let mut is_disconnected = false;
             for line in lines.filter(|line| !line.is_empty()) {
-                let response = (self.source.decode)(line, &mut points).unwrap_or_else(|error| {
-                    self.count_unreadable(&error.to_string());
-                    None
-                });
-                if let Some(response) = response {
-                    is_disconnected |= stream.write_all(response.as_bytes()).await.is_err();
+                match (self.source.decode)(line, &mut points) {
+                    Ok(Some(response)) => {
+                        is_disconnected |= stream.write_all(response.as_bytes()).await.is_err()
+                    }
+                    Ok(None) => {}
+                    Err(error) => self.count_unreadable(&error.to_string()),
                 }
             }
 
-            if (!points.is_empty() && !self.write(&points).await) || is_end || is_disconnected {
+            let is_stopping = !points.is_empty() && !self.write(&points).await;
+            if is_stopping || is_end || is_disconnected {
                 return;
             }
 

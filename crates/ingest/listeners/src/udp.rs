@@ -105,7 +105,8 @@ impl Ports {
     /// Closes all ports if the settings have changed. InfluxDB keeps sending to their numbers, which are then reused.
     pub fn close_outdated(&self, current: &Arc<Clusters>) {
         let mut settings = self.settings.lock();
-        if !std::mem::replace(&mut *settings, Arc::downgrade(current)).ptr_eq(&settings) {
+        let previous = std::mem::replace(&mut *settings, Arc::downgrade(current));
+        if !previous.ptr_eq(&settings) {
             self.open.lock().clear();
         }
     }
@@ -190,7 +191,7 @@ async fn receive(socket: UdpSocket, queue: Queue) {
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         match socket.recv(&mut buffer).await {
-            Ok(bytes) => queue.take(&buffer[..bytes]),
+            Ok(bytes) => queue.accept(&buffer[..bytes]),
             Err(error) => {
                 tracing::warn!(%error, "cannot receive from a UDP port; retrying");
                 tokio::time::sleep(RETRY_DELAY).await;
@@ -200,7 +201,7 @@ async fn receive(socket: UdpSocket, queue: Queue) {
 }
 
 impl Queue {
-    fn take(&self, datagram: &[u8]) {
+    fn accept(&self, datagram: &[u8]) {
         let Some(decode) = &self.decode else { return self.push(datagram.to_vec()) };
         let mut lines = Vec::new();
         if let Err(error) = decode(datagram, &mut lines) {
