@@ -32,19 +32,19 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// Longest answer of a discovery service.
-const ANSWER_BYTES_MAX: usize = 32 << 20;
+/// Maximum size of a response from a discovery service.
+const RESPONSE_BYTES_MAX: usize = 32 << 20;
 
-/// Most targets of a discoverer.
+/// Maximum number of targets of a discoverer.
 const TARGETS_MAX: usize = 100_000;
 
-/// Longest address of a target, and longest name of what leads to some.
+/// Maximum length of a target's address, or of a name that resolves to targets.
 const NAME_BYTES_MAX: usize = 1000;
 
 /// Longest explanation of a failure.
 const REASON_BYTES_MAX: usize = 16 << 10;
 
-/// Longest time until an answer begins, and until it ends.
+/// Timeout for the headers of a response, and again for its body.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A target's address and labels.
@@ -79,26 +79,27 @@ pub enum Detail {
     ServiceAnnotations,
 }
 
+#[deprecated = "RENAME Found TargetsFuture"]
 pub type Found = BoxFuture<'static, Result<Vec<Target>, String>>;
 
-/// A way to find targets, and how often to look.
+/// A way to find targets, and its refresh interval.
 pub struct Discoverer {
     pub interval: Duration,
     pub find: Box<dyn Fn() -> Found + Send + Sync>,
 }
 
 impl Discoverer {
-    fn new<T, F, R>(interval: Duration, table: T, find: fn(Arc<T>) -> F) -> Discoverer
+    fn new<T, F, R>(interval: Duration, section: T, find: fn(Arc<T>) -> F) -> Discoverer
     where
         T: Send + Sync + 'static,
         F: Future<Output = Result<Vec<R>, String>> + Send + 'static,
         R: Into<Target>,
     {
-        let table = Arc::new(table);
-        // An interval of 0 would never rest.
+        let section = Arc::new(section);
+        // An interval of 0 would be a busy loop.
         let interval = interval.max(Duration::from_secs(1));
         let find = move || {
-            let found = find(table.clone());
+            let found = find(section.clone());
             Box::pin(async { Ok(found.await?.into_iter().map(Into::into).collect()) }) as Found
         };
         Discoverer { interval, find: Box::new(find) }
@@ -107,8 +108,9 @@ impl Discoverer {
 
 /// Why a scraper has no discoverer.
 #[derive(Debug)]
+#[deprecated = "RENAME Missing DiscovererError"]
 pub enum Missing {
-    /// The table is there, but switched off.
+    /// The section exists, but is disabled.
     Disabled,
     Invalid(String),
 }
@@ -119,27 +121,27 @@ impl From<String> for Missing {
     }
 }
 
-/// The discoverer that a scraper names by the kind of its table and by its id.
+/// The discoverer that a scraper names by the kind and id of its section.
 pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<Discoverer, Missing> {
-    macro_rules! table {
+    macro_rules! section {
         ($name:ident) => {
-            chosen(&config.$name, |table| (&table.id, table.enabled), service, id)?
+            enabled_section(&config.$name, |section| (&section.id, section.enabled), service, id)?
         };
     }
 
     Ok(match service {
-        "static-discovery" => static_targets::discoverer(table!(static_discovery)),
-        "file-discovery" => files::discoverer(table!(file_discovery)),
-        "dns" => dns::discoverer(table!(dns)),
-        "azure" => azure::discoverer(table!(azure))?,
-        "ec2" => ec2::discoverer(table!(ec2))?,
-        "gce" => gce::discoverer(table!(gce))?,
-        "consul" => consul::discoverer(table!(consul))?,
-        "kubernetes" => kubernetes::discoverer(table!(kubernetes), detail)?,
-        "marathon" => marathon::discoverer(table!(marathon))?,
-        "nerve" => nerve::discoverer(table!(nerve))?,
-        "serverset" => serverset::discoverer(table!(serverset))?,
-        "triton" => triton::discoverer(table!(triton))?,
+        "static-discovery" => static_targets::discoverer(section!(static_discovery)),
+        "file-discovery" => files::discoverer(section!(file_discovery)),
+        "dns" => dns::discoverer(section!(dns)),
+        "azure" => azure::discoverer(section!(azure))?,
+        "ec2" => ec2::discoverer(section!(ec2))?,
+        "gce" => gce::discoverer(section!(gce))?,
+        "consul" => consul::discoverer(section!(consul))?,
+        "kubernetes" => kubernetes::discoverer(section!(kubernetes), detail)?,
+        "marathon" => marathon::discoverer(section!(marathon))?,
+        "nerve" => nerve::discoverer(section!(nerve))?,
+        "serverset" => serverset::discoverer(section!(serverset))?,
+        "triton" => triton::discoverer(section!(triton))?,
         "" => Err("discoverer-service and discoverer-id say where the targets come from".to_owned())?,
         other => Err(format!(
             "discoverer-service {other:?} is unknown; there are static-discovery, file-discovery, dns, azure, \
@@ -148,18 +150,18 @@ pub fn find(config: &Config, service: &str, id: &str, detail: Detail) -> Result<
     })
 }
 
-/// The table with an id. `about` returns the id of a table and whether it is switched on.
-fn chosen<'a, T>(
-    tables: &'a [T],
-    about: fn(&T) -> (&String, bool),
+/// Finds the enabled section with an id.
+fn enabled_section<'a, T>(
+    sections: &'a [T],
+    id_and_enabled: fn(&T) -> (&String, bool),
     service: &str,
     id: &str,
 ) -> Result<&'a T, Missing> {
-    let mut same = tables.iter().filter(|table| about(table).0 == id).peekable();
+    let mut same = sections.iter().filter(|section| id_and_enabled(section).0 == id).peekable();
     if same.peek().is_none() {
         return Err(Missing::Invalid(format!("there is no [[{service}]] with id = {id:?}")));
     }
-    same.find(|table| about(table).1).ok_or(Missing::Disabled)
+    same.find(|section| id_and_enabled(section).1).ok_or(Missing::Disabled)
 }
 
 /// `HOST:PORT`, with brackets around an IPv6 address.
@@ -167,7 +169,7 @@ fn address(host: &str, port: impl Display) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// Adds addresses, or names of what leads to some. A short answer can stand for a lot of them.
+/// Adds addresses, or names that resolve to them, within the limits. A short response can expand to very many.
 fn add<T: AsRef<str>>(found: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> Result<(), String> {
     for item in more {
         let name = item.as_ref();
@@ -185,7 +187,7 @@ fn add<T: AsRef<str>>(found: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> 
     Ok(())
 }
 
-/// The client for a service, by the paths of certificate authorities, certificate and key in its table.
+/// The client for a service, by the paths of certificate authorities, certificate and key in its section.
 fn client(
     [ca, cert, key]: [&String; 3],
     insecure_skip_verify: bool,
@@ -195,25 +197,25 @@ fn client(
     http_client::client(&Tls { ca, cert, key, insecure_skip_verify, server_name }, None)
 }
 
-/// Held while an answer is read: some take a lot of memory, so only one is read at a time.
+/// Ensures that only one response is read at a time, because some need a lot of memory.
 static READING: Mutex<()> = Mutex::const_new(());
 
-/// Sends a request and reads the JSON of the answer.
+/// Sends a request and parses the JSON response.
 async fn json<T: DeserializeOwned + Send + 'static>(request: RequestBuilder) -> Result<T, String> {
     let sent = async { http_client::send(request).await.map_err(|error| http_client::root_cause(&error)) };
-    let answer = in_time(sent).await?;
-    let status = answer.status();
-    let mut url = answer.url().clone();
+    let response = in_time(sent).await?;
+    let status = response.status();
+    let mut url = response.url().clone();
     url.set_query(None);
 
     if !status.is_success() {
-        let beginning = async { Ok(http_client::beginning(answer, REASON_BYTES_MAX).await) };
+        let beginning = async { Ok(http_client::beginning(response, REASON_BYTES_MAX).await) };
         let reason = reason(&in_time(beginning).await.unwrap_or_default());
         return Err(format!("{url} returned {status}{reason}"));
     }
 
     let _turn = READING.lock().await;
-    let body = in_time(http_client::body(answer, ANSWER_BYTES_MAX)).await?;
+    let body = in_time(http_client::body(response, RESPONSE_BYTES_MAX)).await?;
     let parsed = tokio::task::spawn_blocking(move || list::parse(&body)).await;
     let parsed = parsed.map_err(|error| error.to_string())?;
     parsed.map_err(|error| format!("{url} returned an unexpected response: {error}"))
@@ -223,7 +225,7 @@ async fn in_time<T>(work: impl Future<Output = Result<T, String>>) -> Result<T, 
     timeout(TIMEOUT, work).await.unwrap_or_else(|_| Err(format!("no response within {TIMEOUT:?}")))
 }
 
-/// The first line of what a service says about a failure. Each has its own place for it.
+/// The first line of a service's error message. Each service uses a different key for it.
 fn reason(body: &[u8]) -> String {
     let body: Value = serde_json::from_slice(body).unwrap_or_default();
     let places = ["/error/message", "/error_description", "/message"];
@@ -237,8 +239,8 @@ mod tests {
     use config::Config;
     use config::tables::{Consul, Dns, Gce, Kubernetes, Marathon, Nerve, Triton};
 
-    /// Answers of the services by path, as their documentation shows them.
-    const ANSWERS: [(&str, &str); 9] = [
+    /// Responses of the services by path, as their documentation shows them.
+    const RESPONSES: [(&str, &str); 9] = [
         ("/v1/catalog/services?dc=eu", r#"{"consul": [], "web": ["v1"]}"#),
         (
             "/v1/catalog/service/consul?dc=eu",
@@ -291,9 +293,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn services_are_asked() {
-        let answers = ANSWERS.map(|(path, body)| (format!("GET {path} HTTP"), 200, body.to_owned()));
-        let url = fake::serve(answers);
+    async fn services_are_queried() {
+        let responses = RESPONSES.map(|(path, body)| (format!("GET {path} HTTP"), 200, body.to_owned()));
+        let url = fake::serve(responses);
         let address = url.replace("http://", "");
         let cluster = |resource: &str| Kubernetes {
             id: resource.into(),

@@ -32,26 +32,24 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// `None` if the rules or the blacklist exclude the target.
-    pub fn new(table: &Scraper, rules: &Rules, target: Target) -> Result<Option<Endpoint>, String> {
+    pub fn new(section: &Scraper, rules: &Rules, target: Target) -> Result<Option<Endpoint>, String> {
         let discovered = target.address.clone();
-        let mut labels = initial_labels(table, target);
+        let mut labels = initial_labels(section, target);
         if !rules.apply(&mut labels) {
             return Ok(None);
         }
 
         let invalid = |why: String| format!("{discovered}: {why}");
         let get = |name: &str, default: &String| labels.get(name).unwrap_or(default).clone();
-        let scheme = get("__scheme__", &table.scheme);
+        let scheme = get("__scheme__", &section.scheme);
         if !["http", "https"].contains(&&*scheme) {
             return Err(invalid(format!("__scheme__ is {scheme:?}: use http or https")));
         }
 
         let given = labels.get("__address__").ok_or_else(|| invalid("__address__ is empty".to_owned()))?;
         let address = with_port(given, &scheme);
-        if [&discovered, &with_port(&discovered, &scheme), &address]
-            .iter()
-            .any(|name| table.blacklist.contains(name))
-        {
+        let spellings = [&discovered, &with_port(&discovered, &scheme), &address];
+        if spellings.iter().any(|name| section.blacklist.contains(name)) {
             return Ok(None);
         }
 
@@ -61,14 +59,13 @@ impl Endpoint {
                 Some((_, Ok(duration))) if duration == default || !duration.is_zero() => Ok(duration),
                 Some((text, _)) => Err(invalid(format!("{name} is {text:?}: use a duration such as 30s"))),
             };
-        let interval = duration("__scrape_interval__", table.scrape_interval)?;
-        let timeout = duration("__scrape_timeout__", table.scrape_timeout)?;
+        let interval = duration("__scrape_interval__", section.scrape_interval)?;
+        let timeout = duration("__scrape_timeout__", section.scrape_timeout)?;
 
-        let path = get("__metrics_path__", &table.metrics_path);
-        let mut params = table.params.clone();
-        for (name, value) in
-            labels.iter().filter_map(|(name, value)| Some((name.strip_prefix("__param_")?, value)))
-        {
+        let path = get("__metrics_path__", &section.metrics_path);
+        let mut params = section.params.clone();
+        for (name, value) in &labels {
+            let Some(name) = name.strip_prefix("__param_") else { continue };
             let values = params.entry(name.to_owned()).or_default();
             match values.first_mut() {
                 Some(first) => first.clone_from(value),
@@ -98,30 +95,30 @@ impl Endpoint {
 
     /// Selects the member that scrapes the endpoint, and when. Members of all versions must agree on it, and the
     /// probes of one exporter should not all run on one member at the same moment.
-    pub fn key(&self, table: &Scraper) -> String {
+    pub fn key(&self, section: &Scraper) -> String {
         match self.url() {
-            Ok(url) if self.path != table.metrics_path || self.params != table.params => url.into(),
+            Ok(url) if self.path != section.metrics_path || self.params != section.params => url.into(),
             _ => self.address.clone(),
         }
     }
 }
 
 /// The labels that the rules see. Those of the target take precedence over the scraper's settings.
-fn initial_labels(table: &Scraper, Target { address, mut labels }: Target) -> Labels {
+fn initial_labels(section: &Scraper, Target { address, mut labels }: Target) -> Labels {
     let mut defaults = vec![
-        ("job".to_owned(), table.job.clone()),
-        ("__scheme__".to_owned(), table.scheme.clone()),
-        ("__metrics_path__".to_owned(), table.metrics_path.clone()),
-        ("__scrape_interval__".to_owned(), format_duration(table.scrape_interval)),
-        ("__scrape_timeout__".to_owned(), format_duration(table.scrape_timeout)),
+        ("job".to_owned(), section.job.clone()),
+        ("__scheme__".to_owned(), section.scheme.clone()),
+        ("__metrics_path__".to_owned(), section.metrics_path.clone()),
+        ("__scrape_interval__".to_owned(), format_duration(section.scrape_interval)),
+        ("__scrape_timeout__".to_owned(), format_duration(section.scrape_timeout)),
     ];
 
-    let params = table.params.iter();
+    let params = section.params.iter();
     defaults.extend(
         params.filter_map(|(name, values)| Some((format!("__param_{name}"), values.first()?.clone()))),
     );
 
-    if table.kubernetes_tags {
+    if section.kubernetes_tags {
         let tag = |(tag, label): &(&str, &str)| Some(((*tag).to_owned(), labels.get(*label)?.clone()));
         defaults.extend(KUBERNETES_TAGS.iter().filter_map(tag));
     }
@@ -137,11 +134,11 @@ fn initial_labels(table: &Scraper, Target { address, mut labels }: Target) -> La
 
 fn with_port(address: &str, scheme: &str) -> String {
     let has_port = address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    match (has_port, scheme) {
-        (true, _) => address.to_owned(),
-        (false, "https") => format!("{address}:443"),
-        (false, _) => format!("{address}:80"),
+    if has_port {
+        return address.to_owned();
     }
+    let port = if scheme == "https" { 443 } else { 80 };
+    format!("{address}:{port}")
 }
 
 #[cfg(test)]
@@ -149,18 +146,18 @@ mod tests {
     use super::*;
 
     /// The endpoint of the target `web` with labels such as `a=b c=d`.
-    fn endpoint(table: &Scraper, labels: &str) -> Result<Option<Endpoint>, String> {
+    fn endpoint(section: &Scraper, labels: &str) -> Result<Option<Endpoint>, String> {
         let labels = labels.split(' ').filter_map(|label| label.split_once('='));
         let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         Endpoint::new(
-            table,
-            &Rules::parse("relabel-configs", &table.relabel_configs)?,
+            section,
+            &Rules::parse("relabel-configs", &section.relabel_configs)?,
             Target { address: "web".to_owned(), labels },
         )
     }
 
-    fn shown(table: &Scraper, labels: &str) -> String {
-        let endpoint = endpoint(table, labels).expect("valid").expect("kept");
+    fn shown(section: &Scraper, labels: &str) -> String {
+        let endpoint = endpoint(section, labels).expect("valid").expect("kept");
         let tags: String = endpoint.tags.iter().map(|(name, value)| format!(" {name}={value}")).collect();
         format!("{}{tags}", endpoint.url().expect("a URL"))
     }
@@ -181,7 +178,7 @@ mod tests {
     #[test]
     fn labels_decide_the_url() {
         let params = BTreeMap::from([("m".to_owned(), vec!["a".to_owned(), "b".to_owned()])]);
-        let table = Scraper { params, ..Scraper::default() };
+        let section = Scraper { params, ..Scraper::default() };
         for (labels, expected) in [
             ("zone=a __meta_x=y __scheme__=", "http://web/metrics?m=a&m=b instance=web:80 zone=a"),
             ("__metrics_path__=/own __scheme__=https", "https://web/own?m=a&m=b instance=web:443"),
@@ -190,19 +187,19 @@ mod tests {
                 "http://web/metrics?m=c&m=b&target=x%26y instance=i",
             ),
         ] {
-            assert_eq!(shown(&table, labels), expected);
+            assert_eq!(shown(&section, labels), expected);
         }
 
-        let get = |labels| endpoint(&table, labels).expect("valid").expect("kept");
+        let get = |labels| endpoint(&section, labels).expect("valid").expect("kept");
         let own = get("__scrape_interval__=5s __scrape_timeout__=2s");
         assert_eq!(
-            (own.interval.as_secs(), own.timeout.as_secs(), own.key(&table)),
+            (own.interval.as_secs(), own.timeout.as_secs(), own.key(&section)),
             (5, 2, "web:80".to_owned())
         );
-        assert_ne!(get("__param_target=a").key(&table), get("__param_target=b").key(&table));
+        assert_ne!(get("__param_target=a").key(&section), get("__param_target=b").key(&section));
 
         for labels in ["__scheme__=ftp", "__scrape_interval__=0s", "__scrape_timeout__=soon"] {
-            let error = endpoint(&table, labels).expect_err(labels);
+            let error = endpoint(&section, labels).expect_err(labels);
             assert!(error.starts_with("web: __sc"), "{error}");
         }
     }
@@ -211,9 +208,12 @@ mod tests {
     fn job_and_kubernetes_tags_are_opt_in() {
         let labels = "__meta_kubernetes_namespace=shop __meta_kubernetes_pod_name=p";
         assert_eq!(shown(&Scraper::default(), labels), "http://web/metrics instance=web:80");
-        let table = Scraper { job: "node".into(), kubernetes_tags: true, ..Scraper::default() };
-        assert_eq!(shown(&table, labels), "http://web/metrics instance=web:80 job=node namespace=shop pod=p");
-        assert_eq!(shown(&table, "job=own"), "http://web/metrics instance=web:80 job=own");
+        let section = Scraper { job: "node".into(), kubernetes_tags: true, ..Scraper::default() };
+        assert_eq!(
+            shown(&section, labels),
+            "http://web/metrics instance=web:80 job=node namespace=shop pod=p"
+        );
+        assert_eq!(shown(&section, "job=own"), "http://web/metrics instance=web:80 job=own");
     }
 
     #[test]
@@ -230,9 +230,9 @@ mod tests {
               replacement: exporter:9115
         ";
 
-        let table =
+        let section =
             Scraper { relabel_configs: rules.into(), metrics_path: "/probe".into(), ..Scraper::default() };
-        assert_eq!(shown(&table, ""), "http://exporter:9115/probe?target=web instance=web");
-        assert_eq!(endpoint(&table, "skip=yes"), Ok(None));
+        assert_eq!(shown(&section, ""), "http://exporter:9115/probe?target=web instance=web");
+        assert_eq!(endpoint(&section, "skip=yes"), Ok(None));
     }
 }

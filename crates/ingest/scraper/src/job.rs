@@ -27,14 +27,14 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Longest sample: about as long as a series' measurement with its tags can be.
 const SAMPLE_BYTES_MAX: usize = 64 << 10;
 
-/// Longest line protocol that an answer may become.
+/// Limit for the line protocol that one response becomes.
 const LINES_BYTES_MAX: usize = 512 << 20;
 
-/// The formats in the order in which they are wanted.
+/// The accepted formats, in order of preference.
 const FORMATS: &str = "text/plain;version=0.0.4,application/openmetrics-text;version=1.0.0;q=0.5,*/*;q=0.1";
 
 pub struct Job {
-    table: Scraper,
+    section: Scraper,
     client: Client,
     rules: Rules,
     metric_rules: Rules,
@@ -43,60 +43,60 @@ pub struct Job {
 }
 
 /// The client for the targets of a scraper.
-pub fn client(table: &Scraper) -> Result<Client, String> {
+pub fn client(section: &Scraper) -> Result<Client, String> {
     let tls = Tls {
-        ca: table.ssl_ca.clone(),
-        cert: table.ssl_cert.clone(),
-        key: table.ssl_key.clone(),
-        insecure_skip_verify: table.insecure_skip_verify,
-        server_name: table.ssl_server_name.clone(),
+        ca: section.ssl_ca.clone(),
+        cert: section.ssl_cert.clone(),
+        key: section.ssl_key.clone(),
+        insecure_skip_verify: section.insecure_skip_verify,
+        server_name: section.ssl_server_name.clone(),
     };
-    http_client::get_client(&tls, &table.proxy_url)
+    http_client::get_client(&tls, &section.proxy_url)
 }
 
 impl Job {
     pub fn new(
-        table: Scraper,
+        section: Scraper,
         client: Client,
         rules: Rules,
         metric_rules: Rules,
         engine: &Weak<Engine>,
         memory: &Arc<Memory>,
     ) -> Job {
-        Job { table, client, rules, metric_rules, engine: engine.clone(), memory: memory.clone() }
+        Job { section, client, rules, metric_rules, engine: engine.clone(), memory: memory.clone() }
     }
 }
 
 /// Looks for targets until the engine is gone.
 pub async fn run(job: Arc<Job>, discoverer: Discoverer) {
-    let mut scraped = Scraped::default();
+    let mut scraped = ActiveTargets::default();
     while job.engine.strong_count() > 0 {
         match (discoverer.find)().await {
             Ok(targets) => scraped.update(&job, targets),
-            // Those that are known stay.
-            Err(error) => tracing::warn!(scraper = job.table.name, error, "cannot discover targets"),
+            // The known targets are still scraped.
+            Err(error) => tracing::warn!(scraper = job.section.name, error, "cannot discover targets"),
         }
         sleep(discoverer.interval).await;
     }
 }
 
-/// The targets of a scraper, each with its task and its place among all targets.
+/// The targets of a scraper, each with its task and its permit from the server-wide limit.
 #[derive(Default)]
-struct Scraped {
+struct ActiveTargets {
     targets: BTreeMap<Endpoint, (AbortHandle, OwnedSemaphorePermit)>,
     /// Dropping it ends all tasks.
     tasks: JoinSet<()>,
 }
 
-impl Scraped {
+impl ActiveTargets {
     fn update(&mut self, job: &Arc<Job>, targets: Vec<Target>) {
-        let Scraper { name, target_limit, .. } = &job.table;
+        let Scraper { name, target_limit, .. } = &job.section;
         let mut targets = job.endpoints(targets);
         let found = targets.len();
 
         // All members of a cluster leave out the same targets.
-        targets
-            .truncate(usize::try_from(*target_limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX));
+        let limit = usize::try_from(*target_limit).ok().filter(|limit| *limit > 0);
+        targets.truncate(limit.unwrap_or(usize::MAX));
         if targets.len() < found {
             tracing::warn!(
                 scraper = name,
@@ -107,7 +107,7 @@ impl Scraped {
         }
 
         self.targets.retain(|target, (task, _)| {
-            // A task that has ended, because of a mistake in this program, begins anew.
+            // A task that has panicked is removed too, so that it is restarted below.
             let stays = !task.is_finished() && targets.binary_search(target).is_ok();
             if !stays {
                 task.abort();
@@ -120,12 +120,12 @@ impl Scraped {
             if self.targets.contains_key(&target) {
                 continue;
             }
-            let Ok(place) = job.memory.targets.clone().try_acquire_owned() else {
+            let Ok(permit) = job.memory.targets.clone().try_acquire_owned() else {
                 left_out += 1;
                 continue;
             };
             let task = self.tasks.spawn(scrape_regularly(job.clone(), target.clone()));
-            self.targets.insert(target, (task, place));
+            self.targets.insert(target, (task, permit));
         }
 
         if left_out > 0 {
@@ -145,9 +145,9 @@ impl Scraped {
 /// Scrapes a target at intervals, as long as no other member does it.
 async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
     let interval = endpoint.interval.max(Duration::from_millis(1));
-    let key = endpoint.key(&job.table);
+    let key = endpoint.key(&job.section);
 
-    // Targets are spread over the interval, each always at the same place.
+    // Targets are spread over the interval, each at a fixed offset.
     let share = xxh3_64(key.as_bytes()) as f64 / u64::MAX as f64;
     let mut ticks = interval_at(Instant::now() + interval.mul_f64(share), interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -163,7 +163,7 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         ticks.tick().await;
         let Some(engine) = job.engine.upgrade() else { return };
 
-        // A member that does not know its cluster yet cannot tell whose target it is.
+        // A member that does not know its cluster yet cannot determine the target's owner.
         let is_own = engine.ready().await.is_ok() && engine.scrapes(&key);
         let member = engine.options().server.hostname.to_string();
 
@@ -179,11 +179,11 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
         let error = job.scrape(&endpoint, &labels).await.err().unwrap_or_default();
         if !error.is_empty() {
             let instance = endpoint.tags.get("instance");
-            tracing::warn!(scraper = job.table.name, instance, error, "cannot scrape a target");
+            tracing::warn!(scraper = job.section.name, instance, error, "cannot scrape a target");
         }
 
         *result.lock() = Some(Scrape {
-            scraper: job.table.name.clone(),
+            scraper: job.section.name.clone(),
             address: endpoint.address.clone(),
             tags: endpoint.tags.clone(),
             member,
@@ -197,12 +197,12 @@ async fn scrape_regularly(job: Arc<Job>, endpoint: Endpoint) {
 impl Job {
     /// The endpoints of the targets that are to be scraped, sorted and without duplicates.
     fn endpoints(&self, targets: Vec<Target>) -> Vec<Endpoint> {
-        let scraper = &self.table.name;
+        let scraper = &self.section.name;
         let found = targets.len();
         let mut endpoints = Vec::new();
         let mut errors = Vec::new();
         for target in targets {
-            match Endpoint::new(&self.table, &self.rules, target) {
+            match Endpoint::new(&self.section, &self.rules, target) {
                 Ok(endpoint) => endpoints.extend(endpoint),
                 Err(error) => errors.push(error),
             }
@@ -224,29 +224,29 @@ impl Job {
         endpoints
     }
 
-    /// Scrapes a target, and writes what it says and how it went.
+    /// Scrapes a target, and writes its samples and the metrics about the scrape.
     async fn scrape(&self, endpoint: &Endpoint, labels: &[(String, String)]) -> Result<(), String> {
         let begun = Instant::now();
         let now = i64::try_from(Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX);
         let limit = endpoint.timeout;
-        let mut is_short = false;
-        let answer = tokio::time::timeout(limit, self.get(endpoint, &mut is_short)).await;
+        let mut lacks_memory = false;
+        let response = tokio::time::timeout(limit, self.get(endpoint, &mut lacks_memory)).await;
         let took = begun.elapsed().as_secs_f64();
         let Some(engine) = self.engine.upgrade() else { return Ok(()) };
 
-        let answer = answer.unwrap_or_else(|_| {
-            Err(if is_short {
+        let response = response.unwrap_or_else(|_| {
+            Err(if lacks_memory {
                 format!("within {limit:?} there was no memory for the response: other targets are using it")
             } else {
                 format!("no response within {limit:?}")
             })
         });
 
-        if is_short {
+        if lacks_memory {
             engine.inputs.count_without_memory("scraper");
         }
 
-        let written = match &answer {
+        let written = match &response {
             Ok((format, body, _)) => {
                 // The parser rejects a body that is not text.
                 let body = files::to_utf8(body).unwrap_or(Cow::Borrowed(body));
@@ -256,21 +256,21 @@ impl Job {
             }
             Err(_) => Ok(()),
         };
-        let failed = answer.map(drop).and(written);
 
-        if failed.is_err() {
+        let outcome = response.map(drop).and(written);
+        if outcome.is_err() {
             self.write(&engine, labels, now, took, None).await?;
         }
-        failed
+        outcome
     }
 
-    /// Asks a target. `is_short` is true while there is no memory for the answer.
+    /// Requests a target's metrics. `lacks_memory` is true while there is no memory for the response.
     async fn get(
         &self,
         endpoint: &Endpoint,
-        is_short: &mut bool,
+        lacks_memory: &mut bool,
     ) -> Result<(Format, Vec<u8>, Share<'_>), String> {
-        let Scraper { username, password, bearer_token, bearer_token_file, .. } = &self.table;
+        let Scraper { username, password, bearer_token, bearer_token_file, .. } = &self.section;
         let mut request = self
             .client
             .get(endpoint.url()?)
@@ -290,14 +290,14 @@ impl Job {
             request = request.bearer_auth(bearer_token);
         }
 
-        let answer = http_client::send(request).await.map_err(|error| http_client::root_cause(&error))?;
-        if !answer.status().is_success() {
-            return Err(format!("it returned {}", answer.status()));
+        let response = http_client::send(request).await.map_err(|error| http_client::root_cause(&error))?;
+        if !response.status().is_success() {
+            return Err(format!("it returned {}", response.status()));
         }
 
-        let content_type = answer.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let content_type = response.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let format = Format::of(content_type.unwrap_or_default());
-        let (body, share) = self.memory.body(answer, is_short).await?;
+        let (body, share) = self.memory.body(response, lacks_memory).await?;
         Ok((format, body, share))
     }
 
@@ -309,7 +309,7 @@ impl Job {
         let count = text.lines().filter(is_long).count();
 
         tracing::warn!(
-            scraper = self.table.name,
+            scraper = self.section.name,
             instance,
             metric = &metric[..metric.floor_char_boundary(100)],
             count,
@@ -320,16 +320,16 @@ impl Job {
         text.lines().filter(|line| !is_long(line)).flat_map(|line| [line, "\n"]).collect::<String>().into()
     }
 
-    /// Writes an answer with the metrics that Prometheus adds to each scrape. Without an answer the target is down.
+    /// Writes a response with the metrics that Prometheus adds to each scrape. `None` means that the target is down.
     async fn write(
         &self,
         engine: &Engine,
         labels: &[(String, String)],
         now: i64,
         took: f64,
-        answer: Option<(Format, &str)>,
+        response: Option<(Format, &str)>,
     ) -> Result<(), String> {
-        let mut write = engine.write(&self.table.db, &self.table.rp, Precision::Nano);
+        let mut write = engine.write(&self.section.db, &self.section.rp, Precision::Nano);
         write.set_client(engine::Client::new(labels, None));
         let parse = || {
             let mut sink = |chunk: &[u8]| write.feed(chunk);
@@ -341,12 +341,12 @@ impl Job {
                 is_kept
             };
             let relabel = (!self.metric_rules.is_empty()).then_some(relabel);
-            let samples = match answer {
+            let samples = match response {
                 Some((format, text)) => scrape(text, format, labels, relabel, now, &mut lines)?,
                 None => 0,
             };
 
-            let up = f64::from(u8::from(answer.is_some()));
+            let up = f64::from(u8::from(response.is_some()));
             let report =
                 [("up", up), ("scrape_duration_seconds", took), ("scrape_samples_scraped", samples as f64)];
 
@@ -369,7 +369,7 @@ impl Job {
         if written.rejected > 0 {
             let instance = labels.iter().find(|(name, _)| name == "instance").map(|(_, value)| value);
             tracing::warn!(
-                scraper = self.table.name,
+                scraper = self.section.name,
                 instance,
                 example = written.rejection,
                 "dropped samples"
@@ -385,11 +385,11 @@ mod tests {
     use crate::discovery::fake;
     use test_support::http::{Response, Server};
 
-    fn job(table: Scraper, places: usize) -> Arc<Job> {
+    fn job(section: Scraper, places: usize) -> Arc<Job> {
         let client = http_client::get_client(&Tls::default(), "").expect("a client");
         let memory = Arc::new(Memory::new(1 << 20, places));
         Arc::new(Job {
-            table,
+            section,
             client,
             rules: Rules::default(),
             metric_rules: Rules::default(),
@@ -408,12 +408,12 @@ mod tests {
         let server = Server::start(|_| Response::status(200));
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("token");
-        let table = Scraper {
+        let section = Scraper {
             bearer_token_file: path.display().to_string(),
             scrape_timeout: Duration::from_millis(2500),
             ..Scraper::default()
         };
-        let job = job(table, 1);
+        let job = job(section, 1);
 
         let address = server.address().to_string();
         assert!(get(&job, &address).await.is_err_and(|error| error.starts_with("cannot read")));
@@ -432,7 +432,7 @@ mod tests {
 
     #[tokio::test]
     async fn targets_are_bounded() {
-        let addresses = |scraped: &Scraped| {
+        let addresses = |scraped: &ActiveTargets| {
             scraped
                 .targets
                 .keys()
@@ -442,17 +442,17 @@ mod tests {
         };
 
         let targets = |names: &str| names.split(' ').map(|name| Target::from(name.to_owned())).collect();
-        let table =
+        let section =
             Scraper { target_limit: 3, blacklist: vec!["a".into(), "b:80".into()], ..Scraper::default() };
-        let job = job(table, 4);
-        let mut scraped = Scraped::default();
-        let mut other = Scraped::default();
+        let job = job(section, 4);
+        let mut scraped = ActiveTargets::default();
+        let mut other = ActiveTargets::default();
 
         scraped.update(&job, targets("f e d c b a"));
         assert_eq!(addresses(&scraped), "c d e", "a scraper has the first of its targets");
 
         other.update(&job, targets("g h i"));
-        assert_eq!(addresses(&other), "g", "all scrapers together have as many as the memory has room for");
+        assert_eq!(addresses(&other), "g", "all scrapers share the limit on targets");
 
         scraped.update(&job, targets("e"));
         other.update(&job, targets("g h i"));
@@ -461,14 +461,14 @@ mod tests {
 
     #[tokio::test]
     async fn redirects_are_followed() {
-        let answers = [
+        let responses = [
             ("GET /metrics?a=1 HTTP", 302, "/moved"),
             ("GET /moved HTTP", 200, "m 1\n"),
             ("GET /circle HTTP", 301, "/circle"),
         ];
 
         let url =
-            fake::serve(answers.map(|(start, status, body)| (start.to_owned(), status, body.to_owned())));
+            fake::serve(responses.map(|(start, status, body)| (start.to_owned(), status, body.to_owned())));
         let instance = url.replace("http://", "");
         let params = BTreeMap::from([("a".to_owned(), vec!["1".to_owned()])]);
         let found = job(Scraper { metrics_path: "metrics".into(), params, ..Scraper::default() }, 1);

@@ -1,4 +1,4 @@
-//! Scrapes Prometheus targets: the tables `[[scraper]]`, each with the targets that a discovery table yields.
+//! Scrapes Prometheus targets: each `[[scraper]]` section scrapes those that its discovery section yields.
 //!
 //! In a cluster every member looks for targets, and each target is scraped by one member ([`Engine::scrapes`]).
 
@@ -23,46 +23,53 @@ use tokio::sync::watch::Receiver;
 use tokio::task::{AbortHandle, JoinSet};
 
 /// A scraper that can start.
-struct Prepared {
-    table: Scraper,
+struct PreparedScraper {
+    section: Scraper,
     client: Client,
     rules: Rules,
     metric_rules: Rules,
-    /// `None` if its table is switched off.
+    /// `None` if its section is disabled.
     discoverer: Option<Discoverer>,
 }
 
-/// Fails if a scraper that is switched on cannot start.
+/// Fails if an enabled scraper cannot start.
 pub fn check(config: &Config) -> Result<(), String> {
-    enabled(config).try_for_each(|table| prepare(config, table).map(drop))
+    for section in enabled(config) {
+        prepare(config, section)?;
+    }
+    Ok(())
 }
 
 fn enabled(config: &Config) -> impl Iterator<Item = &Scraper> {
-    config.scraper.iter().filter(|table| table.enabled)
+    config.scraper.iter().filter(|section| section.enabled)
 }
 
-fn prepare(config: &Config, table: &Scraper) -> Result<Prepared, String> {
-    let wrong = |error| format!("scraper {:?}: {error}", table.name);
-    let rules = Rules::parse("relabel-configs", &table.relabel_configs).map_err(wrong)?;
+fn prepare(config: &Config, section: &Scraper) -> Result<PreparedScraper, String> {
+    let wrong = |error| format!("scraper {:?}: {error}", section.name);
+    let rules = Rules::parse("relabel-configs", &section.relabel_configs).map_err(wrong)?;
     let metric_rules =
-        Rules::parse("metric-relabel-configs", &table.metric_relabel_configs).map_err(wrong)?;
+        Rules::parse("metric-relabel-configs", &section.metric_relabel_configs).map_err(wrong)?;
 
-    let detail = match rules.is_empty() {
-        true if table.kubernetes_tags => Detail::Names,
-        true => Detail::Addresses,
-        false if rules.mention("__meta_kubernetes_service_annotation") => Detail::ServiceAnnotations,
-        false => Detail::Labels,
+    let detail = if rules.mention("__meta_kubernetes_service_annotation") {
+        Detail::ServiceAnnotations
+    } else if !rules.is_empty() {
+        Detail::Labels
+    } else if section.kubernetes_tags {
+        Detail::Names
+    } else {
+        Detail::Addresses
     };
 
-    let discoverer = match discovery::find(config, &table.discoverer_service, &table.discoverer_id, detail) {
-        Ok(discoverer) => Some(discoverer),
-        Err(Missing::Disabled) => None,
-        Err(Missing::Invalid(error)) => return Err(wrong(error)),
-    };
+    let discoverer =
+        match discovery::find(config, &section.discoverer_service, &section.discoverer_id, detail) {
+            Ok(discoverer) => Some(discoverer),
+            Err(Missing::Disabled) => None,
+            Err(Missing::Invalid(error)) => return Err(wrong(error)),
+        };
 
-    Ok(Prepared {
-        table: table.clone(),
-        client: job::client(table).map_err(wrong)?,
+    Ok(PreparedScraper {
+        section: section.clone(),
+        client: job::client(section).map_err(wrong)?,
         rules,
         metric_rules,
         discoverer,
@@ -70,10 +77,10 @@ fn prepare(config: &Config, table: &Scraper) -> Result<Prepared, String> {
 }
 
 /// Runs the scrapers of the configuration in force, which must have passed [`check`], until the engine is gone.
-/// `answer_bytes_max` is the memory for the answers of all targets together.
-pub fn start(engine: &Arc<Engine>, answer_bytes_max: u64) {
+/// `response_bytes_max` is the memory for the responses of all targets together.
+pub fn start(engine: &Arc<Engine>, response_bytes_max: u64) {
     let targets_max = memory::targets_max(&engine.options().memory, process::open_files_max());
-    let memory = Arc::new(Memory::new(answer_bytes_max, targets_max));
+    let memory = Arc::new(Memory::new(response_bytes_max, targets_max));
     tokio::spawn(follow(engine.configuration(), Arc::downgrade(engine), memory));
 }
 
@@ -82,9 +89,9 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
     let mut tasks = JoinSet::new();
     loop {
         let config = configuration.borrow_and_update().clone();
-        // Scrapers whose settings are the same go on.
+        // Scrapers whose settings are unchanged keep running.
         let wanted: BTreeMap<String, &Scraper> =
-            enabled(&config).map(|table| (settings(&config, table), table)).collect();
+            enabled(&config).map(|section| (settings(&config, section), section)).collect();
 
         running.retain(|settings, task| {
             let stays = wanted.contains_key(settings);
@@ -94,16 +101,22 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
             stays
         });
 
-        for (settings, table) in wanted {
+        for (settings, section) in wanted {
             if running.contains_key(&settings) {
                 continue;
             }
 
-            let name = &table.name;
-            let service = &table.discoverer_service;
-            match prepare(&config, table) {
-                Ok(Prepared { table, client, rules, metric_rules, discoverer: Some(discoverer) }) => {
-                    let job = Job::new(table, client, rules, metric_rules, &engine, &memory);
+            let name = &section.name;
+            let service = &section.discoverer_service;
+            match prepare(&config, section) {
+                Ok(PreparedScraper {
+                    section,
+                    client,
+                    rules,
+                    metric_rules,
+                    discoverer: Some(discoverer),
+                }) => {
+                    let job = Job::new(section, client, rules, metric_rules, &engine, &memory);
                     running.insert(settings, tasks.spawn(job::run(Arc::new(job), discoverer)));
                 }
                 Ok(_) => tracing::warn!(scraper = name, "scrapes nothing: its [[{service}]] is disabled"),
@@ -119,6 +132,6 @@ async fn follow(mut configuration: Receiver<Arc<Config>>, engine: Weak<Engine>, 
 }
 
 /// All that a scraper depends on.
-fn settings(config: &Config, table: &Scraper) -> String {
-    format!("{table:?} {:?}", config.section(&table.discoverer_service).map(|(_, tables)| tables))
+fn settings(config: &Config, section: &Scraper) -> String {
+    format!("{section:?} {:?}", config.section(&section.discoverer_service).map(|(_, sections)| sections))
 }

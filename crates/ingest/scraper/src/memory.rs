@@ -1,5 +1,4 @@
-//! Limits what all scrapers together take of the memory: the number of their targets, and the answers that are read at
-//! the same time.
+//! Limits the memory of all scrapers together: the number of their targets, and the responses that are read concurrently.
 
 use flate2::write::MultiGzDecoder;
 use limits::MemoryPlan;
@@ -9,10 +8,10 @@ use std::io::Write;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Answers up to here wait for nothing, so that a target that sends little, and slowly, holds up no others.
+/// Responses up to this size need no permit, so that a target that sends little, and slowly, blocks no others.
 const TINY_BYTES: usize = 8 << 10;
 
-/// Memory of most answers with their samples. Larger ones are read one after the other: if several could grow at once,
+/// Enough for most responses with their samples. Larger ones are read one at a time: if several could grow concurrently,
 /// each would wait for the memory of the others.
 const SMALL_BYTES: usize = 1 << 20;
 
@@ -32,7 +31,7 @@ pub struct Memory {
     large_bytes_max: usize,
 }
 
-/// The memory of one answer. Dropping it gives the memory back.
+/// The memory of one response. Dropping it releases the memory.
 #[derive(Default)]
 pub struct Share<'m> {
     small: Option<SemaphorePermit<'m>>,
@@ -41,17 +40,16 @@ pub struct Share<'m> {
     bytes: usize,
 }
 
-/// Most targets of a process that can have so much memory and so many open files: they take an eighth of the memory, and
-/// half of the files for their connections.
+/// The maximum number of targets. They may use an eighth of the memory, and half of the open files for their connections.
 pub fn targets_max(plan: &MemoryPlan, files: Option<u64>) -> usize {
     let targets = plan.max(limits::Share::ScrapeTargets) / TARGET_BYTES;
     targets.min(files.unwrap_or(u64::MAX) / 2) as usize
 }
 
 impl Memory {
-    /// `answer_bytes_max` is half for small answers and half for a large one.
-    pub fn new(answer_bytes_max: u64, targets_max: usize) -> Memory {
-        let half = usize::try_from(answer_bytes_max / 2).unwrap_or(usize::MAX).max(SMALL_BYTES);
+    /// `response_bytes_max` is half for small responses and half for a large one.
+    pub fn new(response_bytes_max: u64, targets_max: usize) -> Memory {
+        let half = usize::try_from(response_bytes_max / 2).unwrap_or(usize::MAX).max(SMALL_BYTES);
         Memory {
             targets: Arc::new(Semaphore::new(targets_max)),
             small: Semaphore::new(half / SMALL_BYTES),
@@ -60,36 +58,36 @@ impl Memory {
         }
     }
 
-    /// Reads and decompresses the body of a response. `is_short` is true when that fails, or times out, for lack of memory.
+    /// Reads and decompresses the body of a response. `lacks_memory` is true when that fails, or times out, for lack of memory.
     pub async fn body(
         &self,
-        mut answer: Response,
-        is_short: &mut bool,
+        mut response: Response,
+        lacks_memory: &mut bool,
     ) -> Result<(Vec<u8>, Share<'_>), String> {
-        let encoding = answer.headers().get(CONTENT_ENCODING);
+        let encoding = response.headers().get(CONTENT_ENCODING);
         let is_gzip = encoding.is_some_and(|encoding| encoding.as_bytes().eq_ignore_ascii_case(b"gzip"));
         let mut decoder = is_gzip.then(|| MultiGzDecoder::new(Vec::new()));
         let invalid = |error: std::io::Error| format!("cannot decompress the response: {error}");
         let mut body = Vec::new();
         let mut share = Share::default();
 
-        while let Some(chunk) = answer.chunk().await.map_err(|error| http_client::root_cause(&error))? {
+        while let Some(chunk) = response.chunk().await.map_err(|error| http_client::root_cause(&error))? {
             let Some(decoder) = &mut decoder else {
-                self.reserve(&chunk, &mut share, is_short).await?;
+                self.reserve(&chunk, &mut share, lacks_memory).await?;
                 body.extend_from_slice(&chunk);
                 continue;
             };
 
             for piece in chunk.chunks(GZIP_PIECE_BYTES) {
                 decoder.write_all(piece).map_err(invalid)?;
-                self.reserve(decoder.get_ref(), &mut share, is_short).await?;
+                self.reserve(decoder.get_ref(), &mut share, lacks_memory).await?;
                 body.append(decoder.get_mut());
             }
         }
 
         if let Some(decoder) = decoder {
             let rest = decoder.finish().map_err(invalid)?;
-            self.reserve(&rest, &mut share, is_short).await?;
+            self.reserve(&rest, &mut share, lacks_memory).await?;
             body.extend(rest);
         }
         Ok((body, share))
@@ -100,22 +98,22 @@ impl Memory {
         &'m self,
         text: &[u8],
         share: &mut Share<'m>,
-        is_short: &mut bool,
+        lacks_memory: &mut bool,
     ) -> Result<(), String> {
         share.bytes += text.len() + SAMPLE_BYTES * text.iter().filter(|byte| **byte == b'\n').count();
-        for (limit, room, permit) in
+        for (limit, semaphore, permit) in
             [(TINY_BYTES, &self.small, &mut share.small), (SMALL_BYTES, &self.large, &mut share.large)]
         {
             if share.bytes > limit && permit.is_none() {
-                *is_short = true;
+                *lacks_memory = true;
                 // The semaphores are never closed.
-                *permit = room.acquire().await.ok();
-                *is_short = false;
+                *permit = semaphore.acquire().await.ok();
+                *lacks_memory = false;
             }
         }
 
         if share.bytes > self.large_bytes_max {
-            *is_short = true;
+            *lacks_memory = true;
             return Err(format!(
                 "with its samples the response takes more than {} MB, all that this server has for \
                  one; give it more memory",
@@ -135,39 +133,39 @@ mod tests {
     use tokio::time::timeout;
 
     #[tokio::test]
-    async fn large_answers_are_read_one_after_the_other() {
-        let answer = |path: &str, bytes| (format!("GET {path} HTTP"), 200, "x".repeat(bytes));
+    async fn large_responses_are_read_one_at_a_time() {
+        let response = |path: &str, bytes| (format!("GET {path} HTTP"), 200, "x".repeat(bytes));
         let mib = SMALL_BYTES;
         let url = fake::serve([
-            answer("/small", 2 * TINY_BYTES),
-            answer("/large", mib + 1),
-            answer("/huge", 2 * mib + 1),
+            response("/small", 2 * TINY_BYTES),
+            response("/large", mib + 1),
+            response("/huge", 2 * mib + 1),
         ]);
 
         let client = http_client::get_client(&http_client::Tls::default(), "").expect("a client");
         let memory = Memory::new(4 << 20, 0);
-        let read = async |path: &str, is_short: &mut bool| {
-            let answer = client.get(format!("{url}{path}")).send().await.expect("an answer");
-            memory.body(answer, is_short).await
+        let read = async |path: &str, lacks_memory: &mut bool| {
+            let response = client.get(format!("{url}{path}")).send().await.expect("a response");
+            memory.body(response, lacks_memory).await
         };
-        let mut is_short = false;
-        let (body, first) = read("/large", &mut is_short).await.expect("there is room");
-        assert_eq!((body.len(), is_short), (mib + 1, false));
+        let mut lacks_memory = false;
+        let (body, first) = read("/large", &mut lacks_memory).await.expect("there is memory");
+        assert_eq!((body.len(), lacks_memory), (mib + 1, false));
 
         test_support::until_async("a second large response to wait for memory", async || {
-            let read = timeout(Duration::from_millis(300), read("/large", &mut is_short)).await;
+            let read = timeout(Duration::from_millis(300), read("/large", &mut lacks_memory)).await;
             assert!(read.is_err(), "a second large response waits");
-            is_short
+            lacks_memory
         })
         .await;
 
-        let small = read("/small", &mut is_short).await.expect("there is room for small ones");
-        assert!(!is_short);
+        let small = read("/small", &mut lacks_memory).await.expect("there is memory for small ones");
+        assert!(!lacks_memory);
 
         drop((first, small));
-        read("/large", &mut is_short).await.expect("there is room again");
-        let error = read("/huge", &mut is_short).await.err().expect("too large");
-        assert!(error.contains("more than 2 MB") && is_short, "{error}");
+        read("/large", &mut lacks_memory).await.expect("there is memory again");
+        let error = read("/huge", &mut lacks_memory).await.err().expect("too large");
+        assert!(error.contains("more than 2 MB") && lacks_memory, "{error}");
     }
 
     #[tokio::test]
@@ -181,8 +179,8 @@ mod tests {
             let server = http::Server::start(move |_| {
                 http::Response::new(200, &headers, &body[..body.len() - missing])
             });
-            let answer = client.get(server.url()).send().await.expect("a response");
-            memory.body(answer, &mut false).await.map(|(body, _)| body)
+            let response = client.get(server.url()).send().await.expect("a response");
+            memory.body(response, &mut false).await.map(|(body, _)| body)
         };
 
         let text: String = (0..10_000).map(|number| format!("m {number}\n")).collect();

@@ -14,11 +14,11 @@ const COMPUTE: &str = "2022-03-01";
 const NETWORK: &str = "2018-10-01";
 
 struct Subscription {
-    table: Azure,
+    section: Azure,
     client: Client,
-    /// URL of the service that gives tokens.
+    /// URL of the token service.
     login: String,
-    /// URL of the service that knows all resources.
+    /// URL of the resource manager.
     management: String,
 }
 
@@ -62,15 +62,15 @@ struct IpProperties {
     ip: Option<String>,
 }
 
-pub fn discoverer(table: &Azure) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Azure) -> Result<Discoverer, String> {
     let subscription =
-        Subscription::new(table, "https://login.microsoftonline.com", "https://management.azure.com")?;
-    Ok(Discoverer::new(table.refresh_interval, subscription, find))
+        Subscription::new(section, "https://login.microsoftonline.com", "https://management.azure.com")?;
+    Ok(Discoverer::new(section.refresh_interval, subscription, find))
 }
 
 impl Subscription {
-    fn new(table: &Azure, login: &str, management: &str) -> Result<Subscription, String> {
-        let Azure { subscription_id, tenant_id, client_id, client_secret, .. } = table;
+    fn new(section: &Azure, login: &str, management: &str) -> Result<Subscription, String> {
+        let Azure { subscription_id, tenant_id, client_id, client_secret, .. } = section;
         let settings = [
             ("subscription-id", &**subscription_id),
             ("tenant-id", tenant_id),
@@ -80,11 +80,16 @@ impl Subscription {
         require("azure", &settings)?;
 
         let client = http_client::client(&Tls::default(), None)?;
-        Ok(Subscription { table: table.clone(), client, login: login.into(), management: management.into() })
+        Ok(Subscription {
+            section: section.clone(),
+            client,
+            login: login.into(),
+            management: management.into(),
+        })
     }
 
     async fn token(&self) -> Result<String, String> {
-        let Azure { tenant_id, client_id, client_secret, .. } = &self.table;
+        let Azure { tenant_id, client_id, client_secret, .. } = &self.section;
         let url = format!("{}/{tenant_id}/oauth2/v2.0/token", self.login);
         let scope = format!("{}/.default", self.management);
         let form = [
@@ -115,17 +120,17 @@ impl Subscription {
     }
 }
 
-/// Every machine has a primary interface, also one that is switched off.
+/// Every machine has a primary interface, even a stopped one.
 async fn find(subscription: Arc<Subscription>) -> Result<Vec<String>, String> {
     let token = subscription.token().await?;
-    let all = format!("/subscriptions/{}/providers", subscription.table.subscription_id);
+    let all = format!("/subscriptions/{}/providers", subscription.section.subscription_id);
     let ips = |path: String| subscription.list(&token, path + "/networkInterfaces", NETWORK, ip);
     let sets = format!("{all}/Microsoft.Compute/virtualMachineScaleSets");
     let mut found = ips(format!("{all}/Microsoft.Network")).await?;
     for set in subscription.list(&token, sets, COMPUTE, uniform_set).await? {
         add(&mut found, ips(set).await?)?;
     }
-    Ok(found.iter().map(|ip| address(ip, subscription.table.port)).collect())
+    Ok(found.iter().map(|ip| address(ip, subscription.section.port)).collect())
 }
 
 /// The id of a scale set, unless its machines are among the others.
@@ -162,8 +167,8 @@ mod tests {
 
     const BAD_SECRET: &str = r#"{"error": "invalid_client", "error_description": "AADSTS7000215: Invalid client secret.\r\nTrace ID: 1"}"#;
 
-    async fn look(url: &str, client_secret: &str) -> Result<Vec<String>, String> {
-        let table = Azure {
+    async fn discover(url: &str, client_secret: &str) -> Result<Vec<String>, String> {
+        let section = Azure {
             subscription_id: "s".into(),
             tenant_id: "t".into(),
             client_id: "c".into(),
@@ -171,7 +176,7 @@ mod tests {
             port: 9100,
             ..Azure::default()
         };
-        find(Arc::new(Subscription::new(&table, url, url).expect("a client"))).await
+        find(Arc::new(Subscription::new(&section, url, url).expect("a client"))).await
     }
 
     #[tokio::test]
@@ -179,7 +184,7 @@ mod tests {
         let token =
             "POST /t/oauth2/v2.0/token HTTP … grant_type=client_credentials&client_id=c&client_secret=";
         let good = format!("{token}good%26&scope=");
-        let answers = [
+        let responses = [
             (&*good, 200, r#"{"access_token": "jwt"}"#),
             (token, 401, BAD_SECRET),
             (
@@ -199,7 +204,7 @@ mod tests {
             ),
         ];
 
-        let answers = answers.map(|(parts, status, body)| {
+        let responses = responses.map(|(parts, status, body)| {
             let parts = if parts.starts_with('/') {
                 format!("GET {parts} HTTP … Bearer jwt")
             } else {
@@ -207,11 +212,11 @@ mod tests {
             };
             (parts, status, body.to_owned())
         });
-        let url = fake::serve(answers);
-        let found = look(&url, "good&").await.expect("machines");
+        let url = fake::serve(responses);
+        let found = discover(&url, "good&").await.expect("machines");
         assert_eq!(found, ["10.0.0.4:9100", "10.0.1.4:9100"]);
 
-        let error = look(&url, "hidden").await.expect_err("no machines");
+        let error = discover(&url, "hidden").await.expect_err("no machines");
         let expected = format!(
             "{url}/t/oauth2/v2.0/token returned 401 Unauthorized: AADSTS7000215: Invalid client secret."
         );

@@ -1,11 +1,11 @@
-//! Tokens and paged answers, which the APIs of all clouds have.
+//! Tokens and pagination, which the APIs of all clouds have.
 
 use super::{add, json};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, RequestBuilder, Url};
 use serde::Deserialize;
 
-/// Most pages of an answer.
+/// Maximum number of pages in a response.
 const PAGES_MAX: usize = 1000;
 
 #[derive(Deserialize)]
@@ -13,10 +13,10 @@ struct Token {
     access_token: String,
 }
 
-/// Refuses a table without a setting that it needs.
-pub fn require(table: &str, settings: &[(&str, &str)]) -> Result<(), String> {
+/// Rejects a section that lacks a required setting.
+pub fn require(section: &str, settings: &[(&str, &str)]) -> Result<(), String> {
     match settings.iter().find(|(_, value)| value.is_empty()) {
-        Some((name, _)) => Err(format!("{name} of the [[{table}]] table must be set")),
+        Some((name, _)) => Err(format!("{name} of the [[{section}]] table must be set")),
         None => Ok(()),
     }
 }
@@ -40,7 +40,7 @@ where
     Err(format!("the response has more than {PAGES_MAX} pages"))
 }
 
-/// The token in the answer of an OAuth service.
+/// The token in the response of an OAuth service.
 pub async fn token(request: RequestBuilder) -> Result<String, String> {
     json(request).await.map(|Token { access_token }| access_token)
 }
@@ -59,9 +59,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_answer_without_end_is_refused() {
+    async fn endless_pagination_is_rejected() {
         let read = |_| async { Ok((vec!["a".to_owned()], "next".to_owned())) };
-        let error = pages(String::new(), read).await.expect_err("an answer without end");
+        let error = pages(String::new(), read).await.expect_err("endless pagination");
         assert_eq!(error, "the response has more than 1000 pages");
     }
 }

@@ -7,11 +7,11 @@ use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Kapacitor waits for changes; asking is enough.
+/// Kapacitor watches for changes; polling is enough.
 const INTERVAL: Duration = Duration::from_secs(30);
 
 struct Catalog {
-    table: Consul,
+    section: Consul,
     client: Client,
 }
 
@@ -25,15 +25,15 @@ struct Instance {
     service_port: u16,
 }
 
-pub fn discoverer(table: &Consul) -> Result<Discoverer, String> {
-    let Consul { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = table;
+pub fn discoverer(section: &Consul) -> Result<Discoverer, String> {
+    let Consul { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;
-    Ok(Discoverer::new(INTERVAL, Catalog { table: table.clone(), client }, find))
+    Ok(Discoverer::new(INTERVAL, Catalog { section: section.clone(), client }, find))
 }
 
 impl Catalog {
     fn get(&self, path: &str) -> RequestBuilder {
-        let Consul { scheme, address, datacenter, token, username, password, .. } = &self.table;
+        let Consul { scheme, address, datacenter, token, username, password, .. } = &self.section;
         // Names of datacenters have letters, digits, hyphens and underscores.
         let query = if datacenter.is_empty() { String::new() } else { format!("?dc={datacenter}") };
         let mut request = self.client.get(format!("{scheme}://{address}/v1/catalog/{path}{query}"));
@@ -48,7 +48,7 @@ impl Catalog {
 }
 
 async fn find(catalog: Arc<Catalog>) -> Result<Vec<String>, String> {
-    let mut services = catalog.table.services.clone();
+    let mut services = catalog.section.services.clone();
     if services.is_empty() {
         let List(all) = json(catalog.get("services")).await?;
         add(&mut services, all)?;

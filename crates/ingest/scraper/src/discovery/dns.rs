@@ -1,4 +1,5 @@
-//! `[[dns]]`: targets from DNS. Addresses (A, AAAA) are asked of the system, services (SRV) of the name servers.
+//! `[[dns]]`: targets from DNS. Addresses (A, AAAA) come from the system's resolver, services (SRV) directly from the
+//! name servers.
 
 use super::{Discoverer, address};
 use config::tables::Dns;
@@ -12,7 +13,7 @@ use tokio::net::{TcpStream, UdpSocket, lookup_host};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-/// Time for one name server to answer.
+/// Timeout for one name server.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The type of SRV records.
@@ -21,29 +22,33 @@ const SRV: u16 = 33;
 /// The flag of a response that did not fit into a datagram, in the third byte.
 const TRUNCATED: u8 = 2;
 
-/// What glibc, musl and the BSDs say of a name without addresses. The standard library reports no error code.
+/// The messages of glibc, musl and the BSDs for a name without addresses. The standard library reports no error code.
 const NOT_FOUND: [&str; 4] = ["not known", "No address associated", "does not resolve", "no usable address"];
 
 struct Names {
-    table: Dns,
+    section: Dns,
     /// The last successful result for each name.
     known: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
-pub fn discoverer(table: &Dns) -> Discoverer {
-    Discoverer::new(table.refresh_interval, Names { table: table.clone(), known: Mutex::default() }, find)
+pub fn discoverer(section: &Dns) -> Discoverer {
+    Discoverer::new(
+        section.refresh_interval,
+        Names { section: section.clone(), known: Mutex::default() },
+        find,
+    )
 }
 
 async fn find(names: Arc<Names>) -> Result<Vec<String>, String> {
-    let table = &names.table;
+    let section = &names.section;
     let look_up = |name: String| async move {
-        match table.kind.to_uppercase().as_str() {
+        match section.kind.to_uppercase().as_str() {
             "SRV" => {
                 Resolver::parse(&files::read_text("/etc/resolv.conf", files::BYTES_MAX)?)
                     .services(&name)
                     .await
             }
-            kind => addresses(&name, table.port, kind == "A").await,
+            kind => addresses(&name, section.port, kind == "A").await,
         }
     };
     Ok(names.refresh(look_up).await)
@@ -56,7 +61,7 @@ impl Names {
         F: Future<Output = io::Result<Vec<String>>>,
     {
         let mut known = self.known.lock().await;
-        for name in &self.table.record_names {
+        for name in &self.section.record_names {
             match look_up(name.clone()).await {
                 Ok(found) => {
                     if found.is_empty() {
@@ -99,9 +104,9 @@ impl Resolver {
             let mut words = line.split(['#', ';']).next().unwrap_or_default().split_whitespace();
             match words.next() {
                 Some("nameserver") => {
-                    resolver
-                        .servers
-                        .extend(words.next().and_then(|ip| Some(SocketAddr::new(ip.parse().ok()?, 53))));
+                    if let Some(ip) = words.next().and_then(|ip| ip.parse().ok()) {
+                        resolver.servers.push(SocketAddr::new(ip, 53));
+                    }
                 }
                 Some("search" | "domain") => resolver.search = words.map(str::to_owned).collect(),
                 Some("options") => {
@@ -123,11 +128,11 @@ impl Resolver {
         names
     }
 
-    /// The targets of the first candidate that has some. The list is empty only if the servers say so of all.
+    /// The targets of the first candidate that has any. The list is empty only if no lookup failed.
     async fn services(&self, name: &str) -> io::Result<Vec<String>> {
         let mut outcome = Ok(Vec::new());
         for candidate in self.candidates(name) {
-            match self.ask_servers(&candidate).await {
+            match self.query_servers(&candidate).await {
                 Ok(found) if found.is_empty() => {}
                 Ok(found) => return Ok(found),
                 Err(error) => outcome = Err(error),
@@ -136,10 +141,10 @@ impl Resolver {
         outcome
     }
 
-    async fn ask_servers(&self, name: &str) -> io::Result<Vec<String>> {
+    async fn query_servers(&self, name: &str) -> io::Result<Vec<String>> {
         let mut last = io::Error::other("/etc/resolv.conf names no server");
         for server in &self.servers {
-            match ask(*server, name).await {
+            match query_server(*server, name).await {
                 Ok(found) => return Ok(found),
                 Err(error) => last = error,
             }
@@ -148,7 +153,7 @@ impl Resolver {
     }
 }
 
-async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
+async fn query_server(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
     let own: SocketAddr = if server.is_ipv4() { ([0, 0, 0, 0], 0).into() } else { ([0_u16; 8], 0).into() };
     let socket = UdpSocket::bind(own).await?;
     socket.connect(server).await?;
@@ -159,33 +164,33 @@ async fn ask(server: SocketAddr, name: &str) -> io::Result<Vec<String>> {
     socket.send(&query).await?;
 
     let mut datagram = [0; 4096];
-    let mut answer = loop {
+    let mut response = loop {
         let bytes = timeout(TIMEOUT, socket.recv(&mut datagram)).await??;
         if datagram[..bytes].starts_with(&id) {
             break datagram[..bytes].to_vec();
         }
     };
 
-    if answer.get(2).is_some_and(|flags| flags & TRUNCATED != 0) {
-        answer = timeout(TIMEOUT, ask_over_tcp(server, &query)).await??;
+    if response.get(2).is_some_and(|flags| flags & TRUNCATED != 0) {
+        response = timeout(TIMEOUT, query_over_tcp(server, &query)).await??;
     }
-    read(&answer).ok_or_else(|| io::Error::other("the response cannot be read"))?
+    read(&response).ok_or_else(|| io::Error::other("the response cannot be read"))?
 }
 
-async fn ask_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+async fn query_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(server).await?;
     let length = u16::try_from(query.len()).map_err(io::Error::other)?;
     stream.write_all(&[&length.to_be_bytes()[..], query].concat()).await?;
-    let mut answer = vec![0; usize::from(stream.read_u16().await?)];
-    stream.read_exact(&mut answer).await?;
-    Ok(answer)
+    let mut response = vec![0; usize::from(stream.read_u16().await?)];
+    stream.read_exact(&mut response).await?;
+    Ok(response)
 }
 
-/// A question for the SRV records of a name. Answers may have up to 4096 bytes.
+/// A query for the SRV records of a name. It allows responses of up to 4096 bytes.
 fn query(id: [u8; 2], name: &str) -> Vec<u8> {
     let mut query = [&id[..], &[1, 0, 0, 1, 0, 0, 0, 0, 0, 1]].concat();
     for label in name.split('.').filter(|label| !label.is_empty()) {
-        // Longer ones do not exist, and the server says so.
+        // DNS limits a label to 63 bytes.
         let label = &label.as_bytes()[..label.len().min(63)];
         query.push(label.len() as u8);
         query.extend_from_slice(label);
@@ -196,10 +201,10 @@ fn query(id: [u8; 2], name: &str) -> Vec<u8> {
     query
 }
 
-/// The targets in an answer. `None` if it is no answer.
-fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
-    let number = |at: usize| Some(u16::from_be_bytes([*answer.get(at)?, *answer.get(at + 1)?]));
-    match answer.get(3)? & 15 {
+/// The targets in a response. `None` if it is malformed.
+fn read(response: &[u8]) -> Option<io::Result<Vec<String>>> {
+    let number = |at: usize| Some(u16::from_be_bytes([*response.get(at)?, *response.get(at + 1)?]));
+    match response.get(3)? & 15 {
         0 => {}
         // There is no such name.
         3 => return Some(Ok(Vec::new())),
@@ -210,17 +215,17 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
     let records = number(6)?;
     let mut at = 12;
     for _ in 0..questions {
-        at = name(answer, at)?.1 + 4;
+        at = name(response, at)?.1 + 4;
     }
 
     let mut targets = Vec::new();
     for _ in 0..records {
-        at = name(answer, at)?.1;
+        at = name(response, at)?.1;
         let kind = number(at)?;
         let length = number(at + 8)?;
         let data = at + 10;
         if kind == SRV {
-            let (host, _) = name(answer, data + 6)?;
+            let (host, _) = name(response, data + 6)?;
             targets.push(address(&host, number(data + 4)?));
         }
         at = data + usize::from(length);
@@ -228,21 +233,21 @@ fn read(answer: &[u8]) -> Option<io::Result<Vec<String>>> {
     Some(Ok(targets))
 }
 
-/// Reads a name, parts of which may stand elsewhere. Returns it with the place behind it.
-fn name(answer: &[u8], mut at: usize) -> Option<(String, usize)> {
+/// Reads a name, following compression pointers. Returns it with the position after it.
+fn name(response: &[u8], mut at: usize) -> Option<(String, usize)> {
     let mut labels = Vec::new();
     let mut end = None;
 
-    // A name has at most 127 labels. More are a circle.
+    // A name has at most 127 labels. The bound stops a cycle of pointers.
     for _ in 0..256 {
-        match usize::from(*answer.get(at)?) {
+        match usize::from(*response.get(at)?) {
             0 => return Some((labels.join("."), end.unwrap_or(at + 1))),
             length if length >= 0xc0 => {
                 end = end.or(Some(at + 2));
-                at = (length & 0x3f) << 8 | usize::from(*answer.get(at + 1)?);
+                at = (length & 0x3f) << 8 | usize::from(*response.get(at + 1)?);
             }
             length => {
-                labels.push(String::from_utf8_lossy(answer.get(at + 1..at + 1 + length)?).into_owned());
+                labels.push(String::from_utf8_lossy(response.get(at + 1..at + 1 + length)?).into_owned());
                 at += 1 + length;
             }
         }
@@ -255,29 +260,29 @@ mod tests {
     use super::*;
 
     /// `_http._tcp.a. SRV 0 5 9100 web01.a.`, with the name compressed.
-    const ANSWER: &[u8] = b"\x12\x34\x81\x80\0\x01\0\x01\0\0\0\0\x05_http\x04_tcp\x01a\0\0\x21\0\x01\
+    const RESPONSE: &[u8] = b"\x12\x34\x81\x80\0\x01\0\x01\0\0\0\0\x05_http\x04_tcp\x01a\0\0\x21\0\x01\
         \xc0\x0c\0\x21\0\x01\0\0\0\x3c\0\x0e\0\0\0\x05\x23\x8c\x05web01\xc0\x17";
 
     #[test]
-    fn answers_are_read() {
-        assert_eq!(read(ANSWER).expect("an answer").expect("no error"), ["web01.a:9100"]);
-        assert_eq!(&query([0x12, 0x34], "_http._tcp.a.")[12..29], &ANSWER[12..29]);
+    fn responses_are_read() {
+        assert_eq!(read(RESPONSE).expect("a response").expect("no error"), ["web01.a:9100"]);
+        assert_eq!(&query([0x12, 0x34], "_http._tcp.a.")[12..29], &RESPONSE[12..29]);
 
-        for end in 0..ANSWER.len() {
-            assert!(read(&ANSWER[..end]).is_none(), "{end}");
+        for end in 0..RESPONSE.len() {
+            assert!(read(&RESPONSE[..end]).is_none(), "{end}");
         }
 
-        let mut circle = ANSWER.to_vec();
-        circle.truncate(12);
-        circle.extend_from_slice(&[0xc0, 0x0c]);
-        assert!(read(&circle).is_none());
+        let mut cycle = RESPONSE.to_vec();
+        cycle.truncate(12);
+        cycle.extend_from_slice(&[0xc0, 0x0c]);
+        assert!(read(&cycle).is_none());
 
-        let mut missing = ANSWER.to_vec();
+        let mut missing = RESPONSE.to_vec();
         missing[3] = 3;
-        assert_eq!(read(&missing).expect("an answer").expect("no error"), [""; 0]);
+        assert_eq!(read(&missing).expect("a response").expect("no error"), [""; 0]);
 
         missing[3] = 2;
-        assert!(read(&missing).expect("an answer").is_err());
+        assert!(read(&missing).expect("a response").is_err());
     }
 
     #[test]
@@ -304,9 +309,9 @@ mod tests {
 
     #[tokio::test]
     async fn each_name_is_looked_up_by_itself() {
-        let table =
+        let section =
             Dns { record_names: ["failing", "gone", "moving"].map(str::to_owned).into(), ..Dns::default() };
-        let names = Names { table, known: Mutex::default() };
+        let names = Names { section, known: Mutex::default() };
         assert_eq!(names.refresh(|name| async { Ok(vec![name]) }).await, ["failing", "gone", "moving"]);
 
         let later = |name: String| async move {
@@ -332,7 +337,7 @@ mod tests {
             let mut query = [0; 512];
             while let Ok((_, client)) = udp.recv_from(&mut query).await {
                 let flags =
-                    if query[12..26] == ANSWER[12..26] { [0x81 | TRUNCATED, 0x80] } else { [0x81, 0x83] };
+                    if query[12..26] == RESPONSE[12..26] { [0x81 | TRUNCATED, 0x80] } else { [0x81, 0x83] };
                 udp.send_to(&[&query[..2], &flags[..], &[0; 8]].concat(), client).await.expect("sent");
             }
         });
@@ -341,7 +346,7 @@ mod tests {
             while let Ok((mut stream, _)) = tcp.accept().await {
                 let mut query = vec![0; usize::from(stream.read_u16().await.expect("a length"))];
                 stream.read_exact(&mut query).await.expect("a query");
-                let framed = [&[0, ANSWER.len() as u8], &query[..2], &ANSWER[2..]].concat();
+                let framed = [&[0, RESPONSE.len() as u8], &query[..2], &RESPONSE[2..]].concat();
                 stream.write_all(&framed).await.expect("sent");
             }
         });

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 const API: Api = Api { service: "ec2", version: "2016-11-15", url_variable: "AWS_ENDPOINT_URL_EC2" };
 
-/// Instances in an answer. It must come within seconds.
+/// Instances per page. It is small so that each response arrives within seconds.
 const PAGE_SIZE: &str = "200";
 
 struct Region {
@@ -17,20 +17,20 @@ struct Region {
     port: i64,
 }
 
-pub fn discoverer(table: &Ec2) -> Result<Discoverer, String> {
-    let region = Region::new(table, Box::new(|name| std::env::var(name).ok()))?;
-    Ok(Discoverer::new(table.refresh_interval, region, find))
+pub fn discoverer(section: &Ec2) -> Result<Discoverer, String> {
+    let region = Region::new(section, Box::new(|name| std::env::var(name).ok()))?;
+    Ok(Discoverer::new(section.refresh_interval, region, find))
 }
 
 impl Region {
-    fn new(table: &Ec2, environment: Box<Environment>) -> Result<Region, String> {
+    fn new(section: &Ec2, environment: Box<Environment>) -> Result<Region, String> {
         let settings = Settings {
-            region: table.region.clone(),
-            access_key: table.access_key.clone(),
-            secret_key: table.secret_key.clone(),
-            profile: table.profile.clone(),
+            region: section.region.clone(),
+            access_key: section.access_key.clone(),
+            secret_key: section.secret_key.clone(),
+            profile: section.profile.clone(),
         };
-        Ok(Region { aws: Aws::new(API, settings, environment)?, port: table.port })
+        Ok(Region { aws: Aws::new(API, settings, environment)?, port: section.port })
     }
 }
 
@@ -41,25 +41,25 @@ async fn find(region: Arc<Region>) -> Result<Vec<String>, String> {
         if !page.is_empty() {
             parameters.push(("NextToken", &page));
         }
-        let answer = region.aws.ask("DescribeInstances", &parameters).await;
-        let answer = answer.map_err(String::from)?;
-        parse(&answer, region.port)
+        let response = region.aws.ask("DescribeInstances", &parameters).await;
+        let response = response.map_err(String::from)?;
+        parse(&response, region.port)
     };
     pages(String::new(), read).await
 }
 
-/// The addresses in an answer, and the token of the next page.
-fn parse(answer: &str, port: i64) -> Result<(Vec<String>, String), String> {
-    if !answer.contains("<DescribeInstancesResponse") {
+/// The addresses in a response, and the token of the next page.
+fn parse(response: &str, port: i64) -> Result<(Vec<String>, String), String> {
+    if !response.contains("<DescribeInstancesResponse") {
         return Err("EC2 returned an unexpected response".to_owned());
     }
 
-    // The first private address is that of the instance, those of its interfaces follow. One that has ended has none.
-    let instances = answer.split("<instanceId>").skip(1);
+    // The first private address is that of the instance, those of its interfaces follow. A terminated one has none.
+    let instances = response.split("<instanceId>").skip(1);
     let ips = instances.filter_map(|instance| element(instance, "privateIpAddress"));
     Ok((
         ips.map(|ip| address(ip, port)).collect(),
-        element(answer, "nextToken").unwrap_or_default().to_owned(),
+        element(response, "nextToken").unwrap_or_default().to_owned(),
     ))
 }
 
@@ -115,31 +115,32 @@ mod tests {
     const DENIED: &str = "<Response><Errors><Error><Code>UnauthorizedOperation</Code>\
         <Message>You are not authorized to perform this operation.</Message></Error></Errors></Response>";
 
-    async fn look(url: String, access_key: &str) -> Result<Vec<String>, String> {
+    async fn discover(url: String, access_key: &str) -> Result<Vec<String>, String> {
         let access_key = access_key.to_owned();
         let secret_key = "hidden".to_owned();
-        let table = Ec2 { region: "eu-west-1".into(), access_key, secret_key, port: 9100, ..Ec2::default() };
+        let section =
+            Ec2 { region: "eu-west-1".into(), access_key, secret_key, port: 9100, ..Ec2::default() };
         let environment = move |name: &str| (name == "AWS_ENDPOINT_URL_EC2").then(|| url.clone());
-        find(Arc::new(Region::new(&table, Box::new(environment)).expect("a client"))).await
+        find(Arc::new(Region::new(&section, Box::new(environment)).expect("a client"))).await
     }
 
     #[tokio::test]
     async fn instances() {
-        let asked = "Credential=GOOD/ … /eu-west-1/ec2/aws4_request … Action=DescribeInstances&Version=2016-11-15&MaxResults=200";
+        let request = "Credential=GOOD/ … /eu-west-1/ec2/aws4_request … Action=DescribeInstances&Version=2016-11-15&MaxResults=200";
         let url = fake::serve([
-            (format!("{asked}&NextToken=a%2Fb%3D"), 200, SECOND.to_owned()),
-            (asked.to_owned(), 200, FIRST.to_owned()),
+            (format!("{request}&NextToken=a%2Fb%3D"), 200, SECOND.to_owned()),
+            (request.to_owned(), 200, FIRST.to_owned()),
             ("Credential=ODD/".to_owned(), 200, "hello".to_owned()),
             (String::new(), 403, DENIED.to_owned()),
         ]);
-        let found = look(url.clone(), "GOOD").await.expect("instances");
+        let found = discover(url.clone(), "GOOD").await.expect("instances");
         assert_eq!(found, ["10.0.0.1:9100", "10.0.0.3:9100"]);
 
         for (access_key, expected) in [
             ("BAD", "403 UnauthorizedOperation: You are not authorized to perform this operation."),
             ("ODD", "EC2 returned an unexpected response"),
         ] {
-            let error = look(url.clone(), access_key).await.expect_err("no instances");
+            let error = discover(url.clone(), access_key).await.expect_err("no instances");
             assert!(error.contains(expected) && !error.contains("hidden"), "{error}");
         }
     }

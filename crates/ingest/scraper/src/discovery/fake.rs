@@ -1,18 +1,19 @@
-//! An HTTP server for tests, which knows some requests and their answers.
+//! An HTTP server for tests, with canned responses.
 
 use std::net::TcpListener;
 use test_support::http::{Response, Server};
 
-/// Answers a request with the first status and body whose parts, which `…` divides, are all in it. `URL` in a body is that of the
-/// server, which is returned. The body of a redirect is where it leads.
-pub fn serve<const N: usize>(answers: [(String, u16, String); N]) -> String {
+/// Responds with the first status and body whose pattern matches: the request must contain all its parts, which `…`
+/// separates. `URL` in a body is replaced by the server's, which is also returned. The body of a redirect is its
+/// location.
+pub fn serve<const N: usize>(responses: [(String, u16, String); N]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
     let own = url.clone();
     let server = Server::on(listener, move |request| {
         let request = request.dump();
         let is_known = |parts: &String| parts.split(" … ").all(|part| request.contains(part));
-        match answers.iter().find(|(parts, ..)| is_known(parts)) {
+        match responses.iter().find(|(parts, ..)| is_known(parts)) {
             None => Response::status(404),
             Some((_, status, body)) => {
                 let body = body.replace("URL", &own);

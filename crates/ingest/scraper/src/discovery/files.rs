@@ -12,16 +12,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Longest file.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// Most memory for the targets of all files of a table.
+/// Memory limit for the targets of all files of a section.
 const TARGETS_BYTES_MAX: usize = 32 << 20;
 
 /// The targets of each file.
-type Known = BTreeMap<PathBuf, Vec<Target>>;
+type TargetsByFile = BTreeMap<PathBuf, Vec<Target>>;
 
 struct Files {
     patterns: Vec<String>,
     /// Targets found the last time.
-    known: Mutex<Known>,
+    known: Mutex<TargetsByFile>,
 }
 
 /// Targets with the same labels.
@@ -33,9 +33,9 @@ struct Group {
     labels: BTreeMap<String, String>,
 }
 
-pub fn discoverer(table: &FileDiscovery) -> Discoverer {
-    let files = Files { patterns: table.files.clone(), known: Mutex::default() };
-    Discoverer::new(table.refresh_interval, files, find)
+pub fn discoverer(section: &FileDiscovery) -> Discoverer {
+    let files = Files { patterns: section.files.clone(), known: Mutex::default() };
+    Discoverer::new(section.refresh_interval, files, find)
 }
 
 async fn find(files: Arc<Files>) -> Result<Vec<Target>, String> {
@@ -48,18 +48,18 @@ async fn find(files: Arc<Files>) -> Result<Vec<Target>, String> {
 }
 
 /// Reads all files. One that cannot be read may be half written: it keeps the targets that it had.
-fn read_all(patterns: &[String], known: &Known) -> Known {
-    let mut found = Known::new();
-    let mut room = TARGETS_BYTES_MAX;
+fn read_all(patterns: &[String], known: &TargetsByFile) -> TargetsByFile {
+    let mut found = TargetsByFile::new();
+    let mut bytes_left = TARGETS_BYTES_MAX;
     for pattern in patterns {
         let paths = paths(Path::new(pattern)).unwrap_or_else(|error| {
             tracing::warn!(pattern, %error, "cannot look for files with targets");
-            let folder = Path::new(pattern).parent();
-            known.keys().filter(|path| path.parent() == folder).cloned().collect()
+            let directory = Path::new(pattern).parent();
+            known.keys().filter(|path| path.parent() == directory).cloned().collect()
         });
 
         for path in paths {
-            let targets = read(&path, &mut room).unwrap_or_else(|error| {
+            let targets = read(&path, &mut bytes_left).unwrap_or_else(|error| {
                 tracing::warn!(path = %path.display(), %error, "cannot read a file with targets");
                 let kept = known.get(&path).filter(|_| error.kind() != ErrorKind::NotFound);
                 kept.cloned().unwrap_or_default()
@@ -70,12 +70,12 @@ fn read_all(patterns: &[String], known: &Known) -> Known {
     found
 }
 
-/// Reads the targets of a file, which take `room`.
-fn read(path: &Path, room: &mut usize) -> io::Result<Vec<Target>> {
+/// Reads the targets of a file, and subtracts their memory from `bytes_left`.
+fn read(path: &Path, bytes_left: &mut usize) -> io::Result<Vec<Target>> {
     let text = files::read_text(path, FILE_BYTES_MAX)?;
     let groups = parse(path, &text).map_err(Error::other)?;
     let bytes = groups.iter().map(Group::bytes).fold(0, usize::saturating_add);
-    *room = room.checked_sub(bytes).ok_or_else(|| {
+    *bytes_left = bytes_left.checked_sub(bytes).ok_or_else(|| {
         Error::other(format!("the targets of all files take more than {TARGETS_BYTES_MAX} bytes"))
     })?;
 
@@ -106,10 +106,11 @@ impl Group {
 fn paths(pattern: &Path) -> io::Result<Vec<PathBuf>> {
     let name = pattern.file_name().unwrap_or_default().to_string_lossy();
     let Some((start, end)) = name.split_once('*') else { return Ok(vec![pattern.to_owned()]) };
-    let folder = pattern.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory =
+        pattern.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
 
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         if name.len() >= start.len() + end.len() && name.starts_with(start) && name.ends_with(end) {
@@ -130,17 +131,17 @@ mod tests {
 
     #[test]
     fn files_from_windows_are_read() {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         for (name, text) in [
             ("a.JSON", "\u{feff}[{\"targets\": [\"web\"],\r\n\"labels\": {\"rack\": \"007\"}}]\r\n"),
             ("a.YML", "\u{feff}- targets: [web]\r\n  labels: {rack: 007}\r\n"),
         ] {
             for bytes in [text.as_bytes().to_vec(), text.encode_utf16().flat_map(u16::to_le_bytes).collect()]
             {
-                let path = folder.path().join(name);
-                let mut room = TARGETS_BYTES_MAX;
+                let path = directory.path().join(name);
+                let mut bytes_left = TARGETS_BYTES_MAX;
                 fs::write(&path, bytes).expect("written");
-                let targets = read(&path, &mut room).expect(name);
+                let targets = read(&path, &mut bytes_left).expect(name);
                 assert_eq!((&*targets[0].address, &*targets[0].labels["rack"]), ("web", "007"), "{name}");
             }
         }
@@ -148,8 +149,8 @@ mod tests {
 
     #[tokio::test]
     async fn files_that_cannot_be_read_hide_no_others() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = |name: &str| directory.path().join(name);
         let write = |name: &str, text: &str| fs::write(path(name), text).expect("written");
         write("a1.json", r#"[{"targets": ["web01:9100", "web02:9100"], "labels": {"zone": "a"}}]"#);
         write("a2.yml", "- targets: ['db01:9100']\n  labels: {zone: b}\n- targets: [db02]\n");
@@ -163,8 +164,8 @@ mod tests {
 
         let patterns = ["none/*.json", "none.json", "*.json", "*.yml"];
         let files = patterns.map(|name| path(name).display().to_string()).into();
-        let table = FileDiscovery { files, refresh_interval: Duration::ZERO, ..FileDiscovery::default() };
-        let discoverer = discoverer(&table);
+        let section = FileDiscovery { files, refresh_interval: Duration::ZERO, ..FileDiscovery::default() };
+        let discoverer = discoverer(&section);
 
         let found = async || {
             let found = tokio::time::timeout(Duration::from_secs(30), (discoverer.find)()).await;

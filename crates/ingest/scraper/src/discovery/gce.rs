@@ -18,14 +18,14 @@ use std::sync::Arc;
 
 const SCOPE: &str = "https://www.googleapis.com/auth/compute.readonly";
 
-/// The part of instances that is asked for. Their metadata have scripts and keys of some 100 KB each.
+/// The fields to request. The metadata of an instance can have about 100 KB of scripts and keys.
 const FIELDS: &str = "nextPageToken,items/networkInterfaces/networkIP";
 
 struct Zone {
-    table: Gce,
+    section: Gce,
     client: Client,
     instances: Url,
-    /// Host of the service that tells an instance about itself.
+    /// Host of the metadata service.
     metadata: String,
     /// Path of the key of a service account. Without one the account of this instance is used.
     key: Option<String>,
@@ -60,17 +60,17 @@ struct Interface {
     network_ip: String,
 }
 
-pub fn discoverer(table: &Gce) -> Result<Discoverer, String> {
+pub fn discoverer(section: &Gce) -> Result<Discoverer, String> {
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let metadata = variable("GCE_METADATA_HOST").unwrap_or_else(|| "metadata.google.internal".to_owned());
     let key = variable("GOOGLE_APPLICATION_CREDENTIALS");
-    let zone = Zone::new(table, "https://compute.googleapis.com", metadata, key)?;
-    Ok(Discoverer::new(table.refresh_interval, zone, find))
+    let zone = Zone::new(section, "https://compute.googleapis.com", metadata, key)?;
+    Ok(Discoverer::new(section.refresh_interval, zone, find))
 }
 
 impl Zone {
-    fn new(table: &Gce, api: &str, metadata: String, key: Option<String>) -> Result<Zone, String> {
-        let Gce { project, zone, filter, .. } = table;
+    fn new(section: &Gce, api: &str, metadata: String, key: Option<String>) -> Result<Zone, String> {
+        let Gce { project, zone, filter, .. } = section;
         require("gce", &[("project", project), ("zone", zone)])?;
         let url = format!("{api}/compute/v1/projects/{project}/zones/{zone}/instances?fields={FIELDS}");
         let mut instances = Url::parse(&url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
@@ -78,7 +78,7 @@ impl Zone {
             instances.query_pairs_mut().append_pair("filter", filter);
         }
         let client = http_client::client(&Tls::default(), None)?;
-        Ok(Zone { table: table.clone(), client, instances, metadata, key })
+        Ok(Zone { section: section.clone(), client, instances, metadata, key })
     }
 
     async fn token(&self) -> Result<String, String> {
@@ -126,7 +126,7 @@ impl Account {
 
 async fn find(zone: Arc<Zone>) -> Result<Vec<String>, String> {
     let token = zone.token().await?;
-    let port = zone.table.port;
+    let port = zone.section.port;
     let read = |page: String| {
         let mut url = zone.instances.clone();
         if !page.is_empty() {
@@ -137,7 +137,7 @@ async fn find(zone: Arc<Zone>) -> Result<Vec<String>, String> {
         async move {
             let Page { items, next_page_token } = json(request).await?;
             let interfaces = items.0.iter().filter_map(|instance| instance.network_interfaces.0.first());
-            // An instance that is only being made has no address.
+            // An instance that is still being created has no address.
             let ips = interfaces.map(|interface| &interface.network_ip).filter(|ip| !ip.is_empty());
             Ok((ips.map(|ip| address(ip, port)).collect(), next_page_token))
         }
@@ -210,7 +210,7 @@ mod tests {
 
     #[tokio::test]
     async fn instances() {
-        let asked =
+        let request =
             "GET /compute/v1/projects/shop/zones/europe-west1-b/instances?fields=nextPageToken,items/";
         let url = fake::serve([
             (
@@ -223,11 +223,11 @@ mod tests {
                 200,
                 r#"{"access_token": "other"}"#.to_owned(),
             ),
-            (format!("{asked} … &filter=status%3DRUNNING&pageToken=p%2F2 HTTP … Bearer own"), 200, SECOND.to_owned()),
-            (format!("{asked} … &filter=status%3DRUNNING HTTP … Bearer own"), 200, FIRST.to_owned()),
-            (format!("{asked} … Bearer other"), 403, DENIED.to_owned()),
+            (format!("{request} … &filter=status%3DRUNNING&pageToken=p%2F2 HTTP … Bearer own"), 200, SECOND.to_owned()),
+            (format!("{request} … &filter=status%3DRUNNING HTTP … Bearer own"), 200, FIRST.to_owned()),
+            (format!("{request} … Bearer other"), 403, DENIED.to_owned()),
         ]);
-        let table = Gce {
+        let section = Gce {
             project: "shop".into(),
             zone: "europe-west1-b".into(),
             filter: "status=RUNNING".into(),
@@ -236,14 +236,14 @@ mod tests {
         };
         let look = |key: Option<String>| {
             let metadata = url.replace("http://", "");
-            find(Arc::new(Zone::new(&table, &url, metadata, key).expect("a client")))
+            find(Arc::new(Zone::new(&section, &url, metadata, key).expect("a client")))
         };
         let found = look(None).await.expect("instances");
         assert_eq!(found, ["10.132.0.2:9100", "10.132.0.9:9100"]);
 
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let file = |name: &str, account: &Account| {
-            let path = folder.path().join(name).display().to_string();
+            let path = directory.path().join(name).display().to_string();
             let text = object!({
                 "type": "service_account",
                 "client_email": account.client_email,

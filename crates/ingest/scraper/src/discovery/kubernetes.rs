@@ -14,23 +14,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use targets::{Collector, Role};
 
-/// Kapacitor waits for changes; asking is enough.
+/// Kapacitor watches for changes; polling is enough.
 const INTERVAL: Duration = Duration::from_secs(30);
 
 /// Resources on a page. Some pods take 50 KB.
 const PAGE_SIZE: &str = "500";
 
 struct Api {
-    table: Kubernetes,
+    section: Kubernetes,
     servers: Vec<String>,
     client: Client,
     detail: Detail,
 }
 
-pub fn discoverer(table: &Kubernetes, detail: Detail) -> Result<Discoverer, String> {
-    let mut tls = Tls { ca: table.ca_path.clone(), ..Tls::default() };
-    let mut servers = table.api_servers.clone();
-    if table.in_cluster {
+pub fn discoverer(section: &Kubernetes, detail: Detail) -> Result<Discoverer, String> {
+    let mut tls = Tls { ca: section.ca_path.clone(), ..Tls::default() };
+    let mut servers = section.api_servers.clone();
+    if section.in_cluster {
         if std::env::var_os("KUBERNETES_SERVICE_HOST").is_none() {
             return Err(
                 "kubernetes.in-cluster: KUBERNETES_SERVICE_HOST is not set: is this a pod?".to_owned()
@@ -40,17 +40,17 @@ pub fn discoverer(table: &Kubernetes, detail: Detail) -> Result<Discoverer, Stri
         tls.ca = format!("{SERVICE_ACCOUNT}/ca.crt");
     }
 
-    let api = Api { table: table.clone(), servers, client: http_client::client(&tls, None)?, detail };
+    let api = Api { section: section.clone(), servers, client: http_client::client(&tls, None)?, detail };
     Ok(Discoverer::new(INTERVAL, api, find))
 }
 
 async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
-    let token = if api.table.in_cluster {
+    let token = if api.section.in_cluster {
         // It changes while the pod runs.
         let token = files::read_text(format!("{SERVICE_ACCOUNT}/token"), files::BYTES_MAX);
         token.map_err(|error| format!("cannot read {SERVICE_ACCOUNT}/token: {error}"))?
     } else {
-        api.table.token.clone()
+        api.section.token.clone()
     };
 
     let mut last = "kubernetes.api-servers is empty".to_owned();
@@ -65,7 +65,7 @@ async fn find(api: Arc<Api>) -> Result<Vec<Target>, String> {
 
 impl Api {
     async fn targets(&self, server: &str, token: &str) -> Result<Vec<Target>, String> {
-        let role = match self.table.resource.as_str() {
+        let role = match self.section.resource.as_str() {
             "node" => Role::Node,
             "pod" => Role::Pod,
             "service" => Role::Service,
@@ -100,7 +100,7 @@ impl Api {
             Role::EndpointSlice => ("apis/discovery.k8s.io/v1", "endpointslices"),
         };
 
-        let namespace = match &*self.table.namespace {
+        let namespace = match &*self.section.namespace {
             namespace if !namespace.is_empty() && role != Role::Node => format!("namespaces/{namespace}/"),
             _ => String::new(),
         };
@@ -123,7 +123,9 @@ impl Api {
             async move {
                 let Page { items, metadata } = json(request).await?;
                 let mut found = Vec::new();
-                items.0.iter().try_for_each(|item| super::add(&mut found, convert(item)?))?;
+                for item in &items.0 {
+                    super::add(&mut found, convert(item)?)?;
+                }
                 Ok((found, metadata.page))
             }
         };
@@ -172,8 +174,9 @@ mod tests {
             ("apis/discovery.k8s.io/v1/endpointslices", SLICES),
         ];
         let url = fake::serve(responses.map(|(path, body)| (format!("GET /{path}?"), 200, body.to_owned())));
-        let table = Kubernetes { api_servers: vec![url], resource: resource.into(), ..Kubernetes::default() };
-        let targets = (discoverer(&table, detail).expect("a discoverer").find)().await.expect("targets");
+        let section =
+            Kubernetes { api_servers: vec![url], resource: resource.into(), ..Kubernetes::default() };
+        let targets = (discoverer(&section, detail).expect("a discoverer").find)().await.expect("targets");
 
         let show = |target: &Target| {
             let get =

@@ -1,5 +1,5 @@
-//! Lists in the JSON of discovery services. `[{},{}]` takes many times its length when it is read, so all lists of an answer
-//! share some memory.
+//! Lists in the JSON of discovery services. `[{},{}]` takes many times its length when it is parsed, so all lists of a
+//! response share a memory limit.
 
 use serde::de::{DeserializeOwned, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -7,19 +7,19 @@ use std::cell::Cell;
 use std::fmt::{self, Formatter};
 use std::marker::PhantomData;
 
-/// Most memory for the lists of an answer.
+/// Memory limit for the lists of a response.
 const LISTS_BYTES_MAX: usize = 32 << 20;
 
-thread_local!(static ROOM: Cell<usize> = const { Cell::new(0) });
+thread_local!(static BYTES_LEFT: Cell<usize> = const { Cell::new(0) });
 
 /// The elements of a list, or the names in an object. `null` has none.
 #[derive(Debug)]
 pub struct List<T>(pub Vec<T>);
 
-/// Reads an answer, whose lists are all of this type.
-pub fn parse<T: DeserializeOwned>(answer: &[u8]) -> serde_json::Result<T> {
-    ROOM.set(LISTS_BYTES_MAX);
-    serde_json::from_slice(answer)
+/// Parses a response. All lists in `T` must be a [`List`] for the limit to apply.
+pub fn parse<T: DeserializeOwned>(response: &[u8]) -> serde_json::Result<T> {
+    BYTES_LEFT.set(LISTS_BYTES_MAX);
+    serde_json::from_slice(response)
 }
 
 impl<T> Default for List<T> {
@@ -33,8 +33,9 @@ impl<T> List<T> {
         let before = self.0.capacity();
         self.0.push(element);
         let taken = (self.0.capacity() - before) * size_of::<T>();
-        let room = ROOM.get().checked_sub(taken);
-        ROOM.set(room.ok_or_else(|| E::custom(format!("its lists take more than {LISTS_BYTES_MAX} bytes")))?);
+        let left = BYTES_LEFT.get().checked_sub(taken);
+        BYTES_LEFT
+            .set(left.ok_or_else(|| E::custom(format!("its lists take more than {LISTS_BYTES_MAX} bytes")))?);
         Ok(())
     }
 }
@@ -86,7 +87,7 @@ mod tests {
             let lengths: Vec<String> = lists.iter().map(|list| list.0.len().to_string()).collect();
             assert_eq!(lengths.join(" "), expected, "{text}");
         }
-        // Each inner list has room for some numbers as soon as it has one.
+        // Each inner list allocates capacity for several numbers as soon as it has one.
         let many = format!("[{}[]]", "[1],".repeat(1_000_000));
         let error = parse::<List<List<u64>>>(many.as_bytes()).expect_err("too much");
         assert!(error.to_string().starts_with("its lists take more than 33554432 bytes"), "{error}");

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 struct Servers {
-    table: Marathon,
+    section: Marathon,
     client: Client,
 }
 
@@ -29,20 +29,20 @@ struct Task {
     ports: List<u16>,
 }
 
-pub fn discoverer(table: &Marathon) -> Result<Discoverer, String> {
-    let Marathon { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = table;
+pub fn discoverer(section: &Marathon) -> Result<Discoverer, String> {
+    let Marathon { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;
-    Ok(Discoverer::new(table.refresh_interval, Servers { table: table.clone(), client }, find))
+    Ok(Discoverer::new(section.refresh_interval, Servers { section: section.clone(), client }, find))
 }
 
-/// Asks one server after the other until one answers.
+/// Tries each server until one responds.
 async fn find(servers: Arc<Servers>) -> Result<Vec<String>, String> {
     let mut last = "marathon.servers is empty".to_owned();
-    for url in &servers.table.servers {
+    for url in &servers.section.servers {
         let mut request =
             servers.client.get(format!("{}/v2/apps/?embed=apps.tasks", url.trim_end_matches('/')));
-        if !servers.table.bearer_token.is_empty() {
-            request = request.bearer_auth(&servers.table.bearer_token);
+        if !servers.section.bearer_token.is_empty() {
+            request = request.bearer_auth(&servers.section.bearer_token);
         }
 
         match json::<Apps>(request).await {

@@ -10,8 +10,8 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-pub fn discoverer(table: &Nerve) -> Result<Discoverer, String> {
-    zookeeper::discoverer(&table.servers, &table.paths, table.timeout, |data| {
+pub fn discoverer(section: &Nerve) -> Result<Discoverer, String> {
+    zookeeper::discoverer(&section.servers, &section.paths, section.timeout, |data| {
         let endpoint: Endpoint = serde_json::from_slice(data).ok()?;
         Some(address(&endpoint.host, endpoint.port))
     })

@@ -11,8 +11,8 @@ struct Member {
     service_endpoint: Endpoint,
 }
 
-pub fn discoverer(table: &Serverset) -> Result<Discoverer, String> {
-    zookeeper::discoverer(&table.servers, &table.paths, table.timeout, |data| {
+pub fn discoverer(section: &Serverset) -> Result<Discoverer, String> {
+    zookeeper::discoverer(&section.servers, &section.paths, section.timeout, |data| {
         let Member { service_endpoint } = serde_json::from_slice(data).ok()?;
         Some(address(&service_endpoint.host, service_endpoint.port))
     })

@@ -1,15 +1,15 @@
-//! `[[static-discovery]]`: targets that stand in the configuration.
+//! `[[static-discovery]]`: targets that are listed in the configuration.
 
 use super::{Discoverer, Target};
 use config::tables::StaticDiscovery;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub fn discoverer(table: &StaticDiscovery) -> Discoverer {
-    Discoverer::new(Duration::from_secs(3600), table.clone(), find)
+pub fn discoverer(section: &StaticDiscovery) -> Discoverer {
+    Discoverer::new(Duration::from_secs(3600), section.clone(), find)
 }
 
-async fn find(table: Arc<StaticDiscovery>) -> Result<Vec<Target>, String> {
-    let target = |address: &String| Target { address: address.clone(), labels: table.labels.clone() };
-    Ok(table.targets.iter().map(target).collect())
+async fn find(section: Arc<StaticDiscovery>) -> Result<Vec<Target>, String> {
+    let target = |address: &String| Target { address: address.clone(), labels: section.labels.clone() };
+    Ok(section.targets.iter().map(target).collect())
 }

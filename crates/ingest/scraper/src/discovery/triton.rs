@@ -8,7 +8,7 @@ use serde::Deserialize;
 use std::sync::Arc;
 
 struct Monitor {
-    table: Triton,
+    section: Triton,
     client: Client,
 }
 
@@ -22,15 +22,15 @@ struct Container {
     vm_uuid: String,
 }
 
-pub fn discoverer(table: &Triton) -> Result<Discoverer, String> {
-    require("triton", &[("endpoint", &table.endpoint), ("dns-suffix", &table.dns_suffix)])?;
-    let Triton { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = table;
+pub fn discoverer(section: &Triton) -> Result<Discoverer, String> {
+    require("triton", &[("endpoint", &section.endpoint), ("dns-suffix", &section.dns_suffix)])?;
+    let Triton { ssl_ca, ssl_cert, ssl_key, ssl_server_name, insecure_skip_verify, .. } = section;
     let client = client([ssl_ca, ssl_cert, ssl_key], *insecure_skip_verify, ssl_server_name)?;
-    Ok(Discoverer::new(table.refresh_interval, Monitor { table: table.clone(), client }, find))
+    Ok(Discoverer::new(section.refresh_interval, Monitor { section: section.clone(), client }, find))
 }
 
 async fn find(monitor: Arc<Monitor>) -> Result<Vec<String>, String> {
-    let Triton { endpoint, port, version, dns_suffix, .. } = &monitor.table;
+    let Triton { endpoint, port, version, dns_suffix, .. } = &monitor.section;
     let url = format!("https://{endpoint}:{port}/v{version}/discover");
     let Containers { containers } = json(monitor.client.get(url)).await?;
     let mut found = Vec::new();

@@ -8,14 +8,14 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// Kapacitor waits for changes; asking is enough.
+/// Kapacitor watches for changes; polling is enough.
 const INTERVAL: Duration = Duration::from_secs(30);
 
 /// Most nodes that are read.
 const NODES_MAX: usize = 100_000;
 
-/// Most memory for what ZooKeeper answers while all nodes are read.
-const ANSWERS_BYTES_MAX: usize = 16 << 20;
+/// Limit for all responses of one refresh together.
+const RESPONSES_BYTES_MAX: usize = 16 << 20;
 
 /// The port of a server that is given without one.
 const PORT: u16 = 2181;
@@ -49,7 +49,7 @@ pub fn discoverer(
     Ok(Discoverer::new(INTERVAL, tree, find))
 }
 
-/// Asks one server after the other until one takes the session.
+/// Tries each server until one accepts the session.
 async fn find(tree: Arc<Tree>) -> std::result::Result<Vec<String>, String> {
     let mut last = String::new();
     for server in &tree.servers {
@@ -78,7 +78,7 @@ impl Tree {
         while let Some(path) = nodes.get(at).cloned() {
             at += 1;
             let Some((data, children)) = in_time(self.timeout, session.node(&path)).await? else {
-                // Other nodes may end after their parent was read.
+                // Only the configured paths must exist. Other nodes may be deleted after their parent was read.
                 if at <= self.paths.len() {
                     return Err(Error::other(format!("{path} does not exist")));
                 }
@@ -89,7 +89,7 @@ impl Tree {
             let parent = path.trim_end_matches('/');
             let mut children = children.get(4..).unwrap_or_default();
             while let Some(child) = text(&mut children) {
-                session.take_room(parent.len() + child.len())?;
+                session.charge(parent.len() + child.len())?;
                 nodes.push(format!("{parent}/{}", String::from_utf8_lossy(child)));
                 if nodes.len() > NODES_MAX {
                     return Err(Error::other(format!(
@@ -111,8 +111,8 @@ struct Session {
     stream: TcpStream,
     /// Number of the last request.
     number: i32,
-    /// Bytes that may still be answered.
-    room: usize,
+    /// The remainder of [`RESPONSES_BYTES_MAX`].
+    bytes_left: usize,
 }
 
 impl Session {
@@ -123,7 +123,7 @@ impl Session {
         } else {
             TcpStream::connect((server, PORT)).await?
         };
-        let mut session = Session { stream, number: 0, room: ANSWERS_BYTES_MAX };
+        let mut session = Session { stream, number: 0, bytes_left: RESPONSES_BYTES_MAX };
         let timeout = i32::try_from(timeout.as_millis()).unwrap_or(i32::MAX);
 
         // Version, last change that was seen, time-out, number and password of the session, and whether a server without
@@ -151,26 +151,26 @@ impl Session {
         self.stream.write_all(&bytes).await
     }
 
-    /// The data of a node and the names of its children, as they are answered. `None` if there is no such node.
+    /// The data of a node and the names of its children, still encoded. `None` if there is no such node.
     async fn node(&mut self, path: &str) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-        // The last byte says not to watch the node.
+        // The last byte disables the watch.
         let path = [&with_length(path.as_bytes())[..], &[0]].concat();
         self.send(&[(GET_DATA, &path), (GET_CHILDREN, &path)]).await?;
-        let data = self.answer().await?;
-        let children = self.answer().await?;
+        let data = self.response().await?;
+        let children = self.response().await?;
         Ok(data.zip(children))
     }
 
-    /// The next answer; `None` if there is no such node.
-    async fn answer(&mut self) -> Result<Option<Vec<u8>>> {
-        let mut answer = self.receive().await?;
-        // Before the answer are the number of the request, that of the last change, and the error.
-        let Some((head, _)) = answer.split_first_chunk::<16>() else {
+    /// The body of the next response; `None` if there is no such node.
+    async fn response(&mut self) -> Result<Option<Vec<u8>>> {
+        let mut response = self.receive().await?;
+        // The header has the number of the request, that of the last change, and the error code.
+        let Some((header, _)) = response.split_first_chunk::<16>() else {
             return Err(Error::other("it returned an unexpected response"));
         };
 
-        match i32::from_be_bytes([head[12], head[13], head[14], head[15]]) {
-            0 => Ok(Some(answer.split_off(16))),
+        match i32::from_be_bytes([header[12], header[13], header[14], header[15]]) {
+            0 => Ok(Some(response.split_off(16))),
             NO_NODE => Ok(None),
             code => Err(Error::other(format!("it returned error {code}"))),
         }
@@ -178,25 +178,25 @@ impl Session {
 
     async fn receive(&mut self) -> Result<Vec<u8>> {
         let length = usize::try_from(self.stream.read_i32().await?).unwrap_or(usize::MAX);
-        self.take_room(length)?;
+        self.charge(length)?;
         let mut bytes = vec![0; length];
         self.stream.read_exact(&mut bytes).await?;
         Ok(bytes)
     }
 
-    fn take_room(&mut self, bytes: usize) -> Result<()> {
-        let too_long = || Error::other(format!("it returned more than {ANSWERS_BYTES_MAX} bytes"));
-        self.room = self.room.checked_sub(bytes).ok_or_else(too_long)?;
+    fn charge(&mut self, bytes: usize) -> Result<()> {
+        let too_long = || Error::other(format!("it returned more than {RESPONSES_BYTES_MAX} bytes"));
+        self.bytes_left = self.bytes_left.checked_sub(bytes).ok_or_else(too_long)?;
         Ok(())
     }
 }
 
-/// Bytes behind their number, as the protocol writes them.
+/// Prefixes bytes with their length.
 fn with_length(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as i32).to_be_bytes(), bytes].concat()
 }
 
-/// Takes bytes that stand behind their number. Negative numbers stand for nothing.
+/// Consumes length-prefixed bytes. A negative length means none.
 fn text<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let (length, after) = rest.split_first_chunk()?;
     let (text, after) = after.split_at_checked(i32::from_be_bytes(*length).max(0) as usize)?;
@@ -213,7 +213,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
-    /// Paths with their data. A node without any ends before it is read.
+    /// Paths with their data. A node without data is deleted before it is read.
     const NODES: [(&str, Option<&str>); 8] = [
         ("/nerve", Some("")),
         ("/nerve/web", Some("")),
@@ -263,7 +263,7 @@ mod tests {
                 return Ok(());
             }
 
-            // Behind the length of the path, before whether to watch.
+            // The path is between its length and the watch flag.
             let path = String::from_utf8_lossy(&request[12..request.len() - 1]).into_owned();
             if path == ENDLESS {
                 stream.write_i32(i32::MAX).await?;
@@ -272,13 +272,13 @@ mod tests {
 
             let known = NODES.iter().find(|(known, _)| *known == path).and_then(|(_, data)| *data);
             let data = if path.len() > LONG { Some("") } else { known };
-            let (error, answer) = match (operation, data) {
+            let (error, response) = match (operation, data) {
                 (GET_DATA, Some(data)) => (0, [with_length(data.as_bytes()), vec![0; 68]].concat()),
                 (GET_CHILDREN, Some(_)) => (0, children(&path)),
                 _ => (NO_NODE, Vec::new()),
             };
-            let answer = [&request[..4], &[0; 8], &i32::to_be_bytes(error), &answer].concat();
-            stream.write_all(&with_length(&answer)).await?;
+            let response = [&request[..4], &[0; 8], &i32::to_be_bytes(error), &response].concat();
+            stream.write_all(&with_length(&response)).await?;
         }
     }
 
@@ -346,7 +346,7 @@ mod tests {
             ("wide", "it returned more than 16777216 bytes"),
         ] {
             let discoverer = find(&config, "nerve", id, Detail::Addresses).expect("a discoverer");
-            let error = (discoverer.find)().await.expect_err("a bad answer");
+            let error = (discoverer.find)().await.expect_err("a bad response");
             assert!(error.ends_with(expected), "{error}");
         }
     }

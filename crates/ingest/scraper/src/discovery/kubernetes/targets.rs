@@ -181,8 +181,10 @@ impl Collector {
         let sidecars = spec.init_containers.0.iter().filter(|container| container.restart_policy == "Always");
         for container in spec.containers.0.iter().chain(sidecars) {
             let meta = pod.clone().label("pod_container_name", &container.name);
-            tcp(&container.ports.0)
-                .try_for_each(|port| sink(address(ip, port.port), meta.port("pod_container", port)))?;
+            for port in tcp(&container.ports.0) {
+                sink(address(ip, port.port), meta.port("pod_container", port))?;
+            }
+
             // Rules may supply the port, typically from an annotation.
             if container.ports.0.is_empty() && self.detail >= Detail::Labels {
                 sink(if ip.contains(':') { format!("[{ip}]") } else { ip.clone() }, meta)?;
@@ -194,7 +196,10 @@ impl Collector {
     fn of_service(&self, Item { metadata, spec, .. }: &Item, sink: Sink<'_>) -> Result<(), String> {
         let host = service_host(&metadata.name, &metadata.namespace);
         let meta = self.meta().object("service", metadata);
-        tcp(&spec.ports.0).try_for_each(|port| sink(address(&host, port.port), meta.port("service", port)))
+        for port in tcp(&spec.ports.0) {
+            sink(address(&host, port.port), meta.port("service", port))?;
+        }
+        Ok(())
     }
 
     /// The labels that endpoints get from their service. Kubernetes copies the service's own labels to them.
@@ -222,9 +227,9 @@ impl Collector {
                 for host in &hosts.0 {
                     let meta =
                         meta.backend("endpoint", host.target_ref.as_ref()).label("endpoint_ready", ready);
-                    tcp(&subset.ports.0).try_for_each(|port| {
-                        sink(address(&host.ip, port.port), meta.port("endpoint", port))
-                    })?;
+                    for port in tcp(&subset.ports.0) {
+                        sink(address(&host.ip, port.port), meta.port("endpoint", port))?;
+                    }
                 }
             }
         }
@@ -241,8 +246,9 @@ impl Collector {
             let meta = meta
                 .backend("endpointslice", endpoint.target_ref.as_ref())
                 .label("endpointslice_endpoint_conditions_ready", &ready);
-            tcp(&ports.0)
-                .try_for_each(|port| sink(address(host, port.port), meta.port("endpointslice", port)))?;
+            for port in tcp(&ports.0) {
+                sink(address(host, port.port), meta.port("endpointslice", port))?;
+            }
         }
         Ok(())
     }
