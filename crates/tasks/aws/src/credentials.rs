@@ -16,8 +16,8 @@ const CONTAINER_METADATA: &str = "http://169.254.170.2";
 
 pub const STS: Api = Api { service: "sts", version: "2011-06-15", url_variable: "AWS_ENDPOINT_URL_STS" };
 
-/// Minutes before their end in which keys are replaced.
-const RENEWED_BEFORE: i64 = 5;
+/// Keys are renewed this many minutes before they expire.
+const RENEWAL_MARGIN_MINUTES: i64 = 5;
 
 pub struct Credentials {
     settings: Settings,
@@ -25,16 +25,16 @@ pub struct Credentials {
     of_role: Cache,
 }
 
-/// Keys of a role, and when they end.
+/// The keys of a role, and when they expire.
 #[derive(Default)]
 pub struct Cache(Mutex<Option<(Keys, Timestamp)>>);
 
 impl Cache {
-    /// Awaits `renewal` only if the keys are about to end.
-    pub async fn get(&self, renewal: impl Future<Output = Result<OfRole, String>>) -> Result<Keys, String> {
+    /// Awaits `renewal` only if the keys are about to expire.
+    pub async fn get(&self, renewal: impl Future<Output = Result<RoleKeys, String>>) -> Result<Keys, String> {
         let mut known = self.0.lock().await;
         if let Some((keys, end)) = &*known
-            && *end - RENEWED_BEFORE.minutes() > Timestamp::now()
+            && *end - RENEWAL_MARGIN_MINUTES.minutes() > Timestamp::now()
         {
             return Ok(keys.clone());
         }
@@ -44,7 +44,7 @@ impl Cache {
         let secret_key = of_role.secret_access_key;
         let keys = Keys { access_key, secret_key, session_token: of_role.token };
 
-        // Without an end that can be read they are used once.
+        // Keys with an unreadable expiry are not cached.
         *known = of_role.expiration.parse().ok().map(|end| (keys.clone(), end));
         Ok(keys)
     }
@@ -53,7 +53,7 @@ impl Cache {
 /// The keys of a role, from STS or from the metadata service of an instance or container.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub struct OfRole {
+pub struct RoleKeys {
     access_key_id: String,
     secret_access_key: String,
     token: String,
@@ -61,15 +61,15 @@ pub struct OfRole {
     expiration: String,
 }
 
-impl OfRole {
-    pub fn from_sts(response: Result<String, Failure>) -> Result<OfRole, String> {
+impl RoleKeys {
+    pub fn from_sts(response: Result<String, Failure>) -> Result<RoleKeys, String> {
         let xml = response.map_err(String::from)?;
         let get = |name: &str| {
             let value = element(&xml, name).ok_or_else(|| format!("the response from STS has no {name}"));
             value.map(|value| value.trim().to_owned())
         };
 
-        Ok(OfRole {
+        Ok(RoleKeys {
             access_key_id: get("AccessKeyId")?,
             secret_access_key: get("SecretAccessKey")?,
             token: get("SessionToken")?,
@@ -117,7 +117,7 @@ impl Credentials {
 
         let of_profile = match self.variable("AWS_PROFILE").filter(|name| name != "default") {
             Some(name) => self.of_profile(&name).map_err(|why| format!("AWS_PROFILE: {why}"))?,
-            // Nobody asked for it, so it need not exist.
+            // The default profile is optional.
             None => self.of_profile("default").ok().flatten(),
         };
 
@@ -127,7 +127,7 @@ impl Credentials {
         self.of_role.get(self.of_environment(client)).await
     }
 
-    async fn of_environment(&self, client: &Client) -> Result<OfRole, String> {
+    async fn of_environment(&self, client: &Client) -> Result<RoleKeys, String> {
         match self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
             // A failure must not fall through to the node's role, which is another identity.
             Some(path) => {
@@ -163,21 +163,22 @@ impl Credentials {
     }
 
     /// Exchanges the token in a file, which Kubernetes rotates, for the keys of a role. The request is not signed.
-    async fn assume_role(&self, client: &Client, path: &str) -> Result<OfRole, String> {
+    async fn assume_role(&self, client: &Client, path: &str) -> Result<RoleKeys, String> {
         let role = self.variable("AWS_ROLE_ARN").ok_or("AWS_ROLE_ARN is not set")?;
         let session = self.variable("AWS_ROLE_SESSION_NAME").unwrap_or_else(|| "farad".to_owned());
         let token = files::read_text(path, files::BYTES_MAX);
         let token = token.map_err(|error| format!("cannot read {path}: {error}"))?;
         let url = self.sts_url()?;
+
         let parameters =
             [("RoleArn", &*role), ("RoleSessionName", &*session), ("WebIdentityToken", token.trim())];
         let form = STS.form(&url, "AssumeRoleWithWebIdentity", &parameters);
-        let answer =
+        let response =
             fetch(client.post(url).header("Content-Type", signature::CONTENT_TYPE).body(form)).await?;
-        OfRole::from_sts(super::text(&answer))
+        RoleKeys::from_sts(super::text(&response))
     }
 
-    async fn of_role(&self, client: &Client) -> Result<OfRole, String> {
+    async fn of_role(&self, client: &Client) -> Result<RoleKeys, String> {
         let relative = self.variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
         let relative = relative.map(|path| format!("{CONTAINER_METADATA}{path}"));
         if let Some(url) = relative.or_else(|| self.variable("AWS_CONTAINER_CREDENTIALS_FULL_URI")) {
@@ -185,7 +186,7 @@ impl Credentials {
             let token = file.and_then(|path| files::read_text(path, files::BYTES_MAX).ok());
             let token =
                 token.or_else(|| self.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN")).unwrap_or_default();
-            return parse(&ask(client.get(url).header("Authorization", token.trim())).await?);
+            return parse(&fetch_metadata(client.get(url).header("Authorization", token.trim())).await?);
         }
 
         if self.is_true("AWS_EC2_METADATA_DISABLED") {
@@ -195,9 +196,9 @@ impl Credentials {
         let server =
             self.variable("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or_else(|| METADATA.to_owned());
         let server = server.trim_end_matches('/');
-        let token = client.put(format!("{server}/latest/api/token"));
 
-        let token = match ask(token.header("X-aws-ec2-metadata-token-ttl-seconds", "60")).await {
+        let token = client.put(format!("{server}/latest/api/token"));
+        let token = match fetch_metadata(token.header("X-aws-ec2-metadata-token-ttl-seconds", "60")).await {
             Err(why) if self.is_true("AWS_EC2_METADATA_V1_DISABLED") => return Err(why),
             // Version 1 needs no token. In a container, the hop limit may drop the response that has one.
             token => token.ok(),
@@ -205,22 +206,22 @@ impl Credentials {
 
         let roles = format!("{server}/latest/meta-data/iam/security-credentials/");
         let get = |url: &str| match &token {
-            Some(token) => ask(client.get(url).header("X-aws-ec2-metadata-token", token)),
-            None => ask(client.get(url)),
+            Some(token) => fetch_metadata(client.get(url).header("X-aws-ec2-metadata-token", token)),
+            None => fetch_metadata(client.get(url)),
         };
         let role = get(&roles).await?;
         parse(&get(&format!("{roles}{}", role.trim())).await?)
     }
 }
 
-fn parse(text: &str) -> Result<OfRole, String> {
+fn parse(text: &str) -> Result<RoleKeys, String> {
     serde_json::from_str(text).map_err(|error| format!("the keys of the role cannot be read: {error}"))
 }
 
-async fn ask(request: RequestBuilder) -> Result<String, String> {
-    let answer = fetch(request).await?;
-    match answer.status {
-        200 => Ok(String::from_utf8_lossy(&answer.body).into_owned()),
+async fn fetch_metadata(request: RequestBuilder) -> Result<String, String> {
+    let response = fetch(request).await?;
+    match response.status {
+        200 => Ok(String::from_utf8_lossy(&response.body).into_owned()),
         status => Err(format!("the metadata service returned {status}")),
     }
 }

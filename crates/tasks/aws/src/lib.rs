@@ -4,7 +4,7 @@ mod credentials;
 mod profile;
 mod signature;
 
-use credentials::{Cache, Credentials, OfRole, STS};
+use credentials::{Cache, Credentials, RoleKeys, STS};
 use http_client::{Fetched, Tls, fetch};
 use jiff::Timestamp;
 use limits::Failure;
@@ -14,8 +14,8 @@ use signature::Keys;
 /// The value of an environment variable.
 pub type Environment = dyn Fn(&str) -> Option<String> + Send + Sync;
 
-/// Errors with status 400 that pass.
-const PASSING: [&str; 3] = ["Throttling", "ScalingActivityInProgress", "ResourceContention"];
+/// Errors with status 400 that are worth retrying.
+const TRANSIENT_CODES: [&str; 3] = ["Throttling", "ScalingActivityInProgress", "ResourceContention"];
 
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
@@ -31,7 +31,7 @@ pub struct Api {
     /// Its name in hosts and signatures.
     pub service: &'static str,
     pub version: &'static str,
-    /// The variable that replaces its URL.
+    /// The environment variable that overrides its URL.
     pub url_variable: &'static str,
 }
 
@@ -93,7 +93,8 @@ impl Aws {
         Aws { role: role.map(|role| (role, Cache::default())), ..self }
     }
 
-    /// The XML of the answer.
+    /// Calls an action, and returns the XML of the response.
+    #[deprecated = "RENAME ask call"]
     pub async fn ask(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, Failure> {
         let mut keys = self.credentials.get(&self.client).await.map_err(Failure::Permanent)?;
         if let Some((role, cache)) = &self.role {
@@ -102,11 +103,14 @@ impl Aws {
         self.post((self.api, &self.url), &keys, action, parameters).await
     }
 
-    async fn assume(&self, role: &Role, keys: &Keys) -> Result<OfRole, String> {
+    async fn assume(&self, role: &Role, keys: &Keys) -> Result<RoleKeys, String> {
         let mut parameters = vec![("RoleArn", &*role.arn), ("RoleSessionName", "farad")];
-        parameters.extend((!role.external_id.is_empty()).then_some(("ExternalId", &*role.external_id)));
+        if !role.external_id.is_empty() {
+            parameters.push(("ExternalId", &*role.external_id));
+        }
+
         let response = self.post((STS, &self.credentials.sts_url()?), keys, "AssumeRole", &parameters).await;
-        OfRole::from_sts(response).map_err(|why| format!("cannot assume the role {}: {why}", role.arn))
+        RoleKeys::from_sts(response).map_err(|why| format!("cannot assume the role {}: {why}", role.arn))
     }
 
     async fn post(
@@ -122,23 +126,28 @@ impl Aws {
         for (name, value) in signature::headers(url, &body, keys, to, Timestamp::now()) {
             request = request.header(name, value);
         }
-        let answer = fetch(request.body(body)).await;
-        let answer = answer.map_err(|why| Failure::Transient(format!("{url}: {why}")))?;
-        text(&answer)
+
+        let response = fetch(request.body(body)).await;
+        let response = response.map_err(|why| Failure::Transient(format!("{url}: {why}")))?;
+        text(&response)
     }
 }
 
-fn text(answer: &Fetched) -> Result<String, Failure> {
-    let text = String::from_utf8_lossy(&answer.body).into_owned();
-    if answer.status == 200 {
+fn text(response: &Fetched) -> Result<String, Failure> {
+    let text = String::from_utf8_lossy(&response.body).into_owned();
+    if response.status == 200 {
         return Ok(text);
     }
     let code = element(&text, "Code").unwrap_or_default();
     let message = format!("{code}: {}", element(&text, "Message").unwrap_or(&text));
-    if PASSING.contains(&code) { Err(Failure::Transient(message)) } else { Err(answer.failure(&message)) }
+    if TRANSIENT_CODES.contains(&code) {
+        Err(Failure::Transient(message))
+    } else {
+        Err(response.failure(&message))
+    }
 }
 
-/// The text of the first element with that name. The answers of this API are plain enough for it.
+/// The text of the first element with that name. These responses are simple enough not to need an XML parser.
 pub fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     rest.split_once(&format!("</{name}>")).map(|(text, _)| text)

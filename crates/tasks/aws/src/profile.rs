@@ -14,10 +14,10 @@ impl Profile {
     pub fn find(name: &str, credentials: &str, config: &str) -> Option<Profile> {
         let in_config = if name == "default" { name.to_owned() } else { format!("profile {name}") };
         let sections = [section(config, &in_config), section(credentials, name)];
-        sections
-            .iter()
-            .any(Option::is_some)
-            .then(|| Profile(sections.into_iter().flatten().flatten().collect()))
+        if sections.iter().all(Option::is_none) {
+            return None;
+        }
+        Some(Profile(sections.into_iter().flatten().flatten().collect()))
     }
 
     pub fn keys(&self) -> Option<Keys> {

@@ -8,7 +8,7 @@ use ring::{digest, hmac};
 pub struct Keys {
     pub access_key: String,
     pub secret_key: String,
-    /// Empty for keys that never end.
+    /// Empty for long-term keys.
     pub session_token: String,
 }
 
@@ -45,6 +45,7 @@ pub fn headers(
     let names = names.join(";");
     let lines: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
     let request = format!("POST\n{}\n\n{lines}\n{names}\n{}", canonical_path(url), sha256(body));
+
     let scope_text = format!("{date}/{}/{}/aws4_request", scope.region, scope.service);
     let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope_text}\n{}", sha256(&request));
     let secret = format!("AWS4{}", keys.secret_key).into_bytes();
