@@ -25,14 +25,14 @@ pub struct Agents {
     /// Options and edges that the agents report.
     known: Mutex<Functions>,
     /// When each agent's info was last requested.
-    asked: Mutex<BTreeMap<String, Instant>>,
+    requested_at: Mutex<BTreeMap<String, Instant>>,
     /// By task and node.
-    running: Mutex<BTreeMap<(Name, Name), Running>>,
+    running: Mutex<BTreeMap<(Name, Name), SessionHandle>>,
     /// Each session holds a clone, including those of replays.
     sessions: Arc<()>,
 }
 
-struct Running {
+struct SessionHandle {
     shard: u32,
     calls: mpsc::UnboundedSender<Arc<Call>>,
     /// The session ends when this is dropped.
@@ -43,9 +43,9 @@ impl Agents {
     pub fn new(configured: BTreeMap<String, Function>) -> Agents {
         let unknown = |name: &String| (name.clone(), Err("it was not asked yet".to_owned()));
         let known = Mutex::new(configured.keys().map(unknown).collect());
-        let asked = Mutex::default();
+        let requested_at = Mutex::default();
         let running = Mutex::default();
-        Agents { configured, known, asked, running, sessions: Arc::default() }
+        Agents { configured, known, requested_at, running, sessions: Arc::default() }
     }
 
     pub fn function(&self, name: &str) -> Option<&Function> {
@@ -67,7 +67,7 @@ impl Agents {
         let is_fresh = |name: &str| {
             let is_known = self.known.lock().get(name).is_some_and(Result::is_ok);
             is_known
-                && self.asked.lock().get(name).is_some_and(|asked| asked.elapsed() < INFO_REFRESH_INTERVAL)
+                && self.requested_at.lock().get(name).is_some_and(|at| at.elapsed() < INFO_REFRESH_INTERVAL)
         };
         let used = self.configured.iter().filter(|(name, _)| script.contains(&format!("@{name}")));
         self.refresh_info(used.filter(|(name, _)| !is_fresh(name))).await;
@@ -75,11 +75,11 @@ impl Agents {
     }
 
     /// Requests the info of all agents. Those that do not respond are retried when a task needs them.
+    #[deprecated = "RENAME ask_all refresh_all"]
     pub async fn ask_all(&self) {
         self.refresh_info(self.configured.iter()).await;
-        for (function, why) in
-            self.known().iter().filter_map(|(name, info)| Some((name, info.as_ref().err()?)))
-        {
+        for (function, info) in &self.known() {
+            let Err(why) = info else { continue };
             tracing::warn!(
                 function,
                 why,
@@ -101,21 +101,20 @@ impl Agents {
     }
 
     async fn refresh_info(&self, functions: impl Iterator<Item = (&String, &Function)>) {
-        let asked = functions.map(|(name, function)| async move {
-            let note = || self.asked.lock().insert(name.clone(), Instant::now());
+        let requests = functions.map(|(name, function)| async move {
+            let note = || self.requested_at.lock().insert(name.clone(), Instant::now());
             // Keeps concurrent task definitions from sending the same request.
             note();
-
             let info = udf::info(function).await.map_err(|error| error.to_string());
             note();
-            let mut known = self.known.lock();
 
+            let mut known = self.known.lock();
             // Keep the last known info while an agent is unavailable.
             if info.is_ok() || known.get(name).is_none_or(Result::is_err) {
                 known.insert(name.clone(), info);
             }
         });
-        futures::future::join_all(asked).await;
+        futures::future::join_all(requests).await;
     }
 
     /// Stops the agents of a shard that this member no longer leads.
@@ -141,7 +140,7 @@ mod tests {
 
     #[tokio::test]
     async fn agent_info_is_cached_between_refreshes() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let program = dir.path().join("agent.sh");
         let starts = dir.path().join("starts");
         let text = format!(r"printf '\2\12\0'; echo >> {}; exec cat > /dev/null", starts.display());

@@ -27,7 +27,7 @@ impl Effects {
             if matches!(call.request, Request::Agent { .. }) {
                 self.call_agent(call);
             } else if let Request::Influx { cluster, what: Influx::Dropped { points } } = &call.request {
-                for named in self.influx.load().find(cluster) {
+                if let Ok(named) = self.influx.load().find(cluster) {
                     named.count_dropped(*points);
                 }
             } else if let Some(refused) = self.admit(call) {
@@ -103,13 +103,13 @@ impl Effects {
         match &call.request {
             Request::Post { .. } => {
                 self.report_error(call, format!("{}: {why}", posts::FAILED), String::new());
-                self.answer(call, true, http_post::answer_bytes(0, &[])).await;
+                self.respond(call, true, http_post::answer_bytes(0, &[])).await;
             }
             Request::Influx { what, .. } => {
-                self.answer(call, true, influx::refusal(what, why)).await;
+                self.respond(call, true, influx::refusal(what, why)).await;
             }
             Request::Scale { .. } => {
-                self.answer(call, true, autoscale::answer_bytes(&Err(why.to_owned()))).await;
+                self.respond(call, true, autoscale::answer_bytes(&Err(why.to_owned()))).await;
             }
             // Never rejected: their nodes bound the queue.
             Request::Agent { .. } => {}
@@ -118,7 +118,7 @@ impl Effects {
 
     /// Delivers a response, or part of one, to the node through the log. Returns false if it cannot be logged: another member
     /// then leads the shard and repeats the call.
-    pub(super) async fn answer(&self, call: &Call, last: bool, bytes: Vec<u8>) -> bool {
+    pub(super) async fn respond(&self, call: &Call, last: bool, bytes: Vec<u8>) -> bool {
         if !call.answered {
             return true;
         }
@@ -128,7 +128,7 @@ impl Effects {
         let task = call.task.clone();
         let node = call.node.clone();
         let call = (identity.index, identity.sequence);
-        let logged = home.answer(identity.shard, Answer { task, node, call, last, bytes }).await;
+        let logged = home.log_response(identity.shard, Answer { task, node, call, last, bytes }).await;
 
         if let Err(why) = &logged {
             tracing::debug!(shard = identity.shard, %why, "the response to a call could not be logged");

@@ -25,13 +25,15 @@ pub struct Clusters {
     by_name: BTreeMap<String, Named>,
     default: String,
     /// The memory budget for the responses of all InfluxDBs, until they are logged or written.
+    #[deprecated = "RENAME answers response_budget"]
     pub answers: Arc<MemoryBudget>,
 }
 
+#[deprecated = "RENAME Named NamedCluster"]
 pub struct Named {
     pub cluster: Cluster,
     pub queries: Semaphore,
-    answers: Arc<MemoryBudget>,
+    response_budget: Arc<MemoryBudget>,
     /// `None` if subscriptions are disabled.
     pub subscriptions: Option<Subscriptions>,
     /// The number of subscriptions that this member maintains there.
@@ -77,8 +79,9 @@ pub fn failure(error: Error) -> Failure {
 }
 
 /// A memory allowance for one response, whose first `free` bytes are not counted.
-pub fn room(answers: &Arc<MemoryBudget>, free: usize) -> Room {
-    let mut share = answers.reserve();
+#[deprecated = "RENAME room response_allowance"]
+pub fn room(budget: &Arc<MemoryBudget>, free: usize) -> Room {
+    let mut share = budget.reserve();
     let free = free.min(share.bytes_max() / UNCOUNTED_BUDGET_DIVISOR);
     Box::new(move |bytes| {
         if share.take_share(bytes.saturating_sub(free)) {
@@ -104,7 +107,7 @@ impl Clusters {
         let named = Named {
             cluster,
             queries,
-            answers: self.answers.clone(),
+            response_budget: self.answers.clone(),
             subscriptions,
             subscribed: AtomicUsize::default(),
             subscription_problems: Mutex::default(),
@@ -135,8 +138,8 @@ impl Clusters {
                 ..InfluxView::default()
             };
 
-            if let Some(Reachable { answers, since }) = named.cluster.reachable() {
-                view.answers = Some(answers);
+            if let Some(Reachable { answers: is_reachable, since }) = named.cluster.reachable() {
+                view.answers = Some(is_reachable);
                 let since = since.duration_since(UNIX_EPOCH).unwrap_or_default();
                 view.since = i64::try_from(since.as_secs()).unwrap_or(i64::MAX);
             }
@@ -169,13 +172,14 @@ impl Clusters {
 }
 
 impl Named {
+    #[deprecated = "RENAME ask query"]
     pub async fn ask(&self, what: &Influx) -> Result<Answer, Error> {
         Ok(self.limited(replay::past::ask(&self.cluster, what).await?))
     }
 
     /// Applies the memory limit to a response.
-    pub fn limited(&self, answer: Answer) -> Answer {
-        answer.with_room(room(&self.answers, UNCOUNTED_RESPONSE_BYTES))
+    pub fn limited(&self, response: Answer) -> Answer {
+        response.with_room(room(&self.response_budget, UNCOUNTED_RESPONSE_BYTES))
     }
 
     /// Makes one write attempt.

@@ -10,6 +10,7 @@ type Reply = oneshot::Sender<Result<(), Failure>>;
 
 pub enum ServerRequest {
     /// Logs the response to a call in a shard that this member leads.
+    #[deprecated = "RENAME LogAnswer LogResponse"]
     LogAnswer { shard: u32, answer: Answer, reply: Reply },
     /// Writes loopback points, once for each identity.
     Write { write: Arc<Write>, identity: (u64, u64), reply: Reply },
@@ -36,7 +37,7 @@ impl Home {
         *self.stopping.borrow()
     }
 
-    pub(crate) async fn answer(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
+    pub(crate) async fn log_response(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
         self.request(|reply| ServerRequest::LogAnswer { shard, answer, reply }).await
     }
 

@@ -79,7 +79,7 @@ impl Effects {
         match what {
             Influx::Select { .. } | Influx::Flux { .. } => match clusters.find(cluster) {
                 Ok(named) => self.query(call, named, what).await,
-                Err(why) => drop(self.answer(call, true, failed(why)).await),
+                Err(why) => drop(self.respond(call, true, failed(why)).await),
             },
             Influx::Write { .. } | Influx::CreateDatabase { .. } => self.write(calls, cluster).await,
             // Already counted in `make_calls`.
@@ -95,9 +95,12 @@ impl Effects {
             }
             _ => answer_bytes(&Ok(())),
         };
-        // The first one is recorded.
-        calls[1..].iter().for_each(|call| _ = self.withholds(call));
-        join_all(calls.iter().map(|call| self.answer(call, true, response.clone()))).await;
+
+        // `withholds` records each call. The caller has already recorded the first.
+        for call in &calls[1..] {
+            self.withholds(call);
+        }
+        join_all(calls.iter().map(|call| self.respond(call, true, response.clone()))).await;
     }
 
     async fn query(&self, call: &Call, named: &Named, what: &Influx) {
@@ -108,23 +111,23 @@ impl Effects {
         // The semaphore is never closed.
         let Ok(_permit) = named.queries.acquire().await else { return };
         let read = match named.ask(what).await {
-            Ok(answer) => self.log_response(call, answer).await,
+            Ok(response) => self.log_response(call, response).await,
             Err(error) => Err(error),
         };
 
         if let Err(error) = read {
             named.queries_failed.fetch_add(1, Relaxed);
-            self.answer(call, true, failed(error)).await;
+            self.respond(call, true, failed(error)).await;
         }
     }
 
     /// Logs the rows of a response as they arrive.
-    async fn log_response(&self, call: &Call, mut answer: Answer) -> Result<(), Error> {
+    async fn log_response(&self, call: &Call, mut response: Answer) -> Result<(), Error> {
         let mut part = Part { first: true, series: Vec::new(), end: End::More };
         let mut rows = 0;
         let mut bytes = 0;
         let mut continues = false;
-        while let Some(series) = answer.next().await? {
+        while let Some(series) = response.next().await? {
             rows += series.times.len();
             bytes += series.bytes();
             let partial = series.partial;
@@ -134,17 +137,18 @@ impl Effects {
             if rows >= PART_ROWS || bytes >= PART_BYTES {
                 // Backpressure: the shard may be slower than InfluxDB.
                 self.outlet.wait_for_room().await;
-                if !self.answer(call, false, encode(&part)?).await {
+                if !self.respond(call, false, encode(&part)?).await {
                     return Ok(());
                 }
                 part = Part { first: false, series: Vec::new(), end: End::More };
-                (rows, bytes) = (0, 0);
-                answer.release();
+                rows = 0;
+                bytes = 0;
+                response.release();
             }
         }
 
         part.end = End::Done;
-        self.answer(call, true, encode(&part)?).await;
+        self.respond(call, true, encode(&part)?).await;
         Ok(())
     }
 
@@ -157,19 +161,21 @@ impl Effects {
             let has_moved = || pending.iter().any(|(call, before)| term(call) != *before);
             let written = match merge::request(&calls).await {
                 Ok(what) => self.write_merged(&calls, cluster, &what, has_moved).await,
-                Err(why) => Written::Done(Err(Refused::all(why.into()))),
+                Err(why) => WriteOutcome::Done(Err(Refused::all(why.into()))),
             };
 
             match written {
-                Written::Done(outcome) => {
+                WriteOutcome::Done(outcome) => {
                     let outcomes = calls.iter().zip(merge::outcomes(&calls, outcome));
-                    join_all(outcomes.map(|(call, outcome)| self.answer(call, true, answer_bytes(&outcome))))
-                        .await;
+                    join_all(
+                        outcomes.map(|(call, outcome)| self.respond(call, true, answer_bytes(&outcome))),
+                    )
+                    .await;
                     return;
                 }
                 // The new leader of a shard repeats that shard's writes. The others remain this member's job.
-                Written::ShardMoved => pending.retain(|(call, before)| term(call) == *before),
-                Written::Postponed => return,
+                WriteOutcome::ShardMoved => pending.retain(|(call, before)| term(call) == *before),
+                WriteOutcome::Postponed => return,
             }
         }
     }
@@ -181,7 +187,7 @@ impl Effects {
         cluster: &str,
         what: &Influx,
         has_moved: impl Fn() -> bool,
-    ) -> Written {
+    ) -> WriteOutcome {
         let call = &calls[0];
         let mut backoff = WRITE_BACKOFF;
         let mut parts = Parts::new(what, calls.len());
@@ -198,9 +204,9 @@ impl Effects {
                         %why,
                         "points are queued for an unknown InfluxDB"
                     );
-                    return Written::Postponed;
+                    return WriteOutcome::Postponed;
                 }
-                Err(why) => return Written::Done(Err(Refused::all(why.into()))),
+                Err(why) => return WriteOutcome::Done(Err(Refused::all(why.into()))),
             };
 
             match named.write(part).await {
@@ -212,28 +218,26 @@ impl Effects {
                         "InfluxDB does not accept the task's writes; retrying"
                     );
 
-                    tokio::time::sleep(
-                        backoff.fail().max(error.retry_after().unwrap_or_default().min(RETRY_AFTER_MAX)),
-                    )
-                    .await;
+                    let retry_after = error.retry_after().unwrap_or_default().min(RETRY_AFTER_MAX);
+                    tokio::time::sleep(backoff.fail().max(retry_after)).await;
 
                     if self.home().is_none_or(|home| home.is_stopping()) {
-                        return Written::Postponed;
+                        return WriteOutcome::Postponed;
                     }
                     if has_moved() {
-                        return Written::ShardMoved;
+                        return WriteOutcome::ShardMoved;
                     }
                 }
                 outcome => parts.settle(named, &outcome),
             }
         }
 
-        Written::Done(parts.outcome())
+        WriteOutcome::Done(parts.outcome())
     }
 }
 
 /// How the attempts at a write ended.
-enum Written {
+enum WriteOutcome {
     Done(Result<(), Refused>),
     /// The shard of one of the calls was started or stopped on this member in the meantime.
     ShardMoved,

@@ -12,13 +12,13 @@ const POSTS_MAX: usize = 64;
 
 /// The queued calls, by task and node.
 pub struct Lanes {
-    pub waiting: Mutex<Waiting>,
+    pub waiting: Mutex<Queues>,
     pub bytes_max: usize,
     pub posts: tokio::sync::Semaphore,
 }
 
 #[derive(Default)]
-pub struct Waiting {
+pub struct Queues {
     pub lanes: BTreeMap<(Name, Name), Lane>,
     pub bytes: usize,
     pub positions: BTreeMap<u32, Positions>,
@@ -43,6 +43,7 @@ pub struct Lane {
 
 /// Points queued for an InfluxDB.
 #[derive(Clone, Copy, Debug, Default)]
+#[deprecated = "RENAME Unwritten WriteBacklog"]
 pub struct Unwritten {
     pub points: u64,
     /// Compressed.
@@ -89,9 +90,11 @@ impl Lanes {
         let mut freed = 0;
         for lane in waiting.lanes.values_mut() {
             lane.calls.retain(|call| {
-                let kept = call.identity.shard != shard || is_post(call) && !is_repeated(call);
-                freed += if kept { 0 } else { bytes(call) };
-                kept
+                let is_kept = call.identity.shard != shard || (is_post(call) && !is_repeated(call));
+                if !is_kept {
+                    freed += bytes(call);
+                }
+                is_kept
             });
         }
         waiting.bytes -= freed;
@@ -111,11 +114,11 @@ impl Lanes {
 
         for lane in self.waiting.lock().lanes.values() {
             if let Some((calls, since)) = &lane.in_flight {
-                for call in calls.iter() {
+                for call in calls {
                     add(call, since.elapsed());
                 }
             }
-            for call in lane.calls.iter() {
+            for call in &lane.calls {
                 add(call, Duration::ZERO);
             }
         }

@@ -60,7 +60,7 @@ pub struct Effects {
     error_lines: Mutex<LogThrottle>,
     reads_sources: bool,
     /// Contents of sideload sources, cached while their task runs.
-    sources: Mutex<Vec<source::Read>>,
+    sources: Mutex<Vec<source::CachedSources>>,
 }
 
 impl Effects {
@@ -110,6 +110,7 @@ impl Effects {
     }
 
     /// Waits until the loopback backlog has capacity.
+    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
     pub async fn wait_for_room(&self) {
         self.backlog.wait_for_room().await;
     }
@@ -203,7 +204,7 @@ impl World for Effects {
 
     fn begin(&self, shard: u32, writes: &VecDeque<Arc<Write>>, calls: Vec<Arc<Call>>) {
         self.end(shard);
-        for write in writes.iter() {
+        for write in writes {
             self.add_write(shard, write.clone());
         }
 

@@ -23,13 +23,13 @@ fn bytes(write: &Write) -> usize {
 /// The pending writes of one shard.
 #[derive(Default)]
 pub struct LoopbackQueue {
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<QueueState>,
     /// The sequence number of the last completed write.
     pub written: AtomicU64,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct QueueState {
     writes: VecDeque<Arc<Write>>,
     running: bool,
 }
@@ -38,7 +38,7 @@ impl LoopbackQueue {
     /// Drops the queued writes.
     pub fn forget(&self, backlog: &Backlog) {
         let writes = std::mem::take(&mut self.waiting.lock().writes);
-        for write in writes.iter() {
+        for write in &writes {
             backlog.remove(bytes(write));
         }
         self.written.store(0, Relaxed);
@@ -82,8 +82,8 @@ async fn drain_queue(effects: Arc<Effects>, shard: u32) {
         // The remaining writes are in the checkpoint that the server takes at shutdown.
         let Some(home) = effects.home().filter(|home| !home.is_stopping()) else { return };
         let task = &*write.task;
-
         let node = &*write.node;
+
         match home.write_back(&write, (loopback_sender(shard), loopback_number(write.identity))).await {
             Ok(()) => {
                 effects.complete_write(shard, &write);

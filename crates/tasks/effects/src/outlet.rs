@@ -10,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 pub const EVENTS_MAX: usize = 1000;
 
 /// A message to the publisher. Messages must take effect in order.
+#[deprecated = "RENAME Published PublisherMessage"]
 pub enum Published {
     /// Events of one shard, in order.
     Events(Events),
@@ -57,6 +58,7 @@ impl Outlet {
     }
 
     /// Waits until the backlog of the shard threads and the publisher has capacity.
+    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
     pub async fn wait_for_room(&self) {
         self.backlog.wait_for_room().await;
     }

@@ -16,7 +16,7 @@ impl Effects {
         if let Some((message, pairs)) = failure {
             self.report_error(call, message, pairs);
         }
-        self.answer(call, true, answer_bytes(status, &[])).await;
+        self.respond(call, true, answer_bytes(status, &[])).await;
     }
 
     /// Makes one attempt. Returns the response status (0 without a response) and, on failure, the log message and its
@@ -47,7 +47,7 @@ impl Effects {
         match post(&self.clients, request).await {
             Ok(Posted { status, .. }) if (200..300).contains(&status) => (status, None),
             Ok(Posted { status, body }) => {
-                let why = if capture {
+                let why = if *capture {
                     String::from_utf8_lossy(&body).into_owned()
                 } else {
                     "unknown error, use .captureResponse() to capture the HTTP response".to_owned()

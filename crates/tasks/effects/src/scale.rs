@@ -39,7 +39,8 @@ impl Scalers {
         }
 
         let table = platform.table();
-        let all: Vec<_> = self.sections.iter().filter(|((of, _), _)| *of == platform).collect();
+        let all: Vec<_> =
+            self.sections.iter().filter(|((section_platform, _), _)| *section_platform == platform).collect();
         let named = all.iter().find(|((_, known), _)| known == id);
         match (named, &all[..]) {
             (Some((_, scaler)), _) => Ok(scaler),
@@ -58,7 +59,7 @@ impl Effects {
         let scaled = scaler::Resource { namespace, kind, name };
         let scalers = self.scalers.load_full();
 
-        // The node gets the true number, as if somebody else had undone its change.
+        // During a trial the node gets the actual number, as if its change had been undone externally.
         let change = change.filter(|_| !self.withholds(call));
         let outcome = match scalers.find(*platform, cluster) {
             Ok(scaler) => scaler.scale(scaled, change).await,
@@ -73,6 +74,6 @@ impl Effects {
             tracing::info!(task, node, %resource, old, new, "set the number of replicas");
         }
 
-        self.answer(call, true, answer_bytes(&outcome)).await;
+        self.respond(call, true, answer_bytes(&outcome)).await;
     }
 }

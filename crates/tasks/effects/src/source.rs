@@ -17,7 +17,7 @@ const CONTENT_MAX: usize = 16 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A task with its cached sources.
-pub type Read = (Weak<Task>, Arc<OnceCell<Sources>>);
+pub type CachedSources = (Weak<Task>, Arc<OnceCell<Sources>>);
 
 impl Effects {
     /// Returns all sources of a task. They are read once, so that its shards on this member start with the same content.
@@ -30,9 +30,9 @@ impl Effects {
 
         let sources = {
             let mut known = self.sources.lock();
-            known.retain(|(of, _)| of.strong_count() > 0);
+            known.retain(|(owner, _)| owner.strong_count() > 0);
             let own = Arc::downgrade(task);
-            let at = known.iter().position(|(of, _)| of.ptr_eq(&own)).unwrap_or(known.len());
+            let at = known.iter().position(|(owner, _)| owner.ptr_eq(&own)).unwrap_or(known.len());
             if at == known.len() {
                 known.push((own, Arc::default()));
             }
@@ -81,8 +81,8 @@ impl Effects {
                 })?
             }
         };
-        let bytes = content.encode().len();
 
+        let bytes = content.encode().len();
         if bytes > CONTENT_MAX {
             return Err(permanent!(
                 "the values that sideload node {} wants of its source take {bytes} bytes, at most {CONTENT_MAX} are possible: ask for fewer fields and tags, or make the source smaller",

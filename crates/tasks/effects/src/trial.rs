@@ -21,9 +21,8 @@ impl Effects {
             Request::Agent { .. } => None,
         };
 
-        effect.is_some_and(|(kind, what)| {
-            self.home.gate.withholds(kind, || (format!("{}/{}", call.task, call.node), what))
-        })
+        let Some((kind, description)) = effect else { return false };
+        self.home.gate.withholds(kind, || (format!("{}/{}", call.task, call.node), description))
     }
 
     /// Fails for a query of a recording or a replay that the trial does not allow.

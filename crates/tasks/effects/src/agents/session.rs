@@ -3,7 +3,7 @@
 //! It runs in rounds: the agent receives the queued input and is then asked for a snapshot. Its output up to that point is
 //! logged together with the snapshot, in one entry, so output that a restarted agent would repeat is never visible.
 
-use super::Running;
+use super::SessionHandle;
 use crate::Effects;
 use pipeline::node::{Call, Request, ToAgent};
 use pipeline::nodes::udf::answer::{End, Failure, Part};
@@ -55,12 +55,12 @@ struct Round {
 }
 
 /// The engine has stopped, or logging a response failed. The response may still have been logged.
-struct NotLogged;
+struct LogError;
 
 impl Session {
     /// Drives an agent until it fails, its task ends, or the sender of `stopped` is dropped.
     pub async fn run(mut self, function: Option<Function>, stopped: oneshot::Receiver<()>) {
-        let failed = match function {
+        let outcome = match function {
             Some(function) => self.drive(&function, stopped).await,
             None => Err(Error::Protocol(format!(
                 "this member has no user-defined function of that name: every member that runs the task \
@@ -69,7 +69,7 @@ impl Session {
             ))),
         };
 
-        let end = match failed {
+        let end = match outcome {
             Ok(()) => End::Gone,
             Err(error) => {
                 let failure = match error {
@@ -124,7 +124,7 @@ impl Session {
                     false
                 }
                 Err(error) => return Err(error),
-                Ok(Err(NotLogged)) => return Ok(()),
+                Ok(Err(LogError)) => return Ok(()),
                 Ok(Ok(_)) => true,
             };
 
@@ -159,12 +159,12 @@ impl Session {
         input: &Input,
         snapshots: bool,
         mut next: Option<Instant>,
-    ) -> Result<Result<Duration, NotLogged>, Error> {
+    ) -> Result<Result<Duration, LogError>, Error> {
         let log = Log { effects: &self.effects, start: &self.start };
         let mut round = Round::default();
         loop {
             if exchange(&mut self.calls, (agent, input), snapshots, next, &log, &mut round).await?.is_err() {
-                return Ok(Err(NotLogged));
+                return Ok(Err(LogError));
             }
             let pause = Duration::from_secs_f64(round.snapshot.len() as f64 / SNAPSHOT_BYTES_PER_SECOND);
             let pause = pause.min(PAUSE_MAX);
@@ -184,7 +184,7 @@ async fn exchange(
     next: Option<Instant>,
     log: &Log<'_>,
     round: &mut Round,
-) -> Result<Result<(), NotLogged>, Error> {
+) -> Result<Result<(), LogError>, Error> {
     let has_output = Notify::new();
     let feed = async {
         let taken = match next {
@@ -259,7 +259,7 @@ async fn collect(
     log: &Log<'_>,
     has_output: &Notify,
     round: &mut Round,
-) -> Result<Result<(), NotLogged>, Error> {
+) -> Result<Result<(), LogError>, Error> {
     loop {
         let data = match agent.next().await? {
             Some(Output::Data(data)) => data,
@@ -279,7 +279,7 @@ async fn collect(
         if round.output.len() >= PART_BYTES {
             let output = std::mem::take(&mut round.output);
             if log.part(Part { output, ..Part::only(End::More) }).await.is_err() {
-                return Ok(Err(NotLogged));
+                return Ok(Err(LogError));
             }
         }
     }
@@ -292,13 +292,13 @@ struct Log<'s> {
 }
 
 impl Log<'_> {
-    async fn part(&self, part: Part) -> Result<(), NotLogged> {
-        let effects = self.effects.upgrade().ok_or(NotLogged)?;
-        if effects.answer(self.start, false, part.encode()).await { Ok(()) } else { Err(NotLogged) }
+    async fn part(&self, part: Part) -> Result<(), LogError> {
+        let effects = self.effects.upgrade().ok_or(LogError)?;
+        if effects.respond(self.start, false, part.encode()).await { Ok(()) } else { Err(LogError) }
     }
 
     /// Logs the end of a round, in as many parts as its snapshot needs.
-    async fn round(&self, round: Round) -> Result<(), NotLogged> {
+    async fn round(&self, round: Round) -> Result<(), LogError> {
         let Round { taken, mut output, snapshot, .. } = round;
         let mut rest = &snapshot[..];
         while rest.len() > PART_BYTES {
@@ -333,11 +333,11 @@ async fn task_ended(effects: Weak<Effects>, start: Arc<Call>) {
 /// Notifies the node that its agent has ended, unless the shard has moved or the server is stopping. In that case the shard's
 /// next leader detects it.
 async fn report(effects: &Weak<Effects>, term: u64, start: &Call, end: End) {
-    let answer = Part::only(end).encode();
+    let response = Part::only(end).encode();
     while let Some(effects) = effects.upgrade() {
         let is_obsolete = effects.term(start.identity.shard) != term
             || effects.home().is_none_or(|home| home.is_stopping());
-        if is_obsolete || effects.answer(start, true, answer.clone()).await {
+        if is_obsolete || effects.respond(start, true, response.clone()).await {
             return;
         }
         drop(effects);
@@ -355,7 +355,7 @@ impl Effects {
                 let (calls, received) = mpsc::unbounded_channel();
                 let (stop, stopped) = oneshot::channel();
                 running.retain(|_, running| !running.calls.is_closed());
-                running.insert(key, Running { shard: call.identity.shard, calls, _stop: stop });
+                running.insert(key, SessionHandle { shard: call.identity.shard, calls, _stop: stop });
 
                 let function = self.agents.configured.get(function).cloned();
                 let session = Session {
@@ -369,7 +369,11 @@ impl Effects {
             }
             ToAgent::Stop => drop(running.remove(&key)),
             // A session that has ended notifies the node, which then resends everything.
-            _ => drop(running.get(&key).map(|running| running.calls.send(call.clone()))),
+            _ => {
+                if let Some(session) = running.get(&key) {
+                    let _ = session.calls.send(call.clone());
+                }
+            }
         }
     }
 

@@ -47,6 +47,7 @@ pub fn take_next(queue: &mut VecDeque<Arc<Call>>) -> Vec<Arc<Call>> {
     let Some(first) = queue.pop_front() else { return Vec::new() };
     let mut taken = vec![first.clone()];
     let Some(first) = Write::of(&first) else { return taken };
+
     let mut bytes = first.text_bytes();
     let mut at = 0;
     while let Some(next) = queue.get(at).and_then(|call| Write::of(call)) {

@@ -162,7 +162,8 @@ mod tests {
             } else {
                 let url = String::new();
                 let reason = "no".to_owned();
-                Err(Error::Refused { url, status: 400, reason, dropped: None, retry_after: None })
+                let kind = influx::RefusalKind::BadBody;
+                Err(Error::Refused { url, status: 400, reason, kind, dropped: None, retry_after: None })
             };
             parts.settle(named, &outcome);
         }
