@@ -1,4 +1,4 @@
-//! A query's answer, from the socket to columns.
+//! Decoding a query response, from the socket to columns.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use influx::{Cluster, Settings};
@@ -9,8 +9,8 @@ use std::net::TcpListener;
 const ROWS: usize = 1_000_000;
 const PART_ROWS: usize = 10_000;
 
-/// An answer as InfluxDB 1.x sends it: a float, an integer and a text in each row.
-fn answer() -> String {
+/// A response as InfluxDB 1.x sends it: a float, an integer and a string in each row.
+fn response() -> String {
     let mut body = String::new();
     for part in 0..ROWS / PART_ROWS {
         body += r#"{"results":[{"statement_id":0,"series":[{"name":"cpu","tags":{"host":"a"},"columns":["time","usage","n","state"],"values":["#;
@@ -27,8 +27,8 @@ fn answer() -> String {
     format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 
-/// Answers every request with `answer`.
-fn serve(answer: String) -> String {
+/// Sends `response` to every request.
+fn serve(response: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
     std::thread::spawn(move || {
@@ -36,7 +36,7 @@ fn serve(answer: String) -> String {
             let mut stream = BufReader::new(stream);
             let mut line = String::new();
             while stream.read_line(&mut line).is_ok_and(|len| len > 0) {
-                if line == "\r\n" && stream.get_mut().write_all(answer.as_bytes()).is_err() {
+                if line == "\r\n" && stream.get_mut().write_all(response.as_bytes()).is_err() {
                     break;
                 }
                 line.clear();
@@ -47,16 +47,16 @@ fn serve(answer: String) -> String {
 }
 
 async fn rows(cluster: &Cluster) -> usize {
-    let mut answer = cluster.query("SELECT * FROM cpu", "").await.expect("an answer");
+    let mut response = cluster.query("SELECT * FROM cpu", "").await.expect("a response");
     let mut rows = 0;
-    while let Some(part) = answer.next().await.expect("it is whole") {
+    while let Some(part) = response.next().await.expect("it is whole") {
         rows += part.times.len();
     }
     rows
 }
 
 fn query(criterion: &mut Criterion) {
-    let settings = Settings { urls: vec![serve(answer())], ..Settings::default() };
+    let settings = Settings { urls: vec![serve(response())], ..Settings::default() };
     let cluster = Cluster::new(settings).expect("valid settings");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let mut group = criterion.benchmark_group("query");

@@ -7,8 +7,8 @@ use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
-/// Bytes of an answer that are read.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// The rest of a longer response is not read.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 
 /// The organisation has a name or an ID.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,9 +40,9 @@ impl Cluster {
     async fn org_id(&self, name: &str) -> Result<String, Error> {
         let parameters = [("org", name)];
         let request = Request { method: Method::GET, ..Request::post("/api/v2/orgs", &parameters) };
-        let answer = http_client::beginning(self.send(&request).await?, ANSWER_BYTES_MAX).await;
-        let answer: Value = serde_json::from_slice(&answer).unwrap_or_default();
-        let id = answer["orgs"][0]["id"].as_str().map(str::to_owned);
+        let response = http_client::beginning(self.send(&request).await?, RESPONSE_BYTES_MAX).await;
+        let response: Value = serde_json::from_slice(&response).unwrap_or_default();
+        let id = response["orgs"][0]["id"].as_str().map(str::to_owned);
         id.ok_or_else(|| Error::Answer(format!("it names no organisation {name:?}")))
     }
 }

@@ -11,26 +11,26 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// How long a URL that failed is tried only after all others.
 const AVOIDED_FOR: Duration = Duration::from_secs(10);
-/// Without a timeout in the settings, a query may take as long as InfluxDB says something this often.
+/// Without a configured timeout, a query fails only when InfluxDB sends nothing for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(300);
 /// Limit for everything but queries without a timeout in the settings.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// A `[[influxdb]]` table of the configuration, as far as it concerns requests.
+/// The request settings of an `[[influxdb]]` section.
 #[derive(Clone, Default)]
 pub struct Settings {
     /// They must lead to the same data.
     pub urls: Vec<String>,
     pub credentials: Credentials,
     pub tls: Tls,
-    /// Limit for a request and its answer. With zero, a query fails when InfluxDB is silent for 5 minutes,
+    /// Limit for a request and its response. With zero, a query fails when InfluxDB is silent for 5 minutes,
     /// any other request when it takes more than a minute.
     pub timeout: Duration,
     /// Compress writes with gzip.
     pub gzip: bool,
 }
 
-/// Takes turns over the URLs of one InfluxDB, and tries the next when one fails.
+/// Uses the URLs of one InfluxDB in round-robin order, and tries the next when one fails.
 pub struct Cluster {
     client: Client,
     servers: Vec<Server>,
@@ -41,11 +41,13 @@ pub struct Cluster {
     reachable: Mutex<Option<Reachable>>,
 }
 
-/// Whether InfluxDB answered the last request.
+/// Whether InfluxDB responded to the last request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Reachable Reachability"]
 pub struct Reachable {
+    #[deprecated = "RENAME answers is_reachable"]
     pub answers: bool,
-    /// Since when this is so.
+    /// When that last changed.
     pub since: SystemTime,
 }
 
@@ -61,7 +63,7 @@ pub(crate) struct Request<'a> {
     pub parameters: &'a [(&'a str, &'a str)],
     pub headers: &'a [(HeaderName, &'static str)],
     pub body: Bytes,
-    /// The answer may take long, and is read while it arrives.
+    /// The response may take long, and is read as it arrives.
     pub streamed: bool,
 }
 
@@ -115,15 +117,15 @@ impl Cluster {
         *self.reachable.lock()
     }
 
-    fn note(&self, answers: bool) {
+    fn note(&self, is_reachable: bool) {
         let mut reachable = self.reachable.lock();
-        if reachable.is_none_or(|before| before.answers != answers) {
-            *reachable = Some(Reachable { answers, since: SystemTime::now() });
+        if reachable.is_none_or(|before| before.answers != is_reachable) {
+            *reachable = Some(Reachable { answers: is_reachable, since: SystemTime::now() });
         }
     }
 
-    /// Tries one URL after the other until one answers. A refusal is an answer, unless it is a failure of the
-    /// server (5xx). After a timeout no other is tried: what overloads one server would overload all.
+    /// Tries each URL until one responds with a status below 500. After a timeout no other is tried, because a request
+    /// that overloads one server would overload all.
     pub(crate) async fn send(&self, request: &Request<'_>) -> Result<Response, Error> {
         let mut failure = None;
         for server in self.in_turn() {
@@ -137,9 +139,9 @@ impl Cluster {
                     self.note(false);
                     return Err(error);
                 }
-                answer => {
+                response => {
                     self.note(true);
-                    return answer;
+                    return response;
                 }
             }
         }
@@ -149,7 +151,7 @@ impl Cluster {
         Err(failure)
     }
 
-    /// All servers, those that failed lately last.
+    /// All servers in round-robin order, with those that failed recently at the end.
     fn in_turn(&self) -> Vec<&Server> {
         let first = self.turn.fetch_add(1, Ordering::Relaxed) % self.servers.len();
         let (before, after) = self.servers.split_at(first);
@@ -184,8 +186,8 @@ impl Cluster {
 
         let url = server.origin().ascii_serialization();
         match http_client::send(built.body(request.body.clone())).await {
-            Ok(answer) if answer.status().is_success() => Ok(answer),
-            Ok(answer) => Err(Error::refused(url, answer).await),
+            Ok(response) if response.status().is_success() => Ok(response),
+            Ok(response) => Err(Error::refused(url, response).await),
             Err(error) if error.is_timeout() && !error.is_connect() => Err(Error::TimedOut { url }),
             Err(error) => Err(Error::Unreachable { url, reason: root_cause(&error) }),
         }
@@ -195,7 +197,7 @@ impl Cluster {
 impl Server {
     fn new(text: &str) -> Result<Server, Error> {
         let wrong = |why: &str| {
-            // A password may stand before the host.
+            // A password may precede the host.
             let shown = text.rsplit('@').next().unwrap_or_default();
             Error::Settings(format!(
                 "cannot use {shown:?} as a URL of InfluxDB: {why}; write http://HOST:8086"
@@ -208,6 +210,7 @@ impl Server {
             _ => Err(wrong("it must begin with http:// or https://")),
         }
     }
+
     fn avoid(&self) {
         *self.avoided_until.lock() = Some(Instant::now() + AVOIDED_FOR);
     }

@@ -1,4 +1,4 @@
-//! How requests prove who sends them.
+//! Authentication of requests.
 
 use crate::Error;
 use base64::Engine;

@@ -38,7 +38,7 @@ struct Vars {
 }
 
 impl Cluster {
-    /// Asks the server that this InfluxDB would reach at the HTTP URL `destination` who it is.
+    /// Identifies the server that this InfluxDB would reach at the HTTP URL `destination`.
     pub async fn responder(&self, destination: &str) -> Responder {
         let mut url = match Url::parse(destination) {
             Ok(url) => url,

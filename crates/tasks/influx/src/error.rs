@@ -4,7 +4,7 @@ use reqwest::{Response, StatusCode};
 use serde_json::Value;
 use std::time::Duration;
 
-/// Bytes of a refusal that are read. InfluxDB 3.x describes each line that it did not take.
+/// Bytes of an error response that are read. InfluxDB 3.x describes each line that it rejected.
 const REFUSAL_BYTES_MAX: usize = 1 << 20;
 /// Characters of a refusal that an error shows.
 const REASON_CHARS_MAX: usize = 500;
@@ -23,21 +23,50 @@ pub enum Error {
         url: String,
         status: u16,
         reason: String,
+        kind: RefusalKind,
         /// Points of a write that were dropped while the others were stored. InfluxDB 1.x does not count
         /// lines that it cannot parse.
         dropped: Option<u64>,
         /// InfluxDB asked not to be tried again before this time has passed.
         retry_after: Option<Duration>,
     },
-    /// InfluxDB began to answer, then reported an error of the query.
+    /// InfluxDB began to respond, then reported an error in the query.
     #[error("InfluxDB cannot execute the query: {0}")]
     Query(String),
-    /// The answer broke off, or it is not one of InfluxDB's.
+    /// The response is truncated, or not in InfluxDB's format.
     #[error("the response from InfluxDB is incomplete or malformed: {0}")]
+    #[deprecated = "RENAME Answer InvalidResponse"]
     Answer(String),
-    /// There is no memory for the answer.
+    /// There is no memory for the response.
     #[error("{0}")]
+    #[deprecated = "RENAME NoRoom OutOfMemory"]
     NoRoom(String),
+}
+
+/// The meaning of an error response. Its status alone is ambiguous, so this also depends on InfluxDB's message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalKind {
+    /// The same request may succeed later.
+    Transient,
+    /// The body is invalid or too large.
+    BadBody,
+    /// Some points of a write are invalid, and the others were stored.
+    PartialWrite,
+    /// Such as a missing database or a wrong password.
+    Other,
+}
+
+impl RefusalKind {
+    fn of(status: u16, reason: &str) -> RefusalKind {
+        match status {
+            400 | 413 | 422 if reason.contains("partial write") => RefusalKind::PartialWrite,
+            400 | 413 | 422 => RefusalKind::BadBody,
+            // InfluxDB 1.x returns 500 when a retention policy does not exist.
+            500.. if reason.contains("not found") => RefusalKind::Other,
+            408 | 429 | 500.. => RefusalKind::Transient,
+            _ => RefusalKind::Other,
+        }
+    }
 }
 
 impl Error {
@@ -45,32 +74,27 @@ impl Error {
     pub fn is_temporary(&self) -> bool {
         match self {
             Error::Unreachable { .. } | Error::TimedOut { .. } | Error::Answer(_) | Error::NoRoom(_) => true,
-            // InfluxDB 1.x answers 500 when a retention policy does not exist.
-            Error::Refused { status, reason, .. } => match status {
-                500.. => !reason.contains("not found"),
-                _ => matches!(status, 408 | 429),
-            },
+            Error::Refused { kind, .. } => *kind == RefusalKind::Transient,
             Error::Settings(_) | Error::Query(_) => false,
         }
     }
 
-    /// True if the points of a write are what is wrong. A missing database or a wrong password can be mended while the
-    /// points wait.
+    /// True if the points of a write are at fault. A missing database or a wrong password can be fixed while the points
+    /// are queued.
     pub fn is_about_points(&self) -> bool {
-        matches!(self, Error::Settings(_) | Error::Refused { status: 400 | 413 | 422, .. })
+        matches!(
+            self,
+            Error::Settings(_)
+                | Error::Refused { kind: RefusalKind::BadBody | RefusalKind::PartialWrite, .. }
+        )
     }
 
     /// True if InfluxDB has stored no point of a write, perhaps because of a single one.
     pub fn is_about_whole_write(&self) -> bool {
-        match self {
-            Error::Refused { status: 400 | 413 | 422, reason, dropped: None, .. } => {
-                !reason.contains("partial write")
-            }
-            _ => false,
-        }
+        matches!(self, Error::Refused { kind: RefusalKind::BadBody, dropped: None, .. })
     }
 
-    /// The time for which InfluxDB asked to be left alone.
+    /// The delay that InfluxDB requested before the next attempt.
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Error::Refused { retry_after, .. } => *retry_after,
@@ -79,22 +103,23 @@ impl Error {
     }
 
     /// The error of a response that is not 2xx.
-    pub(crate) async fn refused(url: String, answer: Response) -> Error {
-        let status = answer.status();
-        let retry_after = http_client::retry_after(&answer);
-        let body = http_client::beginning(answer, REFUSAL_BYTES_MAX).await;
+    pub(crate) async fn refused(url: String, response: Response) -> Error {
+        let status = response.status();
+        let retry_after = http_client::retry_after(&response);
+        let body = http_client::beginning(response, REFUSAL_BYTES_MAX).await;
         let (reason, dropped) = refusal(status, &body);
-        Error::Refused { url, status: status.as_u16(), reason, dropped, retry_after }
+        let kind = RefusalKind::of(status.as_u16(), &reason);
+        Error::Refused { url, status: status.as_u16(), reason, kind, dropped, retry_after }
     }
 }
 
 /// The reason in the body of a refusal, and how many points of a write were dropped.
 fn refusal(status: StatusCode, body: &[u8]) -> (String, Option<u64>) {
     let parsed: Value = serde_json::from_slice(body).unwrap_or_default();
-    // 1.x and 3.x say `error`, 2.x says `message`.
-    let said = parsed["error"].as_str().or(parsed["message"].as_str());
-    let mut reason = match said {
-        Some(said) => said.to_owned(),
+    // 1.x and 3.x use the key `error`, 2.x uses `message`.
+    let message = parsed["error"].as_str().or(parsed["message"].as_str());
+    let mut reason = match message {
+        Some(message) => message.to_owned(),
         None => String::from_utf8_lossy(body).trim().to_owned(),
     };
     let lines = parsed["data"].as_array().map_or(&[][..], Vec::as_slice);
@@ -124,7 +149,7 @@ pub(crate) fn shorten(text: &str) -> String {
     }
 }
 
-/// Says what to do about the refusals that operators meet first.
+/// Advice for the errors that are common during setup.
 fn advice(status: u16, reason: &str) -> &'static str {
     match status {
         300..=399 => "; put the address to which it redirects into urls of [[influxdb]]",

@@ -1,4 +1,4 @@
-//! Flux queries, whose answers are annotated CSV.
+//! Flux queries, whose responses are annotated CSV.
 
 use crate::cluster::Request;
 use crate::records::Records;
@@ -91,7 +91,7 @@ mod tests {
     use proptest::prelude::*;
 
     /// Two tables, one with other columns, one without times, and one of every type.
-    const ANSWER: &str = "\
+    const RESPONSE: &str = "\
 #datatype,string,long,dateTime:RFC3339,dateTime:RFC3339,dateTime:RFC3339,double,string,string,string\r
 #group,false,false,true,true,false,false,true,true,true\r
 #default,_result,,,,,,,,\r
@@ -130,14 +130,14 @@ cpu {"_field": "v", "host": "b,\"\n"}
     }
 
     #[test]
-    fn answers() {
+    fn responses() {
         let error = "#datatype,string,string\r\n#group,true,true\r\n#default,,\r\n,error,reference\r\n,out of memory,\r\n";
-        for (answer, expected) in [
-            (ANSWER.to_owned(), Ok(SERIES)),
+        for (response, expected) in [
+            (RESPONSE.to_owned(), Ok(SERIES)),
             ("\r\n".to_owned(), Ok("")),
             (table("long", ""), Ok("")),
             (table("long", ",,0,5"), Ok(" {}\n42 a=Int(5)")),
-            (format!("{ANSWER}\r\n{error}"), Err("cannot execute the query: out of memory")),
+            (format!("{RESPONSE}\r\n{error}"), Err("cannot execute the query: out of memory")),
             (table("long", ",,0,x"), Err("\"x\" is not a number in column \"a\"")),
             (table("long", ",,0"), Err("a row has 3 cells below 4 headers")),
             (table("dateTime:RFC3339", ",,0,now"), Err("\"now\" is not a time")),
@@ -147,12 +147,12 @@ cpu {"_field": "v", "host": "b,\"\n"}
             (",result,table,a\n".to_owned(), Err("no annotations for the header \",result,table,a\"")),
             ("404 page not found\n".to_owned(), Err("no annotations for the header")),
         ] {
-            match (decode(Csv::new(42), answer.as_bytes(), &[]), expected) {
-                (Ok(series), Ok(expected)) => assert_eq!(series, expected, "{answer}"),
+            match (decode(Csv::new(42), response.as_bytes(), &[]), expected) {
+                (Ok(series), Ok(expected)) => assert_eq!(series, expected, "{response}"),
                 (Err(error), Err(expected)) => {
-                    assert!(error.to_string().contains(expected), "{answer}: {error}")
+                    assert!(error.to_string().contains(expected), "{response}: {error}")
                 }
-                (result, _) => panic!("{answer}: {result:?}"),
+                (result, _) => panic!("{response}: {result:?}"),
             }
         }
     }
@@ -184,7 +184,7 @@ cpu {"_field": "v", "host": "b,\"\n"}
         }
     }
 
-    /// Each row has a text of a megabyte, which the answer has once.
+    /// Each row has a string of a megabyte, which occurs only once in the response.
     #[test]
     fn short_rows_with_long_defaults_count_in_full() {
         let long = "x".repeat(1 << 20);
@@ -214,8 +214,8 @@ cpu {"_field": "v", "host": "b,\"\n"}
 
     proptest! {
         #[test]
-        fn it_does_not_matter_where_the_answer_is_cut(cuts: Vec<usize>) {
-            prop_assert_eq!(decode(Csv::new(42), ANSWER.as_bytes(), &cuts), Ok(SERIES.to_owned()));
+        fn it_does_not_matter_where_the_response_is_split(cuts: Vec<usize>) {
+            prop_assert_eq!(decode(Csv::new(42), RESPONSE.as_bytes(), &cuts), Ok(SERIES.to_owned()));
         }
 
         #[test]

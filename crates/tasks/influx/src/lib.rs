@@ -1,9 +1,8 @@
 //! The client of InfluxDB 1.x, 2.x and 3.x: queries, writes, subscriptions.
 //!
-//! A [`Cluster`] stands for one `[[influxdb]]` table of the configuration. Queries and writes take the
-//! endpoints of 1.x, `/query` and `/write`, which all versions answer: 2.x and 3.x find the bucket or the
-//! database that belongs to a database and its retention policy, and need no organisation for it. Only Flux
-//! has an endpoint of its own.
+//! A [`Cluster`] represents one `[[influxdb]]` section of the configuration. Queries and writes use the endpoints of 1.x,
+//! `/query` and `/write`, which all versions serve: 2.x and 3.x map a database and its retention policy to a bucket or
+//! database, and need no organisation for that. Only Flux has a separate endpoint.
 
 mod bucket;
 mod cluster;
@@ -29,7 +28,7 @@ pub use bucket::Bucket;
 pub use cluster::{Cluster, Reachable, Settings};
 pub use credentials::Credentials;
 pub use destination::{Responder, address_of};
-pub use error::Error;
+pub use error::{Error, RefusalKind};
 pub use flux::Flux;
 pub use http_client::Tls;
 pub use meta::{MetaNode, MetaUser};

@@ -13,8 +13,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A node that does not lead its cluster sends the client to the one that does.
 const REDIRECTS_MAX: usize = 5;
 
-/// An answer with one user is much shorter.
-const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// A response with one user is much shorter.
+const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 pub struct MetaNode {
     client: Client,
@@ -54,12 +54,13 @@ impl MetaNode {
     }
 
     pub async fn user(&self, name: &str) -> Result<Option<MetaUser>, String> {
-        let answer = self.get("/user", &[("name", name)]).await?;
-        if answer.status() == StatusCode::NOT_FOUND {
+        let response = self.get("/user", &[("name", name)]).await?;
+        if response.status() == StatusCode::NOT_FOUND {
             return Ok(None);
         }
-        let answer = self.good(answer).await?;
-        let body = http_client::body(answer, ANSWER_BYTES_MAX).await.map_err(|why| self.failed(&why))?;
+
+        let response = self.check_status(response).await?;
+        let body = http_client::body(response, RESPONSE_BYTES_MAX).await.map_err(|why| self.failed(&why))?;
         let Users { users } =
             serde_json::from_slice(&body).map_err(|error| self.failed(&error.to_string()))?;
         Ok(users.unwrap_or_default().into_iter().find(|user| user.name == name))
@@ -69,11 +70,11 @@ impl MetaNode {
     pub async fn is_password(&self, name: &str, password: &str) -> Result<bool, String> {
         let parameters =
             [("name", name), ("password", password), ("permission", "NoPermissions"), ("resource", "_")];
-        let answer = self.get("/authorized", &parameters).await?;
-        if answer.status().is_client_error() {
+        let response = self.get("/authorized", &parameters).await?;
+        if response.status().is_client_error() {
             return Ok(false);
         }
-        self.good(answer).await.map(|_| true)
+        self.check_status(response).await.map(|_| true)
     }
 
     async fn get(&self, path: &str, parameters: &[(&str, &str)]) -> Result<Response, String> {
@@ -86,25 +87,25 @@ impl MetaNode {
                 request = request.header(AUTHORIZATION, value);
             }
 
-            let answer = http_client::send(request).await;
+            let response = http_client::send(request).await;
             // The URL may hold a password.
-            let answer = answer.map_err(|error| self.failed(&root_cause(&error.without_url())))?;
-            let location = answer.headers().get(LOCATION).and_then(|location| location.to_str().ok());
-            match location.filter(|_| answer.status().is_redirection()).map(|location| url.join(location)) {
+            let response = response.map_err(|error| self.failed(&root_cause(&error.without_url())))?;
+            let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
+            match location.filter(|_| response.status().is_redirection()).map(|location| url.join(location)) {
                 Some(Ok(next)) => url = next,
-                _ => return Ok(answer),
+                _ => return Ok(response),
             }
         }
 
         Err(self.failed("too many redirects"))
     }
 
-    async fn good(&self, answer: Response) -> Result<Response, String> {
-        let status = answer.status();
+    async fn check_status(&self, response: Response) -> Result<Response, String> {
+        let status = response.status();
         if status.is_success() {
-            return Ok(answer);
+            return Ok(response);
         }
-        let body = http_client::beginning(answer, 500).await;
+        let body = http_client::beginning(response, 500).await;
         Err(self.failed(&format!("it returned {status}: {}", String::from_utf8_lossy(&body).trim())))
     }
 

@@ -14,9 +14,9 @@ const PART_ROWS: &str = "10000";
 /// Bytes of one JSON document of the response, which holds one part of a series.
 const CHUNK_BYTES_MAX: usize = 64 << 20;
 
-/// Memory that a value takes when it is read, beside its text, about.
+/// Approximate memory of a decoded value, excluding its text.
 const VALUE_BYTES: usize = 16;
-/// The same for each quote of a name or a text. A name may become a column.
+/// The same for each quote of a name or a string. A name may become a column.
 const QUOTE_BYTES: usize = 100;
 /// The same for a series.
 const SERIES_BYTES: usize = 200;
@@ -27,8 +27,8 @@ impl Cluster {
         self.select(statement, database, Chunks::default()).await
     }
 
-    /// Like [`Self::query`], but whole numbers become integers and keep all their digits. JSON does not tell them from
-    /// floats without a fraction, so the caller must know the types.
+    /// Like [`Self::query`], but whole numbers become integers and keep all their digits. JSON does not distinguish them
+    /// from floats without a fraction, so the caller must know the types.
     pub async fn query_exact(&self, statement: &str, database: &str) -> Result<Answer, Error> {
         self.select(statement, database, Chunks { integers: true, ..Chunks::default() }).await
     }
@@ -57,7 +57,7 @@ struct Chunks {
     complete: bool,
     /// Memory that reading the document takes, beside its text.
     expected_bytes: usize,
-    /// Held back until the next one shows whether it goes on with the same series: InfluxDB 3.x does not say.
+    /// Held back until the next part shows whether the series continues, which InfluxDB 3.x does not indicate.
     last: Option<Series>,
     /// More documents must follow.
     partial: bool,
@@ -67,7 +67,8 @@ struct Chunks {
 
 impl Chunks {
     fn read_chunk(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error> {
-        (self.complete, self.expected_bytes) = (false, 0);
+        self.complete = false;
+        self.expected_bytes = 0;
         if self.text.is_empty() {
             return Ok(());
         }
@@ -172,7 +173,7 @@ impl ObjectScanner {
     }
 }
 
-/// Memory that reading a part of a document takes, beside its text, about.
+/// Approximate memory for decoding a part of a document, excluding its text.
 fn bytes_to_read(text: &[u8]) -> usize {
     let count = |byte| memchr_iter(byte, text).count();
     count(b',') * VALUE_BYTES + count(b'"') * QUOTE_BYTES + count(b'{') * SERIES_BYTES
@@ -190,7 +191,7 @@ mod tests {
     use crate::series::tests::decode;
     use proptest::prelude::*;
 
-    const ANSWER: &str = r#"{"results":[{"statement_id":0,"series":[{"name":"cpu","tags":{"host":"a"},"columns":["time","v","s"],"values":[[1,1.5,"x"],[2,null,"\"ü\\\n"]],"partial":true}],"partial":true}]}
+    const RESPONSE: &str = r#"{"results":[{"statement_id":0,"series":[{"name":"cpu","tags":{"host":"a"},"columns":["time","v","s"],"values":[[1,1.5,"x"],[2,null,"\"ü\\\n"]],"partial":true}],"partial":true}]}
 {"results":[{"statement_id":0,"series":[{"name":"cpu","tags":{"host":"a"},"columns":["time","v","s"],"values":[[3,9007199254740993,true]]}],"partial":true}]}
 {"results":[{"statement_id":0,"series":[{"name":"cpu","tags":{"host":"b"},"columns":["v","time"],"values":[[0.30000000000000004,1600000000000000001]]}]}]}
 "#;
@@ -203,18 +204,18 @@ cpu {"host": "b"}
 1600000000000000001 v=Float(0.30000000000000004)"#;
 
     #[test]
-    fn answers() {
-        for (answer, expected) in [
-            (ANSWER, Ok(SERIES)),
+    fn responses() {
+        for (response, expected) in [
+            (RESPONSE, Ok(SERIES)),
             (r#"{"results":[{"statement_id":0}]}"#, Ok("")),
             (
-                // InfluxDB 3.x ends lines with \r\n and never says that a series goes on.
+                // InfluxDB 3.x ends lines with \r\n and never marks a series as partial.
                 "{\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\"],\"values\":[[1]]}]}]}\r\n\
                  {\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\"],\"values\":[ [ 2 ] ]}]}]}\r\n",
                 Ok("m {} partial\n1\nm {}\n2"),
             ),
             // InfluxDB 3.7 and later: no separators, and no bytes without rows.
-            (&ANSWER.replace('\n', ""), Ok(SERIES)),
+            (&RESPONSE.replace('\n', ""), Ok(SERIES)),
             ("", Ok("")),
             (
                 r#"{"results":[{"series":[{"name":"}\"{\\","columns":["time"],"values":[[1]]}]}]}{"results":[]}"#,
@@ -230,8 +231,8 @@ cpu {"host": "b"}
                 r#"{"results":[{"series":[{"columns":["time"],"values":[["9000-01-01T00:00:00Z"]]}]}]}"#,
                 Err("is out of range"),
             ),
-            (&ANSWER[..ANSWER.len() - 2], Err("EOF while parsing an object")),
-            (&ANSWER[..ANSWER.find('\n').unwrap_or(0) + 1], Err("it ends in the middle")),
+            (&RESPONSE[..RESPONSE.len() - 2], Err("EOF while parsing an object")),
+            (&RESPONSE[..RESPONSE.find('\n').unwrap_or(0) + 1], Err("it ends in the middle")),
             (r#"{"results":[{"error":"timeout"}]}"#, Err("cannot execute the query: timeout")),
             (r#"{"error":"not authorized"}"#, Err("cannot execute the query: not authorized")),
             ("<html>502</html>", Err("expected value at line 1 column 1, in \"<html>502</html>\"")),
@@ -250,12 +251,12 @@ cpu {"host": "b"}
             ),
             (r#"{"results":[{"series":[{"columns":["time","a"],"values":[[1,[]]]}]}]}"#, Err("is a list")),
         ] {
-            match (decode(Chunks::default(), answer.as_bytes(), &[]), expected) {
-                (Ok(series), Ok(expected)) => assert_eq!(series, expected, "{answer}"),
+            match (decode(Chunks::default(), response.as_bytes(), &[]), expected) {
+                (Ok(series), Ok(expected)) => assert_eq!(series, expected, "{response}"),
                 (Err(error), Err(expected)) => {
-                    assert!(error.to_string().contains(expected), "{answer}: {error}")
+                    assert!(error.to_string().contains(expected), "{response}: {error}")
                 }
-                (result, _) => panic!("{answer}: {result:?}"),
+                (result, _) => panic!("{response}: {result:?}"),
             }
         }
     }
@@ -270,7 +271,7 @@ cpu {"host": "b"}
     }
 
     #[test]
-    fn what_a_line_becomes_counts_before_it_is_read() {
+    fn the_decoded_size_of_a_line_counts_before_it_is_read() {
         // The name of a column takes far more memory than its text.
         let columns = ",\"\"".repeat(10_000);
         let values = ",1".repeat(10_000);
@@ -282,7 +283,7 @@ cpu {"host": "b"}
 
         let mut series = VecDeque::new();
         lines.feed(&mut left, &mut series).expect("it has an end");
-        assert!(left.is_empty() && lines.last.is_none(), "it waits for room");
+        assert!(left.is_empty() && lines.last.is_none(), "it waits for memory");
 
         let expected = lines.bytes();
         lines.feed(&mut left, &mut series).expect("valid");
@@ -292,9 +293,9 @@ cpu {"host": "b"}
 
     proptest! {
         #[test]
-        fn it_does_not_matter_where_the_answer_is_cut(cuts: Vec<usize>) {
-            prop_assert_eq!(decode(Chunks::default(), ANSWER.as_bytes(), &cuts), Ok(SERIES.to_owned()));
-            let unseparated = ANSWER.replace('\n', "");
+        fn it_does_not_matter_where_the_response_is_split(cuts: Vec<usize>) {
+            prop_assert_eq!(decode(Chunks::default(), RESPONSE.as_bytes(), &cuts), Ok(SERIES.to_owned()));
+            let unseparated = RESPONSE.replace('\n', "");
             prop_assert_eq!(decode(Chunks::default(), unseparated.as_bytes(), &cuts), Ok(SERIES.to_owned()));
         }
 

@@ -1,11 +1,11 @@
-//! Quotes names and texts for InfluxQL.
+//! Quotes identifiers and strings for InfluxQL.
 
 /// A name in double quotes.
 pub fn name(text: &str) -> String {
     quoted(text, '"')
 }
 
-/// A text in single quotes.
+/// A string literal, in single quotes.
 pub fn text(text: &str) -> String {
     quoted(text, '\'')
 }
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quotes_cannot_be_left() {
+    fn quotes_are_escaped() {
         assert_eq!(name("a\"b'c\\d\ne"), r#""a\"b'c\\d\ne""#);
         assert_eq!(text("a\"b'c\\d\ne"), r#"'a"b\'c\\d\ne'"#);
     }

@@ -1,22 +1,22 @@
-//! Cuts CSV that arrives in pieces into records.
+//! Splits streamed CSV into records.
 
 use csv_core::ReadRecordResult;
 
-/// Memory of one record. A quote that is never closed makes everything behind it one record.
+/// Memory limit of one record. An unclosed quote turns everything after it into one record.
 const RECORD_BYTES_MAX: usize = 16 << 20;
 
 /// Memory that a value takes beside its text: it may become a column of a table.
 const VALUE_BYTES: usize = 256;
 
-/// Least room that is added for the text of a record.
+/// Minimum growth of the buffer for the text of a record.
 const MORE_BYTES_MIN: usize = 1024;
 
 pub(crate) struct Records {
     reader: csv_core::Reader,
-    /// The values of the current record, one behind the other, with room for more.
+    /// The concatenated values of the current record, followed by spare capacity.
     text: Vec<u8>,
     text_len: usize,
-    /// The end of each value in `text`, with room for more.
+    /// The end of each value in `text`, followed by spare capacity.
     ends: Vec<usize>,
     ends_len: usize,
 }
@@ -50,7 +50,7 @@ impl Records {
                     return Err(format!("one row has more than {} MB", RECORD_BYTES_MAX >> 20));
                 }
                 ReadRecordResult::OutputEndsFull => self.ends.resize(self.ends.len() * 2, 0),
-                // What is left of the input fits.
+                // Grow enough for the rest of the input.
                 ReadRecordResult::OutputFull => {
                     self.text.resize(self.text.len() + bytes.len().max(MORE_BYTES_MIN), 0)
                 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// A whole answer, or one document of an answer that comes in chunks.
+/// A whole response, or one document of a chunked response.
 #[derive(Deserialize)]
 pub(crate) struct Results<'a> {
     #[serde(default, borrow)]
@@ -31,13 +31,13 @@ pub(crate) struct Table<'a> {
     pub tags: Option<BTreeMap<String, String>>,
     #[serde(default)]
     pub columns: Vec<String>,
-    /// The rows. Their text is checked here and read by whoever knows what is in them.
+    /// The rows. They are validated as JSON here, and decoded by the caller, which knows their types.
     #[serde(borrow)]
     pub values: Option<&'a RawValue>,
 }
 
 impl<'a> Results<'a> {
-    /// The error that InfluxDB reports in an answer is returned as one.
+    /// Also fails if the response reports an error.
     pub fn read(text: &'a [u8]) -> Result<Results<'a>, Error> {
         let mut read: Results<'_> = serde_json::from_slice(text).map_err(|error| {
             let beginning = shorten(&String::from_utf8_lossy(text));

@@ -10,8 +10,9 @@ const SHAPE: &str = "the values are not rows with a value for each column";
 
 type Rows = (Vec<i64>, Vec<(String, Column)>);
 
-/// The times of the rows, and every other column with its name. Numbers become floats, as in Kapacitor: JSON
-/// does not tell integers from floats. With `integers`, whole numbers become integers. A column may hold values of several types.
+/// The times of the rows, and every other column with its name. Numbers become floats, as in Kapacitor, because JSON does
+/// not distinguish integers from floats. With `integers`, whole numbers become integers. A column may hold values of
+/// several types.
 ///
 /// `text` must be valid JSON, which makes reading it simple.
 pub(crate) fn read(text: &str, names: Vec<String>, integers: bool) -> Result<Rows, String> {
@@ -71,12 +72,12 @@ fn rfc3339_nanos(text: &str) -> Result<i64, String> {
 
 struct Text<'a> {
     text: &'a str,
-    /// Behind the byte that was read last.
+    /// The position after the last byte read.
     at: usize,
 }
 
 impl<'a> Text<'a> {
-    /// The next byte that separates nothing. At the end, the bracket that closes everything.
+    /// The next byte that is not a separator, or `]` at the end of the text.
     #[inline]
     fn next(&mut self) -> u8 {
         loop {
@@ -92,7 +93,7 @@ impl<'a> Text<'a> {
         if self.next() == bracket { Ok(()) } else { Err(SHAPE.to_owned()) }
     }
 
-    /// False behind the last row.
+    /// False after the last row.
     fn begins_row(&mut self) -> Result<bool, String> {
         match self.next() {
             b'[' => Ok(true),
@@ -113,7 +114,7 @@ impl<'a> Text<'a> {
         number.parse().map_err(|_| format!("the number {number} cannot be used"))
     }
 
-    /// The text whose first quote was read.
+    /// The string whose opening quote was read.
     #[inline]
     fn string(&mut self) -> Result<Cow<'a, str>, String> {
         let start = self.at;

@@ -1,4 +1,4 @@
-//! Answers to queries: series, read while they arrive.
+//! Query responses: series that are decoded as they arrive.
 
 use crate::Error;
 use bytes::{Buf, Bytes};
@@ -21,14 +21,14 @@ pub struct Series {
     pub partial: bool,
 }
 
-/// Memory that a column takes beside its values, about.
+/// Approximate memory of a column, excluding its values.
 const COLUMN_BYTES: usize = 200;
 
-/// Most memory of a part of a series that has more than one row.
+/// Maximum memory of a part of a series that has more than one row.
 const PART_BYTES_MAX: usize = 4 << 20;
 
 impl Series {
-    /// Memory that it takes, about.
+    /// Its approximate memory.
     pub fn bytes(&self) -> usize {
         let columns =
             self.fields.iter().map(|(name, column)| COLUMN_BYTES + name.len() + value_bytes(column));
@@ -60,8 +60,8 @@ fn value_bytes(column: &Column) -> usize {
         Data::Float(values) => size_of_val(&**values),
         Data::Int(values) => size_of_val(&**values),
         Data::Bool(values) => size_of_val(&**values),
-        Data::Str(texts) => {
-            let (text, ends) = texts.parts();
+        Data::Str(strings) => {
+            let (text, ends) = strings.parts();
             text.len() + size_of_val(ends)
         }
         Data::Mixed(values) | Data::Sparse(values) => {
@@ -71,31 +71,33 @@ fn value_bytes(column: &Column) -> usize {
     }
 }
 
-/// Turns the bytes of an answer into series.
+/// Decodes the bytes of a response into series.
 pub(crate) trait Decode: Send {
-    /// Takes the next bytes, cut anywhere: all of them, or those up to the end of a series. It stops before it takes much
-    /// more memory than these bytes, which [`Decode::bytes`] then has.
+    /// Consumes the next bytes, which may be split anywhere: all of them, or those up to the end of a series. It stops
+    /// before a step that needs much more memory than its input, and reports that need in [`Decode::bytes`].
     fn feed(&mut self, bytes: &mut &[u8], series: &mut VecDeque<Series>) -> Result<(), Error>;
     /// Called once, after the last bytes.
     fn finish(&mut self, series: &mut VecDeque<Series>) -> Result<(), Error>;
     /// Memory in use, and what the next call needs beside its bytes.
     fn bytes(&self) -> usize;
-    /// Has it make no more series where that saves memory.
+    /// Stops building series, if that saves memory.
     fn drop_rows(&mut self) {}
 }
 
-/// Asked whether an answer may take so many bytes of memory in all. The error says why not.
+/// Checks whether a response may use the given total of bytes. The error gives the reason if not.
+#[deprecated = "RENAME Room MemoryAllowance"]
 pub type Room = Box<dyn FnMut(usize) -> Result<(), String> + Send>;
 
-/// The series of an answer. An answer that breaks off ends with an error, never early.
+/// The series of a response. A truncated response always ends with an error.
+#[deprecated = "RENAME Answer QueryResponse"]
 pub struct Answer {
     response: Response,
     decoder: Box<dyn Decode>,
-    room: Room,
-    /// What has arrived and is not decoded.
+    allowance: Room,
+    /// Bytes that are received but not yet decoded.
     arrived: Bytes,
     ready: VecDeque<Series>,
-    /// Memory of the series since [`Answer::release`].
+    /// Memory of the series since [`QueryResponse::release`].
     series_bytes: usize,
     ended: bool,
 }
@@ -105,7 +107,7 @@ impl Answer {
         Answer {
             response,
             decoder: Box::new(decoder),
-            room: Box::new(|_| Ok(())),
+            allowance: Box::new(|_| Ok(())),
             arrived: Bytes::new(),
             ready: VecDeque::new(),
             series_bytes: 0,
@@ -113,10 +115,10 @@ impl Answer {
         }
     }
 
-    /// Has the answer end with an error when there is no room for what it takes. Its series count until
-    /// [`Answer::release`].
-    pub fn with_room(self, room: Room) -> Answer {
-        Answer { room, ..self }
+    /// Makes the response fail when it exceeds `allowance`. Its series count until [`QueryResponse::release`].
+    #[deprecated = "RENAME with_room with_allowance"]
+    pub fn with_room(self, allowance: Room) -> Answer {
+        Answer { allowance, ..self }
     }
 
     /// Must be called when the series so far are no longer in memory.
@@ -124,7 +126,7 @@ impl Answer {
         self.series_bytes = 0;
     }
 
-    /// Reads the answer to its end for the errors in it, without keeping its rows.
+    /// Reads the rest of the response to find errors, and discards its rows.
     pub async fn finish(mut self) -> Result<(), Error> {
         self.decoder.drop_rows();
         while self.next().await?.is_some() {
@@ -164,7 +166,7 @@ impl Answer {
             }
 
             self.series_bytes += self.ready.iter().map(Series::bytes).sum::<usize>();
-            (self.room)(self.decoder.bytes() + self.series_bytes).map_err(Error::NoRoom)?;
+            (self.allowance)(self.decoder.bytes() + self.series_bytes).map_err(Error::NoRoom)?;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Statements that show or change what databases there are.
+//! Statements that list or create databases.
 
 use crate::cluster::Request;
 use crate::quote::name;
@@ -8,10 +8,10 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// Bytes of an answer. A thousand retention policies take some 100 kB.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// Maximum size of a response. A thousand retention policies need about 100 kB.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// One series of an answer, such as the subscriptions of a database.
+/// One series of a response, such as the subscriptions of a database.
 pub(crate) struct Listing {
     pub name: String,
     pub tags: BTreeMap<String, String>,
@@ -22,9 +22,9 @@ pub(crate) struct Listing {
 impl Listing {
     /// The values of these columns, row by row. Null where there is no such column.
     pub fn rows<const N: usize>(&self, columns: [&str; N]) -> impl Iterator<Item = [&Value; N]> {
-        let places = columns.map(|column| self.columns.iter().position(|name| name == column));
+        let indexes = columns.map(|column| self.columns.iter().position(|name| name == column));
         self.rows.iter().map(move |row| {
-            places.map(|place| place.and_then(|place| row.get(place)).unwrap_or(&Value::Null))
+            indexes.map(|index| index.and_then(|index| row.get(index)).unwrap_or(&Value::Null))
         })
     }
 }
@@ -48,8 +48,9 @@ impl Cluster {
     }
 
     pub(crate) async fn execute(&self, statement: &str) -> Result<Vec<Listing>, Error> {
-        let answer = self.send(&Request::post("/query", &[("q", statement)])).await?;
-        let body = http_client::body(answer, ANSWER_BYTES_MAX).await.map_err(Error::Answer)?;
+        let response = self.send(&Request::post("/query", &[("q", statement)])).await?;
+        let body = http_client::body(response, RESPONSE_BYTES_MAX).await.map_err(Error::Answer)?;
+
         let listing = |table: crate::results::Table<'_>| {
             let rows = serde_json::from_str(table.values.map_or("[]", RawValue::get));
             let rows = rows.map_err(|error| Error::Answer(error.to_string()))?;

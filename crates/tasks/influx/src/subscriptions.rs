@@ -1,4 +1,4 @@
-//! Subscriptions, by which InfluxDB 1.x sends on every point that is written to it.
+//! Subscriptions, through which InfluxDB 1.x forwards every point that is written to it.
 
 use crate::quote::{name, text};
 use crate::{Cluster, Error, address_of};
@@ -16,10 +16,11 @@ const SHOW_STATS: &str = "SHOW STATS FOR 'subscriber'";
 const DROP_TIMEOUT: Duration = Duration::from_secs(5);
 const DROP_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What InfluxDB has.
+/// The retention policies and subscriptions that InfluxDB has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Existing Inventory"]
 pub struct Existing {
-    /// Each retention policy, behind its database.
+    /// Pairs of a database and a retention policy.
     pub policies: Vec<(String, String)>,
     pub subscriptions: Vec<Subscription>,
 }
@@ -34,12 +35,13 @@ pub struct Subscription {
     pub destinations: Vec<String>,
 }
 
-/// Returns URLs that take the points of a database and a retention policy, each point one of them. Where there
-/// are none, there will be no subscription.
+/// Returns the URLs for a database and a retention policy. Each point goes to one of them. Without URLs there is no
+/// subscription.
 pub type Destinations<'a> = &'a (dyn Fn(&str, &str) -> Vec<String> + Sync);
 
-/// What InfluxDB should have: one subscription in each retention policy.
+/// The desired state: one subscription in each retention policy.
 #[derive(Clone, Copy)]
+#[deprecated = "RENAME Wanted SubscriptionSpec"]
 pub struct Wanted<'a> {
     /// Such as `kapacitor-` and the ID of the cluster or of the member.
     pub name: &'a str,
@@ -77,21 +79,23 @@ impl Existing {
     }
 }
 
-/// How to get from what is there to what is wanted.
+/// The changes that lead to the desired state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
     /// The subscriptions to drop. One with other destinations is then created again.
     pub drops: Vec<Subscription>,
     pub creations: Vec<Subscription>,
-    /// Subscriptions that there are afterwards, of those that are wanted.
+    /// The number of wanted subscriptions that exist afterwards.
     pub total: usize,
-    /// The names of other subscriptions that stay in place of the wanted one, because they have its destinations and nobody
-    /// knows who is there. Whether that is this cluster or a Kapacitor that is restarting, it gets each point once.
+    /// The names of other subscriptions that stay in place of the wanted one, because they have its destinations and the
+    /// server there is unidentified. Whether that is this cluster or a Kapacitor that is restarting, it gets each point
+    /// once.
     pub kept: BTreeSet<String>,
 }
 
 /// InfluxDB's counters for a destination.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Sent DestinationStats"]
 pub struct Sent {
     pub points: u64,
     pub failures: u64,
@@ -133,8 +137,9 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
     let total = missing.len();
     let wanted_urls = missing.clone();
 
-    // It would send points a second time. A Kapacitor that ran here has left it, or this cluster under an earlier ID.
-    let is_double = |found: &Subscription| {
+    // A duplicate sends each point a second time. It was left by a Kapacitor that ran here, or by this cluster under an
+    // earlier ID.
+    let is_duplicate = |found: &Subscription| {
         let urls = wanted_urls.get(&(&found.database, &found.retention_policy));
         let sends_here = urls.is_some_and(|urls| found.destinations.iter().any(|url| urls.contains(url)));
         found.name.starts_with(PREFIX) && sends_here
@@ -147,7 +152,7 @@ pub fn changes(existing: &Existing, wanted: &Wanted<'_>) -> Changes {
         if current && found.mode == "ANY" && missing.get(&place) == Some(&sorted(found.destinations.clone()))
         {
             missing.remove(&place);
-        } else if current || wanted.obsolete.contains(&found.name) || is_double(found) {
+        } else if current || wanted.obsolete.contains(&found.name) || is_duplicate(found) {
             drops.push(found.clone());
         }
     }
@@ -168,7 +173,7 @@ fn sorted(mut urls: Vec<String>) -> Vec<String> {
 }
 
 impl Subscription {
-    /// What identifies it in statements.
+    /// Its identifier in statements.
     fn key(&self) -> String {
         subscription_key(&self.name, &self.database, &self.retention_policy)
     }
@@ -218,7 +223,7 @@ impl Cluster {
         }
     }
 
-    /// False from 2.x on, where somebody else must send the points, such as Telegraf.
+    /// False from 2.x on, where another program, such as Telegraf, must send the points.
     pub async fn has_subscriptions(&self) -> Result<bool, Error> {
         Ok(self.ping().await?.major().is_none_or(|major| major <= 1))
     }
@@ -335,10 +340,18 @@ mod tests {
         let create = |place: &str| format!("+{place} k-1 ANY http://a,http://b");
         let drop = |name: &str| format!("-t.auto {name}");
         let steps = |changes: &Changes| -> Vec<String> {
-            let named = |it: &Subscription| format!("{}.{} {}", it.database, it.retention_policy, it.name);
-            let created =
-                |it: &Subscription| format!("+{} {} {}", named(it), it.mode, it.destinations.join(","));
-            let drops = changes.drops.iter().map(|it| format!("-{}", named(it)));
+            let named = |subscription: &Subscription| {
+                format!("{}.{} {}", subscription.database, subscription.retention_policy, subscription.name)
+            };
+            let created = |subscription: &Subscription| {
+                format!(
+                    "+{} {} {}",
+                    named(subscription),
+                    subscription.mode,
+                    subscription.destinations.join(",")
+                )
+            };
+            let drops = changes.drops.iter().map(|subscription| format!("-{}", named(subscription)));
             drops.chain(changes.creations.iter().map(created)).collect()
         };
 

@@ -1,5 +1,5 @@
 //! Reads the tables of annotated CSV. Rows `#datatype`, `#group`, `#default` and a header describe the tables that
-//! follow them; the number of the table in each row tells one from the next.
+//! follow them; the table number in each row distinguishes one from the next.
 
 use crate::{Error, Series};
 use jiff::{SignedDuration, Timestamp};
@@ -28,7 +28,7 @@ pub(crate) struct Tables {
     table: String,
     part: Option<Series>,
     part_bytes: usize,
-    /// The rows only count as read.
+    /// Rows are checked for errors, but not decoded.
     pub drops_rows: bool,
 }
 
@@ -81,14 +81,14 @@ impl Tables {
         }
     }
 
-    /// Memory of the part that is read, and of the texts that describe the table.
+    /// Memory of the current part, and of the table's annotations and headers.
     pub fn bytes(&self) -> usize {
         let annotations = [&self.types, &self.groups, &self.defaults].into_iter().flatten();
         let headers = self.headers.iter().flat_map(|header| [&header.name, &header.default]);
         annotations.chain(headers).map(String::len).sum::<usize>() + self.part_bytes
     }
 
-    /// Completes the part that is read. It is `partial` if the table goes on.
+    /// Completes the current part. It is `partial` if the table continues.
     fn complete(&mut self, partial: bool, series: &mut VecDeque<Series>) {
         if let Some(part) = self.part.take() {
             self.part_bytes = 0;
@@ -223,7 +223,7 @@ impl Type {
     }
 }
 
-/// An empty text may also be a missing one: the CSV does not tell them apart.
+/// An empty string may also be a missing value: the CSV does not distinguish them.
 fn push(column: &mut Column, kind: Type, text: &str) -> Result<(), String> {
     if text.is_empty() && kind != Type::Text {
         column.push_missing();
@@ -234,7 +234,7 @@ fn push(column: &mut Column, kind: Type, text: &str) -> Result<(), String> {
         Type::Text => column.push_str(text),
         Type::Float => column.push_float(number(text)?),
         Type::Int => column.push_int(number(text)?),
-        // The largest fit no integer.
+        // Values above `i64::MAX` become floats.
         Type::Unsigned => match number::<u64>(text)? {
             value if value <= i64::MAX as u64 => column.push_int(value as i64),
             value => column.push_float(value as f64),

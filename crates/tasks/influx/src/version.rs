@@ -1,4 +1,4 @@
-//! Which InfluxDB answers.
+//! Detects the version of InfluxDB.
 
 use crate::cluster::Request;
 use crate::{Cluster, Error};
@@ -6,10 +6,10 @@ use reqwest::Method;
 use serde_json::Value;
 use std::fmt;
 
-/// Bytes of an answer that are read.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// The rest of a longer response is not read.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 
-/// What InfluxDB says of itself: `1.8.10`, `v2.7.1`, `3.4.0`. Empty if it says nothing.
+/// The version that InfluxDB reports: `1.8.10`, `v2.7.1`, `3.4.0`. Empty if it reports none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Version(pub String);
 
@@ -27,17 +27,17 @@ impl fmt::Display for Version {
 }
 
 impl Cluster {
-    /// Asks for a sign of life.
+    /// Checks that InfluxDB responds, and returns its version.
     pub async fn ping(&self) -> Result<Version, Error> {
         let ping = Request { method: Method::GET, ..Request::post("/ping", &[]) };
-        let answer = self.send(&ping).await?;
-        if let Some(version) = answer.headers().get("x-influxdb-version") {
+        let response = self.send(&ping).await?;
+        if let Some(version) = response.headers().get("x-influxdb-version") {
             return Ok(Version(String::from_utf8_lossy(version.as_bytes()).into_owned()));
         }
 
-        // InfluxDB's cloud answers without a header.
-        let answer = self.send(&Request { path: "/health", ..ping }).await?;
-        let health = http_client::beginning(answer, ANSWER_BYTES_MAX).await;
+        // InfluxDB Cloud responds without the header.
+        let response = self.send(&Request { path: "/health", ..ping }).await?;
+        let health = http_client::beginning(response, RESPONSE_BYTES_MAX).await;
         let health: Value = serde_json::from_slice(&health).unwrap_or_default();
         Ok(Version(health["version"].as_str().unwrap_or_default().to_owned()))
     }

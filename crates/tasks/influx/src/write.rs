@@ -9,10 +9,10 @@ use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use serde_json::Value;
 use std::io::Read;
 
-/// Bytes that are read of an answer which should have none.
+/// Bytes that are read of a response body that should be empty.
 const REASON_BYTES_MAX: usize = 4 << 10;
 
-/// Where points go. Empty texts leave the choice to InfluxDB.
+/// The destination of a write. Empty strings select InfluxDB's defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Write<'a> {
     pub database: &'a str,
@@ -45,16 +45,16 @@ impl Cluster {
         let (headers, body) =
             if self.gzip { (&plain[..], lines) } else { (&plain[..1], plain_text(&lines)?) };
         let request = Request { headers, body, ..Request::post(path, parameters) };
-        let answer = self.send(&request).await?;
-        let text = http_client::beginning(answer, REASON_BYTES_MAX).await;
+        let response = self.send(&request).await?;
+        let text = http_client::beginning(response, REASON_BYTES_MAX).await;
 
         if text.trim_ascii().is_empty()
-            || serde_json::from_slice::<Value>(&text).is_ok_and(|answer| answer["error"].is_null())
+            || serde_json::from_slice::<Value>(&text).is_ok_and(|response| response["error"].is_null())
         {
             return Ok(());
         }
 
-        // A proxy's page, for example. InfluxDB answers without a text.
+        // InfluxDB confirms a write with an empty body, so this is from something else, such as a proxy.
         let text = shorten(&String::from_utf8_lossy(&text));
         Err(Error::Answer(format!("an unexpected response instead of a confirmation: {text}")))
     }

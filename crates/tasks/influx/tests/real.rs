@@ -8,9 +8,9 @@ use test_support::influxd::Influxd;
 use test_support::until_async;
 
 async fn select(cluster: &Cluster, statement: &str) -> Result<Vec<Series>, Error> {
-    let mut answer = cluster.query(statement, "d").await?;
+    let mut response = cluster.query(statement, "d").await?;
     let mut parts = Vec::new();
-    while let Some(part) = answer.next().await? {
+    while let Some(part) = response.next().await? {
         parts.push(part);
     }
     Ok(parts)
@@ -28,7 +28,7 @@ async fn points_come_back_as_they_were_written() {
     cluster.write(to, gzip(&lines)).await.expect("written");
     cluster.write(Write { precision: "s", ..to }, gzip("cpu,host=b v=0.1 1")).await.expect("written");
 
-    let parts = select(&cluster, "SELECT * FROM cpu GROUP BY host").await.expect("an answer");
+    let parts = select(&cluster, "SELECT * FROM cpu GROUP BY host").await.expect("a response");
     let shape: Vec<_> = parts.iter().map(|part| (part.times.len(), part.partial)).collect();
     assert_eq!(shape, [(10_000, true), (10_000, true), (5_000, false), (1, false)]);
     assert!(parts.iter().flat_map(|part| &part.times).copied().eq((0..25_000).chain([1_000_000_000])));
@@ -71,14 +71,14 @@ async fn refusals_are_understood() {
 }
 
 async fn subscribe(cluster: &Cluster, wanted: &Wanted<'_>) -> usize {
-    let existing = cluster.subscriptions().await.expect("an answer").expect("it is a 1.x");
+    let existing = cluster.subscriptions().await.expect("a response").expect("it is a 1.x");
     let changes = influx::changes(&existing, wanted);
     cluster.change_subscriptions(&changes).await.expect("they are made");
     changes.total
 }
 
 #[tokio::test]
-async fn subscriptions_bring_points() {
+async fn subscriptions_deliver_points() {
     let Some(influxd) = Influxd::start() else { return };
     let (url, log) = serve(&response("204 No Content", "", "", 0), false);
     let cluster = cluster(&[&influxd.url]);

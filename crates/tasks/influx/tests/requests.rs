@@ -1,4 +1,4 @@
-//! What is sent to InfluxDB, and what becomes of its answers.
+//! The requests to InfluxDB, and the handling of its responses.
 
 use crate::support::{cluster, gzip, response, serve, settings};
 use flate2::read::GzDecoder;
@@ -18,11 +18,11 @@ fn ok(body: &str) -> String {
 async fn requests_have_what_all_versions_need() {
     let (url, log) = serve(&ok(EMPTY), false);
     let cluster = cluster(&[&format!("{url}/behind/proxy/")]);
-    cluster.query("SELECT v FROM \"a b\"", "").await.expect("an answer");
-    cluster.create_database("a\"b", "rp").await.expect("an answer");
+    cluster.query("SELECT v FROM \"a b\"", "").await.expect("a response");
+    cluster.create_database("a\"b", "rp").await.expect("a response");
 
     let flux = Flux { query: "buckets()", org: "o", org_id: "", now: 1 };
-    cluster.flux(flux).await.expect("an answer");
+    cluster.flux(flux).await.expect("a response");
     let to = Write { database: "d", retention_policy: "rp", precision: "s", ..Write::default() };
     cluster.write(to, gzip("cpu v=1 1")).await.expect("written");
 
@@ -56,7 +56,7 @@ async fn writes_are_compressed() {
 }
 
 #[tokio::test]
-async fn requests_prove_who_sends_them() {
+async fn requests_are_authenticated() {
     let username = "bob".to_owned();
     let password = "pw".to_owned();
     for (credentials, expected) in [
@@ -71,7 +71,7 @@ async fn requests_prove_who_sends_them() {
         // The settings count, not the URL.
         let url = url.replace("http://", "http://a:b@");
         let cluster = Cluster::new(Settings { credentials, ..settings(&[&url]) }).expect("valid settings");
-        cluster.ping().await.expect("an answer");
+        cluster.ping().await.expect("a response");
 
         let log = log.requests();
         let sent: Vec<&str> = log[0]
@@ -87,16 +87,16 @@ async fn requests_prove_who_sends_them() {
 #[tokio::test]
 async fn versions_are_recognised() {
     let version = |text: &str| format!("X-Influxdb-Version: {text}\r\n");
-    for (answer, text, major) in [
+    for (reply, text, major) in [
         (response("204 No Content", &version("1.6.7~rc0"), "", 0), "1.6.7~rc0", Some(1)),
         (response("204 No Content", &version("v2.7.1"), "", 0), "v2.7.1", Some(2)),
         (response("200 OK", &version("3.4.0"), r#"{"version":"3.4.0"}"#, 0), "3.4.0", Some(3)),
-        // Without the header, the next question is /health.
+        // Without the header, the next request is for /health.
         (ok(r#"{"name":"influxdb","status":"pass","version":"2.0.1"}"#), "2.0.1", Some(2)),
         (ok("pong"), "", None),
     ] {
-        let (url, _) = serve(&answer, false);
-        let version = cluster(&[&url]).ping().await.expect("an answer");
+        let (url, _) = serve(&reply, false);
+        let version = cluster(&[&url]).ping().await.expect("a response");
         assert_eq!((version.to_string().as_str(), version.major()), (text, major));
     }
 }
@@ -109,7 +109,7 @@ async fn the_next_url_is_tried_and_a_bad_one_avoided() {
     // Nobody listens on port 1.
     let cluster = cluster(&["http://127.0.0.1:1", &broken, &good]);
     for _ in 0..9 {
-        cluster.query("SELECT 1", "").await.expect("an answer");
+        cluster.query("SELECT 1", "").await.expect("a response");
     }
 
     assert_eq!(log.requests().len(), 9);
@@ -120,7 +120,7 @@ async fn the_next_url_is_tried_and_a_bad_one_avoided() {
 #[tokio::test]
 async fn errors_say_what_is_wrong_and_whether_to_try_again() {
     let refused = |status: &str, headers: &str, body: &str| response(status, headers, body, 0);
-    for (answer, expected, temporary) in [
+    for (reply, expected, temporary) in [
         (
             refused("401 Unauthorized", "", r#"{"error":"authorization failed"}"#),
             "check username and password",
@@ -139,12 +139,12 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
         ),
         (refused("429 Too Many Requests", "Retry-After: 7\r\n", ""), "429: Too Many Requests", true),
     ] {
-        let (url, _) = serve(&answer, false);
+        let (url, _) = serve(&reply, false);
         let error = cluster(&[&url]).write(Write::default(), gzip("a")).await.expect_err("a refusal");
         assert!(error.to_string().contains(expected), "{error}");
         assert_eq!(error.is_temporary(), temporary, "{error}");
         let Error::Refused { retry_after, .. } = error else { panic!("{error}") };
-        assert_eq!(retry_after, answer.contains("429").then_some(Duration::from_secs(7)));
+        assert_eq!(retry_after, reply.contains("429").then_some(Duration::from_secs(7)));
     }
 
     let cluster = cluster(&["http://127.0.0.1:1"]);
@@ -161,19 +161,19 @@ async fn errors_say_what_is_wrong_and_whether_to_try_again() {
 
 #[tokio::test]
 async fn a_page_of_a_proxy_confirms_no_write() {
-    for (answer, taken) in [
+    for (reply, is_accepted) in [
         (response("204 No Content", "", "", 0), true),
         (response("200 OK", "", " \n", 0), true),
         (response("200 OK", "Content-Type: text/html\r\n", "<html>please log in</html>", 0), false),
     ] {
-        let (url, _) = serve(&answer, false);
+        let (url, _) = serve(&reply, false);
         let written = cluster(&[&url]).write(Write::default(), gzip("a")).await;
-        assert_eq!(written.is_ok(), taken, "{answer}");
+        assert_eq!(written.is_ok(), is_accepted, "{reply}");
     }
 }
 
 #[tokio::test]
-async fn a_write_that_is_redirected_is_not_taken() {
+async fn a_redirected_write_is_not_accepted() {
     // After a 301 the client would ask there with GET and without the points.
     let (elsewhere, log) = serve(&ok(EMPTY), false);
     let location = format!("Location: {elsewhere}/write\r\n");
@@ -184,17 +184,17 @@ async fn a_write_that_is_redirected_is_not_taken() {
 }
 
 #[tokio::test]
-async fn answers_that_break_off_are_errors() {
+async fn truncated_responses_are_errors() {
     let line = r#"{"results":[{"series":[{"name":"cpu","columns":["time","v"],"values":[[1,2]]}]}]}"#;
-    for answer in [
+    for reply in [
         response("200 OK", "", &format!("{line}\n"), 1),
         format!("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n{line}\r\n", line.len()),
     ] {
-        let (url, _) = serve(&answer, false);
-        let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("it begins well");
+        let (url, _) = serve(&reply, false);
+        let mut reply = cluster(&[&url]).query("SELECT 1", "").await.expect("it begins well");
         let error = loop {
-            match answer.next().await {
-                Ok(series) => assert!(series.is_some(), "the answer looks whole"),
+            match reply.next().await {
+                Ok(series) => assert!(series.is_some(), "the response looks complete"),
                 Err(error) => break error,
             }
         };
@@ -203,17 +203,17 @@ async fn answers_that_break_off_are_errors() {
 }
 
 #[tokio::test]
-async fn slow_answers_end_with_the_timeout() {
+async fn slow_responses_time_out() {
     let with_timeout = |url: &str| Settings { timeout: Duration::from_secs(2), ..settings(&[url]) };
     let (silent, _) = serve("", true);
     let error =
-        Cluster::new(with_timeout(&silent)).expect("valid settings").ping().await.expect_err("no answer");
+        Cluster::new(with_timeout(&silent)).expect("valid settings").ping().await.expect_err("no response");
     assert!(matches!(error, Error::TimedOut { .. }), "{error}");
 
     let (slow, _) = serve(&response("200 OK", "", "", 1 << 30), true);
     let cluster = Cluster::new(with_timeout(&slow)).expect("valid settings");
-    let mut answer = cluster.query("SELECT 1", "").await.expect("it begins well");
-    let error = answer.next().await.expect_err("no end");
+    let mut reply = cluster.query("SELECT 1", "").await.expect("it begins well");
+    let error = reply.next().await.expect_err("no end");
     assert_eq!(error, Error::TimedOut { url: slow });
 }
 
@@ -236,7 +236,7 @@ fn settings_are_checked() {
 }
 
 #[tokio::test]
-async fn series_take_room_until_they_are_released() {
+async fn series_count_against_the_allowance_until_they_are_released() {
     let text = "x".repeat(100_000);
     let line = |at: usize| {
         let values = format!(r#"[[1,"{text}"]]"#);
@@ -249,17 +249,17 @@ async fn series_take_room_until_they_are_released() {
     for released in [true, false] {
         let most = Arc::new(AtomicUsize::new(0));
         let seen = most.clone();
-        let answer = cluster(&[&url]).query("SELECT 1", "").await.expect("an answer");
-        let mut answer = answer.with_room(Box::new(move |bytes| {
+        let reply = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
+        let mut reply = reply.with_room(Box::new(move |bytes| {
             seen.fetch_max(bytes, Relaxed);
             Ok(())
         }));
         let mut count = 0;
 
-        while answer.next().await.expect("valid").is_some() {
+        while reply.next().await.expect("valid").is_some() {
             count += 1;
             if released {
-                answer.release();
+                reply.release();
             }
         }
 
@@ -274,11 +274,11 @@ async fn rows_with_much_text_come_in_small_parts() {
     let rows: Vec<String> = (0..10).map(|at| format!(r#"[{at},"{text}"]"#)).collect();
     let series = format!(r#"{{"name":"m","columns":["time","v"],"values":[{}]}}"#, rows.join(","));
     let (url, _) = serve(&ok(&format!("{{\"results\":[{{\"series\":[{series}]}}]}}\n")), false);
-    let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("an answer");
+    let mut reply = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
     let mut times = Vec::new();
     let mut partial = Vec::new();
 
-    while let Some(part) = answer.next().await.expect("valid") {
+    while let Some(part) = reply.next().await.expect("valid") {
         assert!(part.bytes() < 5_000_000, "{} bytes", part.bytes());
         assert!(part.fields.iter().all(|(_, column)| column.len() == part.times.len()));
         times.extend(part.times);
@@ -310,9 +310,9 @@ async fn responses_of_influxdb_3_7_are_read() {
     for hosts in [&[][..], &["a"], &["a", "b", "c"]] {
         let body: String = hosts.iter().map(|host| document(host)).collect();
         let (url, _) = serve(&ok(&body), false);
-        let mut answer = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
+        let mut reply = cluster(&[&url]).query("SELECT 1", "").await.expect("a response");
         let mut found = Vec::new();
-        while let Some(series) = answer.next().await.expect("valid") {
+        while let Some(series) = reply.next().await.expect("valid") {
             found.push(series.tags.get("host").expect("the tag").to_owned());
         }
         assert_eq!(found, hosts);

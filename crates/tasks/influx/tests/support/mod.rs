@@ -1,4 +1,4 @@
-//! An HTTP server that answers as a test tells it.
+//! An HTTP server with a canned response.
 
 use bytes::Bytes;
 use flate2::Compression;
@@ -18,11 +18,11 @@ pub fn gzip(lines: &str) -> Bytes {
         .into()
 }
 
-/// Sends `answer` to every request and closes the connection. If the answer is endless, empty lines follow
+/// Sends `raw` to every request and closes the connection. If it is endless, empty lines follow
 /// until the client goes away. Returns the URL and the server.
-pub fn serve(answer: &str, endless: bool) -> (String, &'static Server) {
+pub fn serve(raw: &str, endless: bool) -> (String, &'static Server) {
     // Without the header, the client may reuse the connection just as it is being closed.
-    let response = Response::raw(answer.replacen("\r\n", "\r\nConnection: close\r\n", 1));
+    let response = Response::raw(raw.replacen("\r\n", "\r\nConnection: close\r\n", 1));
     let response =
         if endless { response.then_repeat("\n", Duration::from_millis(5)) } else { response.then_close() };
     let server = Server::start(move |_| response.clone()).leak();
