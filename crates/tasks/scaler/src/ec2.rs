@@ -1,6 +1,6 @@
 //! Auto Scaling Groups of EC2.
 
-use crate::{Environment, Failure, Found};
+use crate::{Environment, Failure, ResourceState};
 use aws::{Api, Aws, Settings, element};
 use serde_json::Value;
 
@@ -14,12 +14,12 @@ impl Ec2 {
         Aws::new(API, settings, environment).map(Ec2)
     }
 
-    pub(crate) async fn read(&self, name: &str) -> Result<Found, Failure> {
-        let answer =
+    pub(crate) async fn read(&self, name: &str) -> Result<ResourceState, Failure> {
+        let response =
             self.0.ask("DescribeAutoScalingGroups", &[("AutoScalingGroupNames.member.1", name)]).await?;
-        let capacity = element(&answer, "DesiredCapacity").and_then(|text| text.trim().parse().ok());
+        let capacity = element(&response, "DesiredCapacity").and_then(|text| text.trim().parse().ok());
         match capacity {
-            Some(replicas) => Ok(Found { replicas, state: Value::Null }),
+            Some(replicas) => Ok(ResourceState { replicas, state: Value::Null }),
             None => {
                 Err(Failure::Permanent(format!("there is no such Auto Scaling Group in {}", self.0.region)))
             }

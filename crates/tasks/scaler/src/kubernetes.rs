@@ -1,13 +1,13 @@
 //! The scale of resources of Kubernetes, through its API.
 
 use crate::servers::Servers;
-use crate::{Environment, Failure, Found, Resource, Tls, plain};
+use crate::{Environment, Failure, Resource, ResourceState, Tls, plain};
 use parking_lot::Mutex;
 use reqwest::{Client, Method, RequestBuilder};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// Folder with the token of a pod's service account and the certificate of the API.
+/// Directory with the token of a pod's service account and the certificate of the API.
 pub const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// Token and certificate may be files that change while the server runs.
@@ -21,8 +21,8 @@ pub struct Kubernetes {
 }
 
 enum Token {
-    Given(String),
-    In(PathBuf),
+    Literal(String),
+    File(PathBuf),
 }
 
 impl Kubernetes {
@@ -30,16 +30,16 @@ impl Kubernetes {
     pub fn new(servers: &[String], token: String, ca: String) -> Kubernetes {
         Kubernetes {
             servers: Servers::new(servers),
-            token: Token::Given(token),
+            token: Token::Literal(token),
             ca,
             client: Mutex::default(),
         }
     }
 
-    /// The cluster of the pod in which this process runs. `account` is the folder of its service account.
+    /// The cluster of the pod in which this process runs. `account` is the directory of its service account.
     pub fn in_cluster(account: &Path, environment: &Environment) -> Kubernetes {
         Kubernetes {
-            token: Token::In(account.join("token")),
+            token: Token::File(account.join("token")),
             ..Kubernetes::new(
                 &[in_cluster_url(environment)],
                 String::new(),
@@ -48,42 +48,47 @@ impl Kubernetes {
         }
     }
 
-    pub(crate) async fn read(&self, resource: Resource<'_>) -> Result<Found, Failure> {
-        let scale = self.ask(Method::GET, &path(resource)?, |request| request).await?;
-        // Without replicas there are none.
+    pub(crate) async fn read(&self, resource: Resource<'_>) -> Result<ResourceState, Failure> {
+        let scale = self.send(Method::GET, &path(resource)?, |request| request).await?;
+        // The API omits `replicas` when it is zero.
         let replicas = scale["spec"]["replicas"].as_i64().unwrap_or_default();
-        Ok(Found { replicas, state: scale["metadata"]["resourceVersion"].clone() })
+        Ok(ResourceState { replicas, state: scale["metadata"]["resourceVersion"].clone() })
     }
 
-    pub(crate) async fn set(&self, resource: Resource<'_>, found: &Found, new: i64) -> Result<(), Failure> {
-        // With the version, a change by somebody else is a conflict.
+    pub(crate) async fn set(
+        &self,
+        resource: Resource<'_>,
+        found: &ResourceState,
+        new: i64,
+    ) -> Result<(), Failure> {
+        // The version turns a concurrent change into a conflict.
         let patch = json!({ "metadata": { "resourceVersion": found.state }, "spec": { "replicas": new } });
         let with_patch = |request: RequestBuilder| {
             request.header("Content-Type", "application/merge-patch+json").body(patch.to_string())
         };
-        self.ask(Method::PATCH, &path(resource)?, with_patch).await.map(drop)
+        self.send(Method::PATCH, &path(resource)?, with_patch).await.map(drop)
     }
 
     pub(crate) async fn ping(&self) -> Result<(), Failure> {
-        self.ask(Method::GET, "/api", |request| request).await.map(drop)
+        self.send(Method::GET, "/api", |request| request).await.map(drop)
     }
 
-    async fn ask(
+    async fn send(
         &self,
         method: Method,
         path: &str,
         finish: impl Fn(RequestBuilder) -> RequestBuilder,
     ) -> Result<Value, Failure> {
-        let (client, token) =
-            self.client().and_then(|client| Ok((client, self.token()?))).map_err(Failure::Permanent)?;
+        let client = self.client().map_err(Failure::Permanent)?;
+        let token = self.token().map_err(Failure::Permanent)?;
         let request = |url: &str| {
             let request = client.request(method.clone(), format!("{url}{path}"));
             finish(if token.is_empty() { request } else { request.bearer_auth(&token) })
         };
-        let answer = self.servers.send(request).await?;
+        let response = self.servers.send(request).await?;
 
-        answer.json().map_err(|failure| match failure {
-            Failure::Permanent(why) if answer.status == 403 => Failure::Permanent(format!(
+        response.json().map_err(|failure| match failure {
+            Failure::Permanent(why) if response.status == 403 => Failure::Permanent(format!(
                 "{why}; deploy/kubernetes/statefulsets/kapacitor.yaml has the role that is needed"
             )),
             other => other,
@@ -93,16 +98,16 @@ impl Kubernetes {
     /// Kubernetes replaces the token about once an hour.
     fn token(&self) -> Result<String, String> {
         match &self.token {
-            Token::Given(token) => Ok(token.clone()),
-            Token::In(path) => Ok(String::from_utf8_lossy(&read(path)?).trim().to_owned()),
+            Token::Literal(token) => Ok(token.clone()),
+            Token::File(path) => Ok(String::from_utf8_lossy(&read(path)?).trim().to_owned()),
         }
     }
 
     fn client(&self) -> Result<Client, String> {
         let ca = if self.ca.is_empty() { Vec::new() } else { read(Path::new(&self.ca))? };
         let mut known = self.client.lock();
-        if let Some((of, client)) = &*known
-            && *of == ca
+        if let Some((cached_ca, client)) = &*known
+            && *cached_ca == ca
         {
             return Ok(client.clone());
         }
@@ -125,7 +130,7 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
     files::read_pem(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
-/// The path of the scale subresource. A kind with dots has its version and group behind it.
+/// The path of the scale subresource. A kind with dots has the form `kind.version.group`.
 fn path(resource: Resource<'_>) -> Result<String, Failure> {
     let Resource { namespace, kind, name } = resource;
     let namespace = plain(namespace)?;

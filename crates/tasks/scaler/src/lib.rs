@@ -1,8 +1,7 @@
 //! Reads and changes how many replicas something has: a resource of Kubernetes, a service of Docker Swarm, or an Auto
 //! Scaling Group of EC2.
 //!
-//! A change names the number that it replaces. So it can be made again by somebody who does not know whether it was made,
-//! and it never undoes what others did meanwhile.
+//! A change names the number that it replaces. It can therefore be repeated safely, and never undoes a concurrent change.
 
 mod ec2;
 pub mod kubernetes;
@@ -38,14 +37,14 @@ pub struct Resource<'a> {
 }
 
 /// A resource as it was read.
-struct Found {
+struct ResourceState {
     replicas: i64,
-    /// What a change needs to know of it.
+    /// The platform's data that an update must include, such as the version.
     state: Value,
 }
 
 impl Scaler {
-    /// Returns the number of replicas. With `change`, sets the second number if there are as many as the first says.
+    /// Returns the number of replicas. A `change` of `(old, new)` sets it to `new` if it is still `old`.
     pub async fn scale(&self, resource: Resource<'_>, change: Option<(i64, i64)>) -> Result<i64, String> {
         let mut attempt = 1;
         let backoff = limits::Backoff::new(PAUSE, Duration::MAX);
@@ -79,14 +78,14 @@ impl Scaler {
         Ok(new)
     }
 
-    /// Checks that the service answers, and that it knows us.
+    /// Checks that the service responds and accepts the credentials.
     pub async fn ping(&self) -> Result<(), String> {
-        let answer = match self {
+        let response = match self {
             Scaler::Kubernetes(kubernetes) => kubernetes.ping().await,
             Scaler::Swarm(swarm) => swarm.ping().await,
             Scaler::Ec2(ec2) => ec2.ping().await,
         };
-        answer.map_err(String::from)
+        response.map_err(String::from)
     }
 }
 

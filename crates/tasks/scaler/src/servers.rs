@@ -5,7 +5,7 @@ use limits::Failure;
 use reqwest::RequestBuilder;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Asks the server that answered last. When it is silent, the next one is asked.
+/// Uses the server that responded last, and fails over to the next one.
 pub struct Servers {
     urls: Vec<String>,
     current: AtomicUsize,
@@ -29,7 +29,7 @@ impl Servers {
             let at = self.current.load(Relaxed) % self.urls.len();
             match fetch(request(&self.urls[at])).await {
                 Err(why) => failure = Failure::Transient(format!("{}: {why}", self.urls[at])),
-                answer => return answer.map_err(Failure::Transient),
+                response => return response.map_err(Failure::Transient),
             }
             self.current.store(at + 1, Relaxed);
         }

@@ -1,7 +1,7 @@
 //! The services of Docker Swarm, through the API of its managers.
 
 use crate::servers::Servers;
-use crate::{Failure, Found, Tls, plain};
+use crate::{Failure, ResourceState, Tls, plain};
 use reqwest::Client;
 
 pub struct Swarm {
@@ -22,12 +22,12 @@ impl Swarm {
         Ok(Swarm { servers: Servers::new(&servers), client: http_client::client(tls, None)? })
     }
 
-    pub(crate) async fn read(&self, name: &str) -> Result<Found, Failure> {
+    pub(crate) async fn read(&self, name: &str) -> Result<ResourceState, Failure> {
         let path = self.versioned(&format!("/services/{}", plain(name)?)).await?;
         let service = self.servers.send(|url| self.client.get(format!("{url}{path}"))).await?.json()?;
         let mode = &service["Spec"]["Mode"];
         match mode["Replicated"]["Replicas"].as_i64() {
-            Some(replicas) => Ok(Found { replicas, state: service }),
+            Some(replicas) => Ok(ResourceState { replicas, state: service }),
             None => Err(Failure::Permanent(format!(
                 "its mode is {mode}: only replicated services have a number of replicas"
             ))),
@@ -35,7 +35,7 @@ impl Swarm {
     }
 
     /// Sends the definition back as it was read, because an update replaces all of it.
-    pub(crate) async fn set(&self, found: &Found, new: i64) -> Result<(), Failure> {
+    pub(crate) async fn set(&self, found: &ResourceState, new: i64) -> Result<(), Failure> {
         let mut definition = found.state["Spec"].clone();
         definition["Mode"]["Replicated"]["Replicas"] = new.into();
         let id = found.state["ID"].as_str().unwrap_or_default();

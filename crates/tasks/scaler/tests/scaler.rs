@@ -1,10 +1,10 @@
-//! Conversations with the services, each as a list of requests and their answers.
+//! Conversations with the services, each as a list of requests and their responses.
 
 use scaler::{Ec2, Kubernetes, Resource, Scaler, Swarm, Tls};
 use std::sync::Mutex;
 use test_support::http::{Response, Server};
 
-/// A part of the request (its first line, headers and body), the status and the answer.
+/// A part of the request (its first line, headers and body), the status and the response body.
 type Step = (&'static str, u16, &'static str);
 
 /// A conversation, the change that is asked for, and the outcome.
@@ -120,13 +120,17 @@ async fn kubernetes_scales() {
 async fn swarm_scales() {
     let get = "GET /v1.52/services/app HTTP";
     let update = "POST /v1.52/services/x1/update?version=9 HTTP … {\"Name\":\"app\",\"Mode\":{\"Replicated\":{\"Replicas\":2}},\"Labels\":{}}";
-    let one = r#"{"ID":"x1","Version":{"Index":9},"Spec":{"Name":"app","Mode":{"Replicated":{"Replicas":1}},"Labels":{}}}"#;
+    let service = r#"{"ID":"x1","Version":{"Index":9},"Spec":{"Name":"app","Mode":{"Replicated":{"Replicas":1}},"Labels":{}}}"#;
     let late = r#"{"message":"rpc error: code = Unknown desc = update out of sequence"}"#;
 
     let cases: &[Case<'_>] = &[
-        (&[(get, 200, one)], None, Ok(1)),
-        (&[(get, 200, one), (update, 200, r#"{"Warnings":null}"#)], Some((1, 2)), Ok(2)),
-        (&[(get, 200, one), (update, 500, late), (get, 200, one), (update, 200, "")], Some((1, 2)), Ok(2)),
+        (&[(get, 200, service)], None, Ok(1)),
+        (&[(get, 200, service), (update, 200, r#"{"Warnings":null}"#)], Some((1, 2)), Ok(2)),
+        (
+            &[(get, 200, service), (update, 500, late), (get, 200, service), (update, 200, "")],
+            Some((1, 2)),
+            Ok(2),
+        ),
         (&[(get, 404, r#"{"message":"service app not found"}"#)], None, Err("404 service app not found")),
         (
             &[(get, 200, r#"{"ID":"x1","Spec":{"Mode":{"Global":{}}}}"#)],
