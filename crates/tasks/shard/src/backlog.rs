@@ -1,21 +1,21 @@
-//! Backpressure: the bytes that wait between a write and the topics. Writers wait while there are too many.
+//! Backpressure: counts the bytes in transit between a write and the topics. Writers wait while there are too many.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Work of one thread beyond which writers wait, however few bytes it is. Slow tasks would otherwise be
-/// minutes behind before anybody noticed, and so would a start after a crash.
+/// Writers wait once a thread has this much queued work, however few bytes it is. Otherwise slow tasks could fall minutes
+/// behind unnoticed, and recovery after a crash would take as long.
 const DELAY_MAX: Duration = Duration::from_secs(10);
 
-/// Older work counts half in the pace of a thread.
+/// Work older than this has half the weight in a thread's measured speed.
 const PACE_MEMORY: Duration = Duration::from_secs(1);
 
 /// Bytes of entries in the queues, and of the events that they led to.
 pub struct Backlog {
     entries: AtomicUsize,
     events: AtomicUsize,
-    /// One a thread.
+    /// One per thread.
     loads: Vec<Load>,
     max: usize,
     /// Bytes of events that do not count against `max`.
@@ -24,7 +24,7 @@ pub struct Backlog {
     freed: Notify,
 }
 
-/// The entries that wait for one thread, and how fast it was lately. Only the thread itself sets its pace.
+/// The queued bytes of one thread, and its recent speed. Only the thread itself updates the speed.
 #[derive(Default)]
 struct Load {
     waiting: AtomicUsize,
@@ -42,7 +42,7 @@ impl Load {
         self.nanoseconds.store(nanoseconds >> halves, Relaxed);
     }
 
-    /// The time that the thread will need for the entries that wait.
+    /// The estimated time to process the queued entries.
     fn delay(&self) -> Duration {
         let pace = self.nanoseconds.load(Relaxed) as f64 / self.bytes.load(Relaxed).max(1) as f64;
         Duration::from_nanos((self.waiting.load(SeqCst) as f64 * pace) as u64)
@@ -50,7 +50,7 @@ impl Load {
 }
 
 impl Backlog {
-    /// An empty backlog of so many threads. Writers wait when it has `max` bytes.
+    /// An empty backlog. Writers wait when it has `max` bytes.
     pub fn new(max: usize, threads: usize) -> Backlog {
         Backlog {
             entries: AtomicUsize::new(0),
@@ -63,7 +63,7 @@ impl Backlog {
         }
     }
 
-    /// Lets so many bytes of events wait without holding up writers.
+    /// Allows `burst` bytes of queued events that do not block writers.
     pub fn with_burst(self, burst: usize) -> Backlog {
         Backlog { burst, ..self }
     }
@@ -83,20 +83,21 @@ impl Backlog {
         self.events.load(SeqCst)
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         let counted = self.entry_bytes() + self.event_bytes().saturating_sub(self.burst);
         counted < self.max && self.loads.iter().all(|load| load.delay() < DELAY_MAX)
     }
 
-    /// Waits until there are fewer bytes than the maximum. One write may then go beyond it: a write that is
-    /// larger than the maximum must still get through. A caller adds its bytes before it waits for anything
-    /// else, so that of many that wait only one a thread goes beyond.
+    /// Waits until the backlog is below its maximum. One write may then exceed it, because a write that is larger than
+    /// the maximum must still get through. Callers must add their bytes before they await anything else, so that only one
+    /// waiter per thread exceeds the maximum.
+    #[deprecated = "RENAME wait_for_room wait_for_capacity"]
     pub async fn wait_for_room(&self) {
-        while !self.has_room() {
+        while !self.has_capacity() {
             let freed = self.freed.notified();
             self.has_waiters.store(true, SeqCst);
-            // There may have been room before the waiter was registered.
-            if self.has_room() {
+            // Capacity may have been freed before the waiter was registered.
+            if self.has_capacity() {
                 return;
             }
             freed.await;
@@ -104,7 +105,7 @@ impl Backlog {
     }
 
     fn notify(&self) {
-        if self.has_waiters.load(SeqCst) && self.has_room() {
+        if self.has_waiters.load(SeqCst) && self.has_capacity() {
             self.has_waiters.store(false, SeqCst);
             self.freed.notify_waiters();
         }
@@ -121,7 +122,7 @@ impl Backlog {
         self.notify();
     }
 
-    /// Adds an entry that waits for the thread of its shard.
+    /// Adds an entry that is queued for the thread of its shard.
     pub fn add_entry(&self, shard: u32, bytes: usize) {
         self.load(shard).waiting.fetch_add(bytes, SeqCst);
         self.add(bytes);
@@ -133,7 +134,7 @@ impl Backlog {
         self.remove(bytes);
     }
 
-    /// The time that the thread of a shard will need for the entries that wait.
+    /// The estimated time that the thread of a shard needs for its queued entries.
     pub fn delay(&self, shard: u32) -> Duration {
         self.load(shard).delay()
     }
@@ -176,9 +177,9 @@ mod tests {
         let backlog = Backlog::new(1 << 20, 2);
         backlog.add_entry(0, 1000);
         backlog.add_entry(1, 1000);
-        assert!(backlog.wait_for_room().now_or_never().is_some(), "nobody knows yet how slow it is");
+        assert!(backlog.wait_for_room().now_or_never().is_some(), "its speed is not measured yet");
 
-        // A second for a hundred bytes: nine more wait.
+        // A hundred bytes take a second, and nine more entries are queued.
         backlog.remove_entry(1, 100, Duration::from_secs(1));
         assert!(backlog.wait_for_room().now_or_never().is_some());
 
@@ -187,14 +188,14 @@ mod tests {
         assert!(waiting.as_mut().now_or_never().is_none());
 
         backlog.remove_entry(3, 200, Duration::from_secs(2));
-        assert!(waiting.now_or_never().is_some(), "it is told");
+        assert!(waiting.now_or_never().is_some(), "the waiter is notified");
 
         backlog.add_entry(0, 500_000);
         assert!(backlog.wait_for_room().now_or_never().is_some(), "the other thread is not slow");
     }
 
     #[test]
-    fn a_thread_that_becomes_fast_is_soon_known_to_be() {
+    fn the_estimate_adapts_when_a_thread_speeds_up() {
         let backlog = Backlog::new(usize::MAX, 1);
         backlog.add_entry(0, 2_000_000);
         backlog.remove_entry(0, 1000, Duration::from_secs(5));

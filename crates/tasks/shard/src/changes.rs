@@ -5,12 +5,12 @@ use pipeline::checkpoint::Sink;
 use serde::{Deserialize, Serialize};
 use store::{Batch, Family};
 
-/// Keys are those within the shard.
+/// Keys are relative to the shard's prefix.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Change {
     Put(Vec<u8>, #[serde(with = "serde_bytes")] Vec<u8>),
     DeletePrefix(Vec<u8>),
-    /// The next bytes of the value before, which was cut.
+    /// Continues the preceding value, which was split.
     Append(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
@@ -60,7 +60,7 @@ impl Changes {
                     }
                     batch.put(Family::Checkpoints, [prefix.as_slice(), &key].concat(), value);
                 }
-                // It follows a value, with which it was taken.
+                // Already consumed together with the preceding `Put`.
                 Change::Append(_) => {}
                 Change::DeletePrefix(below) => {
                     batch.delete_prefix(Family::Checkpoints, [prefix.as_slice(), &below].concat());
@@ -73,7 +73,7 @@ impl Changes {
 
 impl Sink for Changes {
     fn put(&mut self, key: Vec<u8>, mut value: Vec<u8>) {
-        // It waits with many others.
+        // Many values are held until the checkpoint is saved, so spare capacity adds up.
         value.shrink_to_fit();
         self.0.push(Change::Put(key, value));
     }

@@ -1,10 +1,10 @@
-//! The wall clock, as entries carry it: it never stands still and never goes back.
+//! The wall clock of log entries, which is strictly increasing.
 
 use model::Time;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Gives each caller a time of its own.
+/// Gives each caller a distinct time.
 #[derive(Debug, Default)]
 pub struct Clock {
     last: AtomicI64,
@@ -31,7 +31,7 @@ impl Clock {
         wall.max(last.saturating_add(1))
     }
 
-    /// Never gives `time` or anything before it again: what the log already holds.
+    /// Ensures that all future times are later than `time`, which the log already contains.
     pub fn after(&self, time: Time) {
         self.last.fetch_max(time, Relaxed);
     }

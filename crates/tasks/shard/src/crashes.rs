@@ -1,10 +1,10 @@
-//! Entries of the shards' logs that end the process, so-called poison entries. The next start recognises them,
-//! and keeps the task that dies of them from running them again.
+//! Detects poison entries: entries of a shard's log that crash the process. The next start recognises them, and keeps the
+//! task that crashed from running them again.
 //!
-//! While a shard works on an entry, [`Marks`] hold the entry and the task that runs it. They outlive the
-//! process, so the next one counts what the last one died of before it replays anything. An entry that is run
-//! again and passes was innocent, and its count is dropped: a kill or a power cut by chance costs nobody a task.
-//! Entries with a death run one at a time, so that a second one leaves no doubt about which it was.
+//! While a shard processes an entry, [`Marks`] record the entry and the task that runs it. They outlive the process, so
+//! the next one can count the crash before it replays anything. The count is dropped when the entry is replayed
+//! successfully, so a kill or a power cut quarantines no task. Entries with a recorded crash run one at a time, so that a
+//! second crash identifies the cause.
 
 use crate::saved::SavedShard;
 use model::Name;
@@ -18,27 +18,27 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use store::{Batch, DataDir, Family, Mark, Marks, State};
 
-/// Deaths with a task at one entry after which the task is set aside.
+/// A task is quarantined after this many crashes at one entry.
 const AT_ENTRY_MAX: u32 = 2;
 
-/// Deaths with a task at any entries, without a finished replay in between, after which it is set aside. Only
-/// those count that the kernel caused for lack of memory: memory that fills slowly is full at another entry each
-/// time. Without this condition, somebody who kills a long replay would cost a task that is often at work.
+/// A task is also quarantined after this many crashes at any entries, without a finished replay in between. Only
+/// out-of-memory kills count: memory that fills slowly runs out at a different entry each time. Without this condition,
+/// an operator who kills a long replay could get a busy task quarantined.
 const OF_TASK_MAX: u32 = 3;
 
 /// Key of the crashes in the family of checkpoints, where no shard has such a number.
 const CRASHES: &[u8] = b"crashes";
 
-/// Key of the number of processes that the kernel had ended for lack of memory when the last one started.
+/// Key of the kernel's count of out-of-memory kills when the last process started.
 const OUT_OF_MEMORY_KILLS: &[u8] = b"out-of-memory-kills";
 
-/// Entries that were skipped, of which the bytes are kept.
+/// Maximum number of skipped entries whose bytes are saved.
 const KEPT_MAX: u64 = 100;
 
-/// Stands for the entry itself where a task is named.
+/// Replaces a task's key when no task was running.
 pub(crate) const NO_TASK: u64 = 0;
 
-/// Deaths of the process at one place.
+/// The crashes of the process at one entry and task.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Crash {
     pub shard: u32,
@@ -48,13 +48,13 @@ pub struct Crash {
     pub task: u64,
     /// The clock of the entry. The entries that one write leaves in several local logs share it.
     pub clock: i64,
-    /// Number of deaths.
+    /// Number of crashes.
     pub times: u32,
-    /// The kernel has ended a process for lack of memory meanwhile.
+    /// The kernel's count of out-of-memory kills rose in the meantime.
     pub out_of_memory: bool,
 }
 
-/// A task or an entry that must not run again, with the number of deaths that it caused.
+/// A task or an entry that must not run again, with the number of crashes that it caused.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Poison {
     /// A task, from an entry on.
@@ -72,19 +72,19 @@ pub enum Poison {
     Write { clock: i64, times: u32 },
 }
 
-/// The deaths that are known, and the marks of what runs now.
+/// The known crashes, and the marks of the entries that are running.
 pub struct Crashes {
     pub(crate) marks: Marks,
     state: Arc<State>,
     /// Keeps the bytes of entries that were skipped.
-    folder: PathBuf,
-    /// Deaths of this member's processes.
+    skipped_dir: PathBuf,
+    /// Crashes of this member's processes.
     own: Mutex<Vec<Crash>>,
     /// Writes that were poison when the process started, for all tasks or one.
     pub(crate) writes: Vec<Poison>,
-    /// Deaths that the other members reported when this one came to lead the shard.
-    pub(crate) heard: Mutex<BTreeMap<u32, Vec<Crash>>>,
-    /// Locked while an entry runs at which a process died.
+    /// Crashes that the other members reported when this one became the shard's leader.
+    pub(crate) reported: Mutex<BTreeMap<u32, Vec<Crash>>>,
+    /// Locked while an entry with a recorded crash runs.
     pub(crate) suspects: Mutex<()>,
     skipped: AtomicU64,
 }
@@ -95,8 +95,8 @@ pub fn key(task: &Name) -> u64 {
 }
 
 impl Crashes {
-    /// Reads what the last process died of, and counts it durably. `kills` are the processes that the kernel has
-    /// ended for lack of memory since the machine started.
+    /// Reads where the last process crashed, and counts that durably. `kills` is the kernel's count of out-of-memory
+    /// kills since the machine started.
     pub fn open(data_dir: &DataDir, state: Arc<State>, shards: u32, kills: u64) -> Result<Crashes, String> {
         let (marks, found) = match Marks::open(data_dir.path(), shards) {
             Ok(opened) => opened,
@@ -111,7 +111,7 @@ impl Crashes {
         let out_of_memory = lacked_memory(&state, kills).map_err(text)?;
         let mut own = saved.clone();
 
-        // Nothing that ran is to blame when somebody killed the process, or the machine lost its power.
+        // No entry is to blame for an external kill or a power cut.
         let is_own_fault = out_of_memory || marks.ended_by_fault();
         for mark in found.into_iter().filter(|_| is_own_fault) {
             let Mark { shard, index, task, clock } = mark;
@@ -129,9 +129,9 @@ impl Crashes {
             writes: [judge_writes(&own), judge_tasks_at_writes(&own)].concat(),
             marks,
             state,
-            folder: data_dir.set_aside_dir(),
+            skipped_dir: data_dir.set_aside_dir(),
             own: Mutex::new(saved),
-            heard: Mutex::default(),
+            reported: Mutex::default(),
             suspects: Mutex::default(),
             skipped: AtomicU64::new(0),
         };
@@ -146,19 +146,20 @@ impl Crashes {
         self.skipped.load(Relaxed)
     }
 
-    /// The deaths of this member at a shard that still matter, for the member that comes to lead it.
+    /// This member's crashes after the checkpoint of a shard, for its new leader.
     pub fn of_shard(&self, shard: u32) -> Vec<Crash> {
         let own = self.own.lock();
         own.iter().filter(|crash| crash.shard == shard && !is_saved(&self.state, crash)).copied().collect()
     }
 
-    /// Learns the deaths of the other members at a shard.
+    /// Records the crashes that other members report for a shard.
+    #[deprecated = "RENAME hear set_reported"]
     pub fn hear(&self, shard: u32, crashes: Vec<Crash>) {
-        self.heard.lock().insert(shard, crashes);
+        self.reported.lock().insert(shard, crashes);
     }
 
-    /// Forgets the deaths in a shard whose log was replayed to its end, except those of what was `kept` from
-    /// running.
+    /// Forgets the crashes of a shard whose log was replayed to its end. `kept` are those of the quarantined tasks and
+    /// entries, which remain.
     pub(crate) fn replayed(&self, shard: u32, kept: Vec<Crash>) {
         let changed = self.change(|own| {
             own.retain(|crash| crash.shard != shard);
@@ -170,7 +171,7 @@ impl Crashes {
         }
     }
 
-    /// Changes the deaths of this member durably. Threads that replay different shards take turns.
+    /// Updates this member's crashes durably. The lock serializes threads that replay different shards.
     fn change(&self, change: impl FnOnce(&mut Vec<Crash>)) -> store::Result<()> {
         let mut own = self.own.lock();
         let mut crashes = own.clone();
@@ -185,9 +186,9 @@ impl Crashes {
         Ok(())
     }
 
-    /// Notes that an entry is skipped, and keeps its bytes for whoever finds out why.
+    /// Logs that an entry is skipped, and saves its bytes for diagnosis.
     pub fn skip(&self, shard: u32, index: u64, bytes: &[u8], why: &str) {
-        let kept = self.folder.join(format!("shard-{shard}-entry-{index}"));
+        let kept = self.skipped_dir.join(format!("shard-{shard}-entry-{index}"));
         let path = kept.display();
         tracing::error!(
             shard,
@@ -198,7 +199,7 @@ impl Crashes {
         );
 
         // It holds points, which are for the server's user only.
-        let create = || DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
+        let create = || DirBuilder::new().recursive(true).mode(0o700).create(&self.skipped_dir);
         if self.skipped.fetch_add(1, Relaxed) < KEPT_MAX
             && let Err(error) = create().and_then(|()| std::fs::write(&kept, bytes))
         {
@@ -207,7 +208,7 @@ impl Crashes {
     }
 }
 
-/// The kernel has ended a process for lack of memory since the last start of the server.
+/// Whether there was an out-of-memory kill since the last start of the server.
 fn lacked_memory(state: &State, kills: u64) -> store::Result<bool> {
     let before = state.get(Family::Checkpoints, OUT_OF_MEMORY_KILLS)?;
     let before = before.and_then(|bytes| bytes.try_into().ok()).map_or(kills, u64::from_be_bytes);
@@ -238,8 +239,8 @@ fn add(crashes: &mut Vec<Crash>, new: Crash) {
     }
 }
 
-/// Writes of which several tasks have died again and again. One death is not enough: it leaves a mark in every
-/// shard that was at work, and all threads may have worked on the same write.
+/// Finds writes at which several tasks crashed repeatedly. One crash is not enough: it leaves a mark in every busy shard,
+/// and all threads may have been processing the same write.
 fn judge_writes(crashes: &[Crash]) -> Vec<Poison> {
     let mut writes: BTreeMap<i64, BTreeMap<u64, u32>> = BTreeMap::new();
     for crash in crashes.iter().filter(|crash| crash.clock != 0 && crash.times >= AT_ENTRY_MAX) {
@@ -250,23 +251,23 @@ fn judge_writes(crashes: &[Crash]) -> Vec<Poison> {
     poison.map(|(clock, tasks)| Poison::Write { clock, times: tasks.values().sum() }).collect()
 }
 
-/// Tasks that a write has killed twice in one shard. Its points are in the logs of other shards, too, and would
-/// end the process there as often.
+/// Finds tasks that crashed twice at a write in one shard. The write is also in the logs of other shards, where it would
+/// cause as many crashes again.
 fn judge_tasks_at_writes(crashes: &[Crash]) -> Vec<Poison> {
     let known = |crash: &&Crash| crash.task != NO_TASK && crash.clock != 0 && crash.times >= AT_ENTRY_MAX;
     let poison = |&Crash { task, clock, times, .. }: &Crash| Poison::TaskAtWrite { task, clock, times };
     crashes.iter().filter(known).map(poison).collect()
 }
 
-/// Judges the deaths at one shard. Those of other members count only together with others at the same entry:
-/// the entry may have been passed since.
-pub(crate) fn judge(own: &[Crash], heard: &[Crash]) -> Vec<Poison> {
+/// Finds the poison in one shard. Crashes of other members add up only at the same entry, because that entry may have run
+/// successfully since.
+pub(crate) fn judge(own: &[Crash], reported: &[Crash]) -> Vec<Poison> {
     let mut all = own.to_vec();
-    for &crash in heard.iter() {
+    for &crash in reported {
         add(&mut all, crash);
     }
-
     all.sort_by_key(|crash| crash.index);
+
     let mut of_tasks: BTreeMap<u64, u32> = BTreeMap::new();
     for crash in own.iter().filter(|crash| crash.out_of_memory && crash.times < AT_ENTRY_MAX) {
         *of_tasks.entry(crash.task).or_default() += crash.times;
@@ -303,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_killed_from_outside_blames_nobody() {
+    fn an_external_kill_blames_no_task() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         std::fs::create_dir_all(data_dir.log_dir()).unwrap();
@@ -318,20 +319,20 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_dies_of_a_write_twice_runs_it_in_no_shard() {
+    fn a_task_that_crashes_twice_at_a_write_runs_it_in_no_shard() {
         let crashes = [crash(5, 7, 2), crash(6, 8, 1), crash(9, NO_TASK, 2)];
         assert_eq!(judge_tasks_at_writes(&crashes), [Poison::TaskAtWrite { task: 7, clock: 105, times: 2 }]);
     }
 
     #[test]
-    fn two_deaths_at_one_place_are_no_chance() {
+    fn two_crashes_at_one_entry_are_poison() {
         assert_eq!(judge(&[crash(5, 7, 1), crash(6, 8, 1)], &[]), []);
         assert_eq!(judge(&[crash(5, 7, 2), crash(6, 8, 1)], &[]), [task(7, 5, 2)]);
         assert_eq!(judge(&[crash(5, NO_TASK, 2)], &[]), [Poison::Entry { index: 5, times: 2 }]);
     }
 
     #[test]
-    fn deaths_of_other_members_count_at_the_same_entry() {
+    fn crashes_of_other_members_count_at_the_same_entry() {
         assert_eq!(judge(&[crash(5, 7, 1)], &[crash(5, 7, 1)]), [task(7, 5, 2)]);
         assert_eq!(judge(&[], &[crash(5, 7, 1), crash(5, 7, 1)]), [task(7, 5, 2)]);
         assert_eq!(judge(&[crash(5, 7, 1)], &[crash(6, 7, 1), crash(7, 7, 1)]), []);
@@ -342,7 +343,7 @@ mod tests {
         let full = |index| Crash { out_of_memory: true, ..crash(index, 7, 1) };
         assert_eq!(judge(&[full(9), full(5)], &[]), []);
         assert_eq!(judge(&[full(9), full(5), full(6)], &[]), [task(7, 5, 3)]);
-        assert_eq!(judge(&[full(9), crash(5, 7, 1), full(6)], &[]), [], "somebody has killed one of them");
+        assert_eq!(judge(&[full(9), crash(5, 7, 1), full(6)], &[]), [], "one of them was an external kill");
         let started_again = [crash(5, 7, 2), crash(8, 7, 2), crash(9, 7, 1)];
         assert_eq!(judge(&started_again, &[]), [task(7, 5, 2), task(7, 8, 2)]);
     }
@@ -355,7 +356,7 @@ mod tests {
         assert_eq!(judge_writes(&crashes), [Poison::Write { clock: 105, times: 4 }]);
         assert_eq!(judge_writes(&[crash(5, 7, 4)]), [], "one task is to blame");
         assert_eq!(judge_writes(&[in_shard(0, 7, 2), in_shard(1, 7, 2)]), [], "one task is to blame");
-        let one_death: Vec<Crash> = (0..8).map(|shard| in_shard(shard, u64::from(shard) + 1, 1)).collect();
-        assert_eq!(judge_writes(&one_death), [], "eight threads worked on it when the process was killed");
+        let one_crash: Vec<Crash> = (0..8).map(|shard| in_shard(shard, u64::from(shard) + 1, 1)).collect();
+        assert_eq!(judge_writes(&one_crash), [], "eight threads worked on it when the process was killed");
     }
 }

@@ -16,7 +16,7 @@ use tick::{Mode, TaskType};
 /// Why a task cannot be built.
 #[derive(Debug, thiserror::Error)]
 pub enum DefinitionError {
-    /// A variable has a value that does not fit.
+    /// A variable has an invalid value.
     #[error("{0}")]
     Var(String),
     /// The script reads from neither `stream` nor `batch`, or from both.
@@ -43,13 +43,13 @@ pub struct Definition {
     /// The configuration of `deadman` where the task was started. Wherever its entries are read, they must build
     /// the same nodes.
     pub deadman: deadman::Settings,
-    /// The time zone of the server where it was started. Empty for that of whoever runs it.
+    /// The time zone of the server where it was started. Empty means that of the member that runs it.
     pub time_zone: String,
-    /// Bytes that it may take in a shard: the limit of the server where it was started. Otherwise a smaller
-    /// member that takes over would stop it. `None` is the limit of whoever runs it.
+    /// Its memory limit per shard, in bytes, from the server where it was started. Otherwise a smaller member that takes
+    /// over would stop it. `None` means the limit of the member that runs it.
     pub memory_max: Option<u64>,
-    /// The user-defined functions that the script may use, as their agents were where it was started. Other members may
-    /// run the task while their own agents cannot be asked.
+    /// The user-defined functions that the script may use, as their agents reported them where it was started. Other
+    /// members may run the task while their own agents are unavailable.
     pub functions: Functions,
     /// The tag that its placement prefers. It follows the other fields as plain text, and needs cluster version 3.
     #[serde(skip)]
@@ -148,7 +148,7 @@ impl Definition {
         Ok(Definition { locality: (!tag.is_empty()).then(|| tag.into()), placement, ..definition })
     }
 
-    /// Builds the task for so many shards.
+    /// Builds the task for the given number of shards.
     pub fn build(&self, server: &Server, shards: u32) -> Result<Arc<Task>, DefinitionError> {
         let task = tick::re2::sharing(|| {
             let (_, compiled) =

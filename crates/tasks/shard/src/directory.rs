@@ -1,4 +1,4 @@
-//! The series of a shard by what they are.
+//! Maps the origin and tags of a shard's series to their numbers.
 
 use crate::series_memory::{Kept, Room};
 use hashbrown::HashTable;
@@ -12,8 +12,7 @@ const SECOND: Time = 1_000_000_000;
 
 pub type SharedDirectory = Arc<Mutex<Directory>>;
 
-/// Gives series their numbers, in the order in which they are asked for. The next entry of the log defines those that
-/// the log lacks.
+/// Numbers series in the order in which they first appear. The next log entry defines those that the log lacks.
 #[derive(Debug, Default)]
 pub struct Directory {
     series: SeriesTable,
@@ -66,8 +65,8 @@ impl Directory {
     pub fn of(series: &SeriesTable) -> Directory {
         let all = series.len();
         let mut directory = Directory { logged: all, claimed: all, settled: all, ..Directory::default() };
-        for one in series.since(0) {
-            directory.add(&one.origin, &one.tags);
+        for Series { origin, tags } in series.since(0) {
+            directory.add(origin, tags);
         }
         directory
     }
@@ -81,10 +80,11 @@ impl Directory {
     pub fn find(&self, origin: &Arc<Origin>, tags: &TagSet) -> Option<u32> {
         let hash = self.hash(origin, tags);
         let found = self.index.find(spread(hash), |&(known, at)| {
-            let one = || self.series.get(at);
-            known == hash
-                && one().tags == *tags
-                && (Arc::ptr_eq(&one().origin, origin) || one().origin == *origin)
+            if known != hash {
+                return false;
+            }
+            let series = self.series.get(at);
+            series.tags == *tags && (Arc::ptr_eq(&series.origin, origin) || series.origin == *origin)
         });
         found.map(|&(_, number)| number)
     }
@@ -103,13 +103,13 @@ impl Directory {
         self.hasher.hash_one((tags.as_bytes(), &origin.name)) as u32
     }
 
-    /// Counts the names of its series, now and later, in `room`.
-    pub fn charge_to(&mut self, room: &Arc<Room>) {
-        self.names.enter(room);
+    /// Charges the names of its current and future series to `quota`.
+    pub fn charge_to(&mut self, quota: &Arc<Room>) {
+        self.names.enter(quota);
     }
 
-    pub fn shared_in(mut self, room: &Arc<Room>) -> SharedDirectory {
-        self.charge_to(room);
+    pub fn shared_in(mut self, quota: &Arc<Room>) -> SharedDirectory {
+        self.charge_to(quota);
         Arc::new(Mutex::new(self))
     }
 
@@ -121,9 +121,11 @@ impl Directory {
     pub fn note_written(&mut self, runs: &[SourceRun], now: Time) {
         self.written.resize(self.len() as usize, 0);
         let seconds = (now / SECOND) as u32;
-        runs.iter()
-            .flat_map(|run| run.series.iter())
-            .for_each(|series| self.written[*series as usize] = seconds);
+        for run in runs {
+            for &series in &run.series {
+                self.written[series as usize] = seconds;
+            }
+        }
     }
 
     /// The series of [`Self::note_written`], each with the end of the second of its last write.
@@ -178,10 +180,10 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn only_writes_of_new_series_notify_the_room() {
-        let room = Room::new(1000);
-        let was_notified = || room.changed.notified().now_or_never().is_some();
-        let directories = [Directory::default().shared_in(&room)];
+    fn only_writes_of_new_series_notify_the_quota() {
+        let quota = Room::new(1000);
+        let was_notified = || quota.changed.notified().now_or_never().is_some();
+        let directories = [Directory::default().shared_in(&quota)];
 
         let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
         for is_new in [true, false] {

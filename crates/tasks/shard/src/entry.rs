@@ -18,11 +18,11 @@ pub mod kind {
     pub const TASK: u8 = 2;
     /// Some of the changes of a checkpoint.
     pub const CHECKPOINT_PART: u8 = 3;
-    /// The end of a checkpoint, which the replicas take then.
+    /// The end of a checkpoint, at which the replicas apply it.
     pub const CHECKPOINT: u8 = 4;
     /// A [`super::Tick`].
     pub const TICK: u8 = 5;
-    /// An [`super::Answered`].
+    /// A [`super::CallResponse`].
     pub const ANSWER: u8 = 6;
 
     pub fn is_checkpoint(kind: u8) -> bool {
@@ -46,12 +46,12 @@ pub fn group(shard: u32) -> u64 {
     u64::from(shard) + 1
 }
 
-/// The place of a proposal among those of a leader. Raft may refuse one proposal and take the next, whose series may
-/// build on the refused one. A proposal that does not follow the one before is ignored by all members. The default never
-/// follows.
+/// The position of a proposal among those of one leader. Raft may reject one proposal and accept the next, whose series
+/// may build on the rejected one. All members therefore ignore a proposal that does not follow its predecessor. The
+/// default never follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Chain {
-    /// Drawn anew each time a member begins to lead.
+    /// Chosen again each time a member becomes the leader.
     epoch: u64,
     link: u64,
 }
@@ -65,7 +65,8 @@ impl Chain {
         Chain { link: self.link + 1, ..self }
     }
 
-    /// Moves on to a proposal if it follows. Returns false if it must be ignored.
+    /// Advances to a proposal if it follows. Returns false if it must be ignored.
+    #[deprecated = "RENAME take advance"]
     pub fn take(&mut self, link: Chain) -> bool {
         let before = if link.epoch == self.epoch { *self } else { Chain::begin(link.epoch) };
         let follows = before.next() == link;
@@ -76,11 +77,11 @@ impl Chain {
     }
 }
 
-/// Stands before the points of a write.
+/// Precedes the points of a write.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Header {
     pub sender: u64,
-    /// Of the writes of a sender, those that are not above the last one are repetitions.
+    /// A write is a duplicate unless this exceeds the sender's last number.
     pub number: u64,
     pub chain: Chain,
 }
@@ -114,7 +115,7 @@ pub type Sources = BTreeMap<String, Arc<Content>>;
 
 #[derive(Serialize, Deserialize)]
 pub enum TaskEntry {
-    /// In place of the run before, if there is one.
+    /// Starts a run, replacing any previous one.
     Start {
         /// An encoded [`crate::definition::Run`].
         run: Vec<u8>,
@@ -122,7 +123,7 @@ pub enum TaskEntry {
         restored: Restored,
         sources: Sources,
     },
-    /// Its nodes send on what they hold, and its state is dropped.
+    /// Its nodes flush their buffers, and its state is dropped.
     Stop { task: String },
     /// Replaces the resets of all alert nodes, by task. Needs cluster version 3.
     Resets(BTreeMap<String, Restored>),
@@ -144,8 +145,10 @@ impl TaskEntry {
 
 /// An entry with neither points nor a task.
 #[derive(Clone, Debug, PartialEq)]
+#[deprecated = "RENAME Other AuxiliaryEntry"]
 pub enum Other {
     Tick(Tick),
+    #[deprecated = "RENAME Answered Response"]
     Answered(Answered),
 }
 
@@ -153,12 +156,13 @@ pub enum Other {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Tick {
     pub clock: Time,
-    /// Memory is short: groups that have been idle for so many nanoseconds are dropped.
+    /// Set when memory is short: groups that have been idle for this many nanoseconds are dropped.
     pub idle: Option<i64>,
 }
 
-/// The answer to a call of a node.
+/// The response to a call of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Answered CallResponse"]
 pub struct Answered {
     pub clock: Time,
     pub answer: Answer,
@@ -175,7 +179,7 @@ impl Other {
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Other::Tick(tick) => postcard::to_allocvec(tick),
-            Other::Answered(answered) => postcard::to_allocvec(answered),
+            Other::Answered(response) => postcard::to_allocvec(response),
         }
         .expect("plain values always encode")
     }
@@ -192,7 +196,7 @@ impl Other {
     pub fn clock(&self) -> Time {
         match self {
             Other::Tick(tick) => tick.clock,
-            Other::Answered(answered) => answered.clock,
+            Other::Answered(response) => response.clock,
         }
     }
 }

@@ -1,8 +1,8 @@
-//! The way from the log of a shard to the worker that runs it, while this member leads.
+//! Passes the committed entries of a shard to its worker, while this member leads.
 
 use crate::backlog::Backlog;
 use crate::entry::{Chain, Header, kind};
-use crate::queue::{Entry, Job, Waiting};
+use crate::queue::{Entry, Job, QueueDepth};
 use crate::recovery::Led;
 use crate::worker::Worker;
 use parking_lot::Mutex;
@@ -14,11 +14,11 @@ pub struct Feed {
     pub shard: u32,
     pub worker: Arc<Worker>,
     pub backlog: Arc<Backlog>,
-    fed: Mutex<Fed>,
-    waiting: Waiting,
+    state: Mutex<FeedState>,
+    waiting: QueueDepth,
 }
 
-struct Fed {
+struct FeedState {
     leading: bool,
     /// The last entry that is committed.
     committed: u64,
@@ -30,75 +30,76 @@ struct Fed {
 impl Feed {
     /// The log is committed up to the entry `committed`.
     pub fn new(shard: u32, worker: Arc<Worker>, backlog: Arc<Backlog>, committed: u64) -> Feed {
-        let fed = Fed { leading: false, committed, chain: Chain::default(), generation: 0 };
-        Feed { shard, worker, backlog, fed: Mutex::new(fed), waiting: Waiting::default() }
+        let state = FeedState { leading: false, committed, chain: Chain::default(), generation: 0 };
+        Feed { shard, worker, backlog, state: Mutex::new(state), waiting: QueueDepth::default() }
     }
 
-    /// Begins to feed the worker, which first brings the shard to where its log is.
+    /// Starts feeding the worker, which first recovers the shard up to the last committed entry.
     pub fn lead(&self) -> oneshot::Receiver<Result<Led, String>> {
-        let (reply, led) = oneshot::channel();
-        let mut fed = self.fed.lock();
-        fed.leading = true;
-        fed.generation += 1;
-        let generation = fed.generation;
-        let upto = fed.committed;
+        let (reply, loaded) = oneshot::channel();
+        let mut state = self.state.lock();
+        state.leading = true;
+        state.generation += 1;
+        let generation = state.generation;
+        let upto = state.committed;
         self.worker.push(Job::Lead { shard: self.shard, generation, upto, reply });
-        led
+        loaded
     }
 
     /// Stops feeding it.
     pub fn unlead(&self) {
-        let mut fed = self.fed.lock();
-        if std::mem::take(&mut fed.leading) {
+        let mut state = self.state.lock();
+        if std::mem::take(&mut state.leading) {
             self.worker.push(Job::Unlead { shard: self.shard });
         }
     }
 
     pub fn is_leading(&self) -> bool {
-        self.fed.lock().leading
+        self.state.lock().leading
     }
 
     /// The last entry that is committed.
     pub fn committed(&self) -> u64 {
-        self.fed.lock().committed
+        self.state.lock().committed
     }
 
     pub fn generation(&self) -> u64 {
-        self.fed.lock().generation
+        self.state.lock().generation
     }
 
-    /// Entries and bytes that wait for the worker.
+    /// Entries and bytes that are queued for the worker.
     pub fn waiting(&self) -> (u64, u64) {
         self.waiting.get()
     }
 
-    /// The state is that of another member's checkpoint now.
+    /// Called after the state was replaced by another member's checkpoint.
     pub fn reset(&self, committed: u64) {
-        self.fed.lock().committed = committed;
+        self.state.lock().committed = committed;
     }
 
-    /// Takes a committed entry. Returns false if it does not follow what the leader proposed before, and is ignored.
-    /// (A member that has not seen the start of a leader's chain may return false for what follows; nobody asks it.)
+    /// Passes on a committed entry. Returns false if it does not follow the leader's previous proposal, and is ignored.
+    /// The result is meaningless on a member that has not seen the start of the leader's chain.
     pub fn pass(&self, entry: Committed) -> bool {
-        let mut fed = self.fed.lock();
-        fed.committed = entry.id.index;
+        let mut state = self.state.lock();
+        state.committed = entry.id.index;
         let follows = match &entry.content {
             Content::Proposal(points) if points.kind == kind::POINTS => {
-                Header::read(&points.bytes).is_some_and(|header| fed.chain.take(header.chain))
+                Header::read(&points.bytes).is_some_and(|header| state.chain.take(header.chain))
             }
             _ => true,
         };
 
-        if fed.leading {
+        if state.leading {
             let entry = self.entry(entry, None);
             self.worker.push(Job::Entry(entry));
         }
         follows
     }
 
-    /// Takes an entry that this member alone decides on, with its points. The caller runs it, or wakes the worker.
+    /// Queues an entry that this member committed by itself, with its decoded points. The caller must run it, or wake the
+    /// worker.
     pub fn pass_points(&self, entry: Committed, bytes: usize, points: model::Entry) {
-        self.fed.lock().committed = entry.id.index;
+        self.state.lock().committed = entry.id.index;
         let entry = self.entry(entry, Some((bytes, points)));
         self.worker.push_entry(entry);
     }
@@ -106,13 +107,14 @@ impl Feed {
     fn entry(&self, committed: Committed, points: Option<(usize, model::Entry)>) -> Entry {
         let (bytes, points) = match (points, &committed.content) {
             (Some((bytes, points)), _) => (bytes, Some(points)),
-            // The worker does nothing with them.
+            // The worker ignores checkpoint entries, so they add nothing to its backlog.
             (None, Content::Proposal(Proposal { kind: kind::CHECKPOINT_PART | kind::CHECKPOINT, .. })) => {
                 (0, None)
             }
             (None, Content::Proposal(proposal)) => (proposal.bytes.len(), None),
             (None, _) => (0, None),
         };
+
         self.backlog.add_entry(self.shard, bytes);
         self.waiting.add(bytes);
         Entry { shard: self.shard, committed, points, bytes, waiting: self.waiting.clone() }

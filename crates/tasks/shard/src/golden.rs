@@ -1,10 +1,10 @@
 //! Golden bytes of the entries of a shard's log, of task definitions, and of what a shard adds to a checkpoint.
 
-use crate::asked::Asked;
 use crate::changes::{Change, Changes};
 use crate::crashes::{self, Crash};
 use crate::definition::{Definition, Run};
 use crate::entry::{Answered, Chain, Header, Other, TaskEntry, Tick, group, kind};
+use crate::pending_calls::PendingCalls;
 use crate::saved;
 use crate::taken::Taken;
 use pipeline::node::{Call, Write};
@@ -71,9 +71,9 @@ fn entries(samples: &mut Samples) {
 
     samples.generated(
         "response entry",
-        |answered: &Answered| Other::Answered(answered.clone()).encode(),
+        |response: &Answered| Other::Answered(response.clone()).encode(),
         |bytes| match Other::decode(kind::ANSWER, bytes)? {
-            Other::Answered(answered) => Ok(answered),
+            Other::Answered(response) => Ok(response),
             other => Err(format!("it is {other:?}")),
         },
     );
@@ -86,10 +86,10 @@ fn checkpoint(samples: &mut Samples) {
     samples.postcard::<(Taken, Chain)>("last writes");
     samples.postcard::<Vec<Write>>("loopback writes");
 
-    let mut asked = Asked::default();
+    let mut pending_calls = PendingCalls::default();
     let mut changes = Changes::default();
-    asked.add(Arc::new(golden::values::<Call>().remove(0)));
-    asked.save(&mut changes);
+    pending_calls.add(Arc::new(golden::values::<Call>().remove(0)));
+    pending_calls.save(&mut changes);
     let [Change::Put(key, value)] = &changes.0[..] else { panic!("one call makes {changes:?}") };
     samples.bytes("key of a pending call", key);
     samples.bytes("pending call", value);

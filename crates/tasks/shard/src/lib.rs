@@ -1,11 +1,10 @@
-//! A shard at work: the entries of its log, the checkpoint, the recovery from both, and the threads that run the
-//! pipelines of the shards that this member leads.
+//! A running shard: its log entries, its checkpoint, recovery from both, and the threads that run the pipelines of the
+//! shards that this member leads.
 //!
-//! The leader of a shard gives each write its place in the log ([`sequencer`]). What the log takes comes back through
-//! a [`feed`] to the thread of the shard ([`worker`]), which runs it ([`running`]). What tasks want outside of their
-//! shard goes to a [`world`]. Whether the log is local or that of a Raft group is not known here.
+//! The leader of a shard assigns each write its position in the log ([`sequencer`]). Committed entries pass through a
+//! [`feed`] to the shard's thread ([`worker`]), which runs them ([`running`]). The side effects of tasks go to a
+//! [`world`]. This crate does not know whether the log is local or replicated by Raft.
 
-pub mod asked;
 pub mod backlog;
 pub mod changes;
 pub mod clock;
@@ -16,6 +15,7 @@ pub mod entry;
 pub mod feed;
 #[cfg(test)]
 mod golden;
+pub mod pending_calls;
 pub mod quarantine;
 pub mod queue;
 pub mod recovery;

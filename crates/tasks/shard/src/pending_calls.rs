@@ -1,5 +1,5 @@
-//! Calls whose answers come back as entries of the log. Until then they are part of the checkpoint, so that whoever runs
-//! the shard next makes them again.
+//! Calls whose responses return as log entries. Until then they are part of the checkpoint, so that the shard's next
+//! leader repeats them.
 
 use crate::changes::Changes;
 use crate::saved::SavedShard;
@@ -15,9 +15,9 @@ const PREFIX: &[u8] = b"a";
 type Id = (u64, u32);
 
 #[derive(Default)]
-pub struct Asked {
+pub struct PendingCalls {
     calls: BTreeMap<Id, Arc<Call>>,
-    /// Those that the last checkpoint has.
+    /// The calls in the last checkpoint.
     saved: BTreeSet<Id>,
 }
 
@@ -25,7 +25,7 @@ fn key((index, sequence): Id) -> Vec<u8> {
     [PREFIX, &index.to_be_bytes(), &sequence.to_be_bytes()].concat()
 }
 
-impl Asked {
+impl PendingCalls {
     pub fn add(&mut self, call: Arc<Call>) {
         self.calls.insert((call.identity.index, call.identity.sequence), call);
     }

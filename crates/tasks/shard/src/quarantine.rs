@@ -10,24 +10,24 @@ pub struct Quarantine<'a> {
     crashes: &'a Crashes,
     shard: u32,
     poison: Vec<Poison>,
-    /// Entries at which a process died.
+    /// Entries at which a process crashed.
     suspects: BTreeSet<u64>,
-    /// Deaths of tasks and entries that were not run.
+    /// The crashes of the tasks and entries that were quarantined.
     kept: Vec<Crash>,
 }
 
 impl<'a> Quarantine<'a> {
     pub fn new(crashes: &'a Crashes, shard: u32) -> Quarantine<'a> {
         let own = crashes.of_shard(shard);
-        let heard = crashes.heard.lock().get(&shard).cloned().unwrap_or_default();
-        let mut poison = judge(&own, &heard);
+        let reported = crashes.reported.lock().get(&shard).cloned().unwrap_or_default();
+        let mut poison = judge(&own, &reported);
         poison.extend(&crashes.writes);
-        let suspects = own.iter().chain(&heard).map(|crash| crash.index).collect();
+        let suspects = own.iter().chain(&reported).map(|crash| crash.index).collect();
         Quarantine { crashes, shard, poison, suspects, kept: Vec::new() }
     }
 
-    /// Locks a mutex if a process died at the entry. To be held from before the entry is marked until it has run:
-    /// of two such entries that run at the same time, both would be blamed for what one of them does.
+    /// Locks a mutex if a process crashed at the entry. Hold it from before the entry is marked until it has run: if two
+    /// such entries ran concurrently, both would be blamed for the next crash.
     pub fn lock_suspect(&self, index: u64) -> Option<MutexGuard<'a, ()>> {
         self.suspects.contains(&index).then(|| self.crashes.suspects.lock())
     }
@@ -38,8 +38,10 @@ impl<'a> Quarantine<'a> {
         let id = key(id);
         self.crashes.marks.begin(self.shard, next, 0);
         self.crashes.marks.task(self.shard, id);
-        let is_poison =
-            |one: &Poison| matches!(one, Poison::Task { task, index, .. } if *task == id && *index <= next);
+        let is_poison = |poison: &Poison| match *poison {
+            Poison::Task { task, index, .. } => task == id && index <= next,
+            _ => false,
+        };
         !self.poison.iter().any(is_poison)
     }
 
@@ -48,7 +50,7 @@ impl<'a> Quarantine<'a> {
         self.crashes.marks.done(self.shard);
     }
 
-    /// Sets the tasks aside that must not run the entry.
+    /// Quarantines the tasks that must not run the entry.
     pub fn set_tasks_aside(&mut self, running: &mut RunningShard, index: u64, clock: Time) {
         let shard = self.shard;
         let kept = &mut self.kept;
@@ -56,7 +58,7 @@ impl<'a> Quarantine<'a> {
             Poison::Task { task, index: from, times } if from <= index => {
                 running.set_aside(task, times);
                 kept.push(Crash { shard, index: from, task, clock, times, out_of_memory: false });
-                // Somebody may have started the task again at a later entry.
+                // Applies only once, because a later entry may restart the task.
                 false
             }
             Poison::TaskAtWrite { task, clock: at, times } if at == clock => {
@@ -68,20 +70,18 @@ impl<'a> Quarantine<'a> {
         });
     }
 
-    /// Sets tasks aside before an entry is run. Returns false if no task may run it.
+    /// Quarantines tasks before an entry is run. Returns false if no task may run it.
     pub fn admits(&mut self, running: &mut RunningShard, index: u64, clock: Time) -> bool {
         self.set_tasks_aside(running, index, clock);
-        let deaths = self.poison.iter().find_map(|poison| match *poison {
+        let crash_count = self.poison.iter().find_map(|poison| match *poison {
             Poison::Entry { index: at, times } if at == index => Some(times),
             Poison::Write { clock: at, times } if at == clock => Some(times),
             _ => None,
         });
+        let Some(times) = crash_count else { return true };
 
-        let shard = self.shard;
-        let task = NO_TASK;
-        let kept = deaths.map(|times| Crash { shard, index, task, clock, times, out_of_memory: false });
-        self.kept.extend(kept);
-        deaths.is_none()
+        self.kept.push(Crash { shard: self.shard, index, task: NO_TASK, clock, times, out_of_memory: false });
+        false
     }
 
     /// Ends the replay, with all entries run.
@@ -92,7 +92,7 @@ impl<'a> Quarantine<'a> {
 }
 
 impl Drop for Quarantine<'_> {
-    /// A replay that was given up runs nothing any more, so its mark must not stay.
+    /// Clears the mark of an abandoned replay, which would be blamed for a later crash.
     fn drop(&mut self) {
         self.crashes.marks.done(self.shard);
     }

@@ -1,4 +1,4 @@
-//! The jobs of a worker, in their order.
+//! The job queue of a worker.
 
 use crate::recovery::Led;
 use crate::running::POINTS_AT_ONCE;
@@ -43,7 +43,7 @@ pub enum Job {
         interval: Option<Duration>,
         waiting: Option<mpsc::Sender<()>>,
     },
-    /// Says when all jobs before it are done.
+    /// Signals when all earlier jobs are done.
     Passed { done: oneshot::Sender<()> },
     /// Carries out the side effects of entries that another thread has run.
     CarryOut,
@@ -58,10 +58,10 @@ impl Job {
         entry.points.as_ref().is_none_or(|points| points.points() <= POINTS_AT_ONCE)
     }
 
-    /// What is left to do for the shard before this job is needless.
-    fn ends(&self, of: u32) -> bool {
+    /// Whether this job makes the unfinished work on a shard obsolete.
+    fn ends(&self, number: u32) -> bool {
         match self {
-            Job::Lead { shard, .. } | Job::Unlead { shard } => *shard == of,
+            Job::Lead { shard, .. } | Job::Unlead { shard } => *shard == number,
             Job::End => true,
             _ => false,
         }
@@ -75,27 +75,33 @@ pub struct Entry {
     pub points: Option<model::Entry>,
     /// Bytes in the backlog.
     pub bytes: usize,
-    pub waiting: Waiting,
+    pub waiting: QueueDepth,
 }
 
-/// Entries and bytes of a shard that wait for its thread. Clones share them.
+/// Counts the entries and bytes of a shard that are queued for its thread. Clones share the counters.
 #[derive(Clone, Debug, Default)]
-pub struct Waiting(Arc<(AtomicU64, AtomicU64)>);
+pub struct QueueDepth(Arc<Counters>);
 
-impl Waiting {
+#[derive(Debug, Default)]
+struct Counters {
+    entries: AtomicU64,
+    bytes: AtomicU64,
+}
+
+impl QueueDepth {
     pub fn add(&self, bytes: usize) {
-        self.0.0.fetch_add(1, Relaxed);
-        self.0.1.fetch_add(bytes as u64, Relaxed);
+        self.0.entries.fetch_add(1, Relaxed);
+        self.0.bytes.fetch_add(bytes as u64, Relaxed);
     }
 
     pub fn remove(&self, bytes: usize) {
-        self.0.0.fetch_sub(1, Relaxed);
-        self.0.1.fetch_sub(bytes as u64, Relaxed);
+        self.0.entries.fetch_sub(1, Relaxed);
+        self.0.bytes.fetch_sub(bytes as u64, Relaxed);
     }
 
     /// Entries and bytes.
     pub fn get(&self) -> (u64, u64) {
-        (self.0.0.load(Relaxed), self.0.1.load(Relaxed))
+        (self.0.entries.load(Relaxed), self.0.bytes.load(Relaxed))
     }
 }
 
@@ -108,13 +114,12 @@ pub struct Queue {
 #[derive(Default)]
 struct Jobs {
     waiting: VecDeque<Job>,
-    /// Nobody takes jobs any more.
+    /// The worker has stopped.
     closed: bool,
 }
 
 impl Queue {
-    /// Adds a job and wakes the thread. A closed queue drops it, so that whoever waits for an answer learns that none
-    /// comes.
+    /// Adds a job and wakes the thread. A closed queue drops the job, which closes its reply channel.
     pub fn push(&self, job: Job) {
         self.push_entries([job]);
         self.ready.notify_one();
@@ -132,7 +137,7 @@ impl Queue {
         self.ready.notify_one();
     }
 
-    /// Takes no more jobs, and drops those that wait.
+    /// Rejects further jobs, and drops the queued ones.
     pub fn close(&self) {
         let mut queue = self.jobs.lock();
         queue.closed = true;
@@ -151,7 +156,7 @@ impl Queue {
         self.jobs.lock().waiting.is_empty()
     }
 
-    /// A job that was taken or waits ends the work on the shard.
+    /// Whether a job in `taken` or in the queue ends the work on the shard.
     pub fn ends(&self, taken: &VecDeque<Job>, shard: u32) -> bool {
         taken.iter().chain(&self.jobs.lock().waiting).any(|job| job.ends(shard))
     }
@@ -161,13 +166,13 @@ impl Queue {
         std::mem::swap(&mut self.jobs.lock().waiting, taken);
     }
 
-    /// The same if all of them are entries that run without blocking. Returns false if they are not.
+    /// Like [`Queue::take`], but only if all jobs are entries that run without blocking. Returns false otherwise.
     pub fn take_entries(&self, taken: &mut VecDeque<Job>) -> bool {
         let mut queue = self.jobs.lock();
-        let entries = queue.waiting.iter().all(Job::is_small_entry);
-        if entries {
+        let all_are_small = queue.waiting.iter().all(Job::is_small_entry);
+        if all_are_small {
             std::mem::swap(&mut queue.waiting, taken);
         }
-        entries
+        all_are_small
     }
 }

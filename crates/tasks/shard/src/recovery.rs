@@ -1,7 +1,7 @@
-//! Brings a shard back: the last checkpoint, then the log behind it.
+//! Recovers a shard from its last checkpoint and the log after it.
 //!
-//! The log is first read for what the leader must know: series, tasks, clocks, and which writes it has. The leader then
-//! takes writes while the log is run, which takes as long as it took the first time.
+//! The log is first scanned for the state that the leader needs: series, tasks, clocks and accepted writes. The leader
+//! can then accept writes during the replay, which takes as long as the original run.
 
 use crate::clock::Clock;
 use crate::crashes::Crashes;
@@ -29,15 +29,15 @@ use std::time::Instant;
 use store::{Log, State};
 
 /// Events that are published together while a log is replayed.
-const EVENTS_TOGETHER: usize = 1000;
+const EVENT_BATCH_SIZE: usize = 1000;
 
-/// Events with more bytes of texts are published at once.
-const EVENT_TEXTS_MAX: usize = 1 << 20;
+/// Events are published early once their messages and details exceed this size.
+const EVENT_TEXT_BYTES_MAX: usize = 1 << 20;
 
 /// The settings of the pipelines.
 pub struct Settings {
     pub shards: u32,
-    /// Lifetimes of groups, unless a script says otherwise.
+    /// Lifetimes of groups, unless a script overrides them.
     pub lifetimes: Lifetimes,
     /// The memory of a task in one shard.
     pub memory: Option<Limit>,
@@ -50,12 +50,13 @@ pub struct Recovery {
     pub log: Arc<Log>,
     pub state: Arc<State>,
     pub crashes: Arc<Crashes>,
-    /// Never gives a time that a log has.
+    /// Kept ahead of all times in the logs.
     pub clock: Arc<Clock>,
     pub tasks: Tasks,
 }
 
 /// The state of a shard that its new leader needs.
+#[deprecated = "RENAME Led LeaderState"]
 pub struct Led {
     pub directory: Directory,
     pub taken: Taken,
@@ -80,34 +81,35 @@ impl Recovery {
         Context { tasks: &self.tasks, crashes: &self.crashes, world }
     }
 
-    /// Loads the checkpoint of a shard, and reads the log behind it up to the entry `upto`.
+    /// Loads the checkpoint of a shard, and scans the log after it up to the entry `upto`.
     pub fn load(&self, number: u32, generation: u64, upto: u64) -> Result<(RunningShard, Led), String> {
         let saved = SavedShard::new(&self.state, number);
         let before = saved.position().map_err(text)?;
         let position = before.clone().unwrap_or_default();
         let next = position.next_index();
+
         let quarantine = Quarantine::new(&self.crashes, number);
         let shard = self.load_pipeline(number, &saved, &quarantine, next)?;
         let mut running = RunningShard::new(number, generation, shard, position, self.crashes.marks.clone());
+
         let clock = saved.value(CLOCK).map_err(text)?.and_then(|bytes| bytes.try_into().ok());
         running.clock = clock.map_or(0, Time::from_be_bytes);
-
         if let Some(bytes) = saved.value(TAKEN).map_err(text)? {
             (running.taken, running.chain) = postcard::from_bytes(&bytes).map_err(text)?;
         }
-
         running.load_loopback(saved.value(LOOPBACK).map_err(text)?)?;
-        running.asked.load(&saved).map_err(text)?;
+        running.pending_calls.load(&saved).map_err(text)?;
+
         if saved.position().map_err(text)? != before {
             return Err("the checkpoint was replaced while it was loaded".to_owned());
         }
 
-        let led = self.read_ahead(&running, next, upto)?;
-        self.clock.after(led.clock);
-        Ok((running, led))
+        let leader = self.read_ahead(&running, next, upto)?;
+        self.clock.after(leader.clock);
+        Ok((running, leader))
     }
 
-    /// Loads the pipeline. A task that ends the process with its state begins without it; the replay sets it aside.
+    /// Loads the pipeline. A task whose state crashes the process starts without it, and the replay quarantines it.
     fn load_pipeline(
         &self,
         number: u32,
@@ -145,9 +147,9 @@ impl Recovery {
         Ok(shard)
     }
 
-    /// Reads the log for what the leader must know.
+    /// Scans the log for the state that the leader needs.
     fn read_ahead(&self, running: &RunningShard, from: u64, upto: u64) -> Result<Led, String> {
-        let mut led = Led {
+        let mut leader = Led {
             directory: Directory::of(running.shard.series()),
             taken: running.taken.clone(),
             runs: running.runs(),
@@ -164,22 +166,22 @@ impl Recovery {
             }
 
             next += 1;
-            // An entry that cannot be read is skipped when it is run, which says so.
+            // An unreadable entry is reported later, when the replay skips it.
             if let Ok(entry) = read_committed(record)
                 && let Content::Proposal(proposal) = entry.content
             {
-                let _ = led.note(&proposal, &mut chain, &mut decoder);
+                let _ = leader.note(&proposal, &mut chain, &mut decoder);
             }
         }
 
         if next <= upto {
             return Err(format!("the log lacks entry {next} of those between the checkpoint and {upto}"));
         }
-        Ok(led)
+        Ok(leader)
     }
 
-    /// Runs the log behind the checkpoint up to the entry `upto`. Leaves the calls in `effects` that it asked for and
-    /// that were not answered. After an error it goes on where it was, with the same `effects`.
+    /// Replays the log after the checkpoint up to the entry `upto`. Leaves the calls to repeat in `effects`, or in the
+    /// shard's pending calls if they await a response. After an error, call it again with the same `effects` to resume.
     pub fn replay(
         &self,
         running: &mut RunningShard,
@@ -192,13 +194,13 @@ impl Recovery {
         let mut quarantine = Quarantine::new(&self.crashes, number);
         quarantine.set_tasks_aside(running, from, 0);
 
-        let mut texts = 0;
+        let mut text_bytes = 0;
         for record in self.log.read(group(number), from..upto + 1) {
             let record = record?;
             let known = effects.events.len();
             let index = record.index;
-
             let bytes = record.bytes.clone();
+
             match read_committed(record) {
                 Ok(entry) => {
                     let clock = match &entry.content {
@@ -214,12 +216,13 @@ impl Recovery {
             }
 
             running.take_replayed(effects);
-            // Those of a large entry are published already.
+            // The events of a large entry are published already.
             let new = effects.events.iter().skip(known);
-            texts += new.map(|event| event.state.message.len() + event.state.details.len()).sum::<usize>();
+            text_bytes +=
+                new.map(|event| event.state.message.len() + event.state.details.len()).sum::<usize>();
 
-            if effects.events.len() >= EVENTS_TOGETHER || texts > EVENT_TEXTS_MAX {
-                texts = 0;
+            if effects.events.len() >= EVENT_BATCH_SIZE || text_bytes > EVENT_TEXT_BYTES_MAX {
+                text_bytes = 0;
                 publish(world, effects);
             }
         }

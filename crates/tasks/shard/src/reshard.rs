@@ -1,7 +1,7 @@
 //! Rewrites the checkpoints of all shards for another number of shards. No log may have entries after its checkpoint.
 
-use crate::asked::Asked;
 use crate::changes::Changes;
+use crate::pending_calls::PendingCalls;
 use crate::saved::{CLOCK, LOOPBACK, POSITION, SavedShard, TAKEN, prefix};
 use crate::taken::{Taken, loopback_number, loopback_sender};
 use crate::tasks::Tasks;
@@ -18,7 +18,7 @@ use store::{Batch, Family, State};
 
 type Error = Box<dyn std::error::Error>;
 
-/// What the old shards have not finished.
+/// The unfinished work of the old shards.
 #[derive(Default)]
 struct Unfinished {
     calls: Vec<(Arc<Task>, Call)>,
@@ -72,11 +72,11 @@ pub fn reshard(
 
 impl Unfinished {
     fn load(&mut self, saved: &SavedShard<'_>, shard: &Shard) -> Result<(), Error> {
-        let mut asked = Asked::default();
-        asked.load(saved)?;
+        let mut pending = PendingCalls::default();
+        pending.load(saved)?;
         let tasks: BTreeMap<&Name, &Arc<Task>> = shard.tasks().map(|task| (&task.id, task)).collect();
         let with_task = |call: &Arc<Call>| Some((Arc::clone(tasks.get(&call.task)?), Call::clone(call)));
-        self.calls.extend(asked.calls().filter_map(with_task));
+        self.calls.extend(pending.calls().filter_map(with_task));
 
         if let Some(bytes) = saved.value(LOOPBACK)? {
             self.writes.extend(postcard::from_bytes::<Vec<Write>>(&bytes)?);
@@ -89,8 +89,8 @@ impl Unfinished {
 
     /// The calls of each new shard. Those of a task in one shard keep their identities, by which its nodes know them. The
     /// others are numbered again, because old shards may have used the same.
-    fn calls(&mut self, shards: u32, index: u64) -> Result<BTreeMap<u32, Asked>, Error> {
-        let mut moved: BTreeMap<u32, Asked> = BTreeMap::new();
+    fn calls(&mut self, shards: u32, index: u64) -> Result<BTreeMap<u32, PendingCalls>, Error> {
+        let mut moved: BTreeMap<u32, PendingCalls> = BTreeMap::new();
         for (sequence, (task, mut call)) in (0..).zip(self.calls.drain(..)) {
             let shard = heir(&task.placement, call.identity.shard, shards);
             call.identity = match task.placement.fixed_shard(shards) {
@@ -98,8 +98,8 @@ impl Unfinished {
                 None => Identity { shard, index, sequence },
             };
 
-            let asked = moved.entry(shard).or_default();
-            if asked.has(&call) {
+            let pending = moved.entry(shard).or_default();
+            if pending.has(&call) {
                 return Err(format!(
                     "a request of task {} conflicts with another: restore again into an empty directory, with another number of shards",
                     task.id
@@ -107,7 +107,7 @@ impl Unfinished {
                 .into());
             }
 
-            asked.add(Arc::new(call));
+            pending.add(Arc::new(call));
         }
         Ok(moved)
     }
@@ -120,10 +120,8 @@ impl Unfinished {
             let number = loopback_number(write.identity);
             if self.taken.iter().all(|taken| taken.last(sender) < number) {
                 let shard = write.identity.shard % shards;
-                moved
-                    .entry(shard)
-                    .or_default()
-                    .push(Write { identity: Identity { shard, index, sequence }, ..write });
+                let identity = Identity { shard, index, sequence };
+                moved.entry(shard).or_default().push(Write { identity, ..write });
             }
         }
         moved

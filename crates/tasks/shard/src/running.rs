@@ -1,10 +1,10 @@
 //! A shard that this member runs: its pipeline, and how the entries of its log change it.
 
-use crate::asked::Asked;
 use crate::changes::{Change, Changes};
 use crate::crashes::{Crashes, key};
 use crate::definition::Run;
 use crate::entry::{self, Chain, HEADER, Header, Other, TaskEntry, kind};
+use crate::pending_calls::PendingCalls;
 use crate::saved::{CLOCK, LOOPBACK, POSITION, TAKEN};
 use crate::schedule::Schedule;
 use crate::taken::{FREE_SERIES, Taken, loopback_number};
@@ -25,11 +25,12 @@ use tokio::sync::Semaphore;
 /// Only some checkpoints have the summaries, which would otherwise add to the bytes of every alert.
 const SUMMARIES_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Points of an entry that run before the events which they led to are published. The events of a large write would
-/// take more memory than a small server has.
+/// A larger entry runs in parts of this many points, and publishes the events of each part. All events of a large write
+/// could need more memory than a small server has.
+#[deprecated = "RENAME POINTS_AT_ONCE POINTS_PER_PART"]
 pub const POINTS_AT_ONCE: usize = 5000;
 
-/// Calls of a replay that are made again.
+/// Maximum number of calls without a response that a replay repeats.
 const REPLAYED_CALLS_MAX: usize = 10_000;
 
 /// The reason for skipping an entry that could be read.
@@ -53,13 +54,12 @@ pub struct RunningShard {
     /// The last checkpoint has some of these.
     loopback_saved: bool,
     summaries_due: Instant,
-    pub asked: Asked,
+    pub pending_calls: PendingCalls,
     pub(crate) schedule: Schedule,
-    /// Taken by a checkpoint that is on its way. What changes meanwhile stays in the pipeline for the next one
-    /// instead of piling up.
+    /// Held by the checkpoint in flight. Meanwhile, changes stay in the pipeline for the next one instead of piling up.
     checkpoints: Arc<Semaphore>,
     failures: usize,
-    /// Tell the next process what this one died of.
+    /// Show the next process where this one crashed.
     marks: Marks,
 }
 
@@ -86,7 +86,7 @@ impl RunningShard {
             loopback: VecDeque::new(),
             loopback_saved: false,
             summaries_due: Instant::now() + SUMMARIES_INTERVAL,
-            asked: Asked::default(),
+            pending_calls: PendingCalls::default(),
             schedule: Schedule::after(Instant::now(), 0, Duration::ZERO),
             checkpoints: Arc::new(Semaphore::new(1)),
             failures: 0,
@@ -94,7 +94,7 @@ impl RunningShard {
         }
     }
 
-    /// Takes back the points that the checkpoint says were not logged.
+    /// Restores the loopback writes that were pending at the checkpoint.
     pub fn load_loopback(&mut self, saved: Option<Vec<u8>>) -> Result<(), String> {
         if let Some(bytes) = saved {
             let writes: Vec<Write> = postcard::from_bytes(&bytes).map_err(|error| error.to_string())?;
@@ -104,15 +104,16 @@ impl RunningShard {
         Ok(())
     }
 
-    /// Takes what a replay asked for: points that tasks wrote back wait anew. Lines for the log were written when
-    /// the points came.
+    /// Handles the effects of a replayed entry. Loopback writes are queued again. Log lines are dropped, because they
+    /// were written when the entry first ran.
     pub fn take_replayed(&mut self, effects: &mut Effects) {
         self.loopback.extend(effects.writes.drain(..).map(Arc::new));
         effects.logs.clear();
         for call in effects.calls.extract_if(.., |call| call.answered) {
-            self.asked.add(Arc::new(call));
+            self.pending_calls.add(Arc::new(call));
         }
-        // Their agents are gone. The nodes hear of it, and send everything again.
+
+        // The agents are gone. Their nodes are notified of that, and resend everything.
         effects.calls.retain(|call| !matches!(call.request, Request::Agent { .. }));
         effects.calls.truncate(REPLAYED_CALLS_MAX);
     }
@@ -139,7 +140,7 @@ impl RunningShard {
         definitions.filter_map(|(id, run)| Some((id.to_string(), Run::decode_revision(run)?))).collect()
     }
 
-    /// Sets a task aside, given by its key, that has ended the process so many times.
+    /// Quarantines the task with the key `task`, which has crashed the process `times` times.
     pub fn set_aside(&mut self, task: u64, times: u32) {
         let Some(id) = self.shard.tasks().map(|task| &task.id).find(|id| key(id) == task).cloned() else {
             return;
@@ -174,7 +175,7 @@ impl RunningShard {
         };
 
         if kind::is_checkpoint(proposal.kind) {
-            // The replica takes them.
+            // The replica applies checkpoint entries.
             return;
         }
 
@@ -216,8 +217,8 @@ impl RunningShard {
                     Some(points) => (points, Ok(())),
                     None => self.read_points(&proposal.bytes[HEADER..], admitted)?,
                 };
-                self.taken.take(header.sender, header.number, entry.clock);
 
+                self.taken.take(header.sender, header.number, entry.clock);
                 for duplicate in self.taken.take_named(&entry.named, entry.clock) {
                     entry.remove_lines(&duplicate);
                 }
@@ -239,8 +240,8 @@ impl RunningShard {
                 self.change_task(index, TaskEntry::decode(&proposal.bytes)?, cx.tasks, effects);
                 Ok(())
             }
-            other => {
-                self.other(index, Other::decode(other, &proposal.bytes)?, effects);
+            entry_kind => {
+                self.apply_auxiliary(index, Other::decode(entry_kind, &proposal.bytes)?, effects);
                 Ok(())
             }
         }
@@ -262,7 +263,7 @@ impl RunningShard {
 
         for part in entry.parts(POINTS_AT_ONCE) {
             self.shard.apply_part(&mut identity, part, effects);
-            // The entry is not to blame if the process ends while this waits.
+            // The entry is not to blame if the process crashes while `publish` blocks.
             self.marks.done(self.number);
             self.note_revisions(effects);
             publish(world, effects);
@@ -270,19 +271,23 @@ impl RunningShard {
         }
     }
 
-    /// Reads the points of an entry. Of one that cannot be read, or is not `admitted`, the new series are still
-    /// read, because later entries build on them; the second result says why there are no points.
+    /// Decodes the points of an entry. If they are unreadable or not `admitted`, it still decodes the new series, because
+    /// later entries build on them, and the inner error is the reason for skipping the points.
     fn read_points(
         &mut self,
         bytes: &[u8],
         admitted: bool,
     ) -> Result<(model::Entry, Result<(), String>), String> {
         let series = self.shard.series().len();
-        let why = match admitted.then(|| self.decoder.decode(bytes, series)) {
-            Some(Ok(entry)) => return Ok((entry, Ok(()))),
-            Some(Err(error)) => error.to_string(),
-            None => POISON.to_owned(),
+        let why = if admitted {
+            match self.decoder.decode(bytes, series) {
+                Ok(entry) => return Ok((entry, Ok(()))),
+                Err(error) => error.to_string(),
+            }
+        } else {
+            POISON.to_owned()
         };
+
         let entry = self.decoder.decode_series(bytes, series).map_err(|error| error.to_string())?;
         Ok((entry, Err(why)))
     }
@@ -327,9 +332,9 @@ impl RunningShard {
         effects.revisions.extend(new.map(|event| self.revision(&event.task)));
     }
 
-    fn other(&mut self, index: u64, other: Other, effects: &mut Effects) {
-        self.clock = other.clock();
-        match other {
+    fn apply_auxiliary(&mut self, index: u64, entry: Other, effects: &mut Effects) {
+        self.clock = entry.clock();
+        match entry {
             Other::Tick(tick) => {
                 let before = self.shard.groups();
                 self.shard.tick(index, tick.clock, tick.idle, effects);
@@ -344,16 +349,16 @@ impl RunningShard {
                     );
                 }
             }
-            Other::Answered(answered) => {
-                if answered.answer.last {
-                    self.asked.remove(answered.answer.call);
+            Other::Answered(response) => {
+                if response.answer.last {
+                    self.pending_calls.remove(response.answer.call);
                 }
-                self.shard.answer(index, answered.clock, &answered.answer, effects);
+                self.shard.answer(index, response.clock, &response.answer, effects);
             }
         }
     }
 
-    /// Makes a checkpoint, if anything was applied since the last and that one is not on its way.
+    /// Makes a checkpoint, unless nothing was applied since the last one or that is still in flight.
     /// `is_forced` includes the summaries even if they are not due.
     pub fn checkpoint(&mut self, is_forced: bool) -> Option<Checkpoint> {
         let index = self.applied();
@@ -381,15 +386,21 @@ impl RunningShard {
             self.loopback_saved = !self.loopback.is_empty();
         }
 
-        self.asked.save(&mut changes);
+        self.pending_calls.save(&mut changes);
+
         self.schedule =
             Schedule::after(Instant::now(), changes.0.iter().map(Change::bytes).sum(), begun.elapsed());
 
         let base = std::mem::replace(&mut self.saved, index);
-        let shard = self.number;
-        let generation = self.generation;
-        let permit = Some(permit);
-        Some(Checkpoint { shard, base, index, generation, changes, permit, waiting: None })
+        Some(Checkpoint {
+            shard: self.number,
+            base,
+            index,
+            generation: self.generation,
+            changes,
+            permit: Some(permit),
+            waiting: None,
+        })
     }
 
     fn report_failures(&mut self) {

@@ -1,4 +1,4 @@
-//! The checkpoint of a shard in the store: what the pipeline saves, and these keys beside it.
+//! The checkpoint of a shard in the store: the pipeline's state, plus the keys below.
 
 use pipeline::checkpoint::{self, Source};
 use std::ops::ControlFlow;
@@ -43,11 +43,11 @@ impl<'a> SavedShard<'a> {
 }
 
 impl Source for SavedShard<'_> {
-    fn scan(&self, prefix: &[u8], each: checkpoint::Each<'_>) -> Result<(), checkpoint::Error> {
+    fn scan(&self, prefix: &[u8], visit: checkpoint::Each<'_>) -> Result<(), checkpoint::Error> {
         let whole = [&self.prefix, prefix].concat();
         let mut result = Ok(());
         let scanned = self.state.scan_from(Family::Checkpoints, &whole, &whole, |key, value| {
-            result = each(&key[self.prefix.len()..], value);
+            result = visit(&key[self.prefix.len()..], value);
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         });
         scanned.map_err(|error| checkpoint::Error::Store(error.to_string()))?;

@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant};
 
-/// Making checkpoints takes at most one part in so many of a shard's time.
+/// The time between checkpoints is at least this multiple of the time that the last one took.
 const TIME_PER_CHECKPOINT: u32 = 20;
 
-/// A checkpoint is due when the log since the last one is so many times its size.
+/// A checkpoint is due when the log since the last one reaches this multiple of its size.
 const LOG_PER_CHECKPOINT: usize = 2;
 
-/// Changes are saved after at most so many intervals, or this time.
+/// Changes are saved after at most this many intervals, or after `AGE_MAX`.
 const INTERVALS_MAX: u32 = 30;
 const AGE_MAX: Duration = Duration::from_secs(300);
 

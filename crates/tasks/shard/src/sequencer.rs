@@ -1,4 +1,4 @@
-//! The leader's side of a shard: gives each write its place in the log, once.
+//! The leader's side of a shard: assigns each write its position in the log, exactly once.
 
 use crate::directory::{Directory, SharedDirectory};
 use crate::entry::{Chain, Header};
@@ -11,14 +11,15 @@ use std::sync::Arc;
 pub struct Sequencer {
     /// The series of the shard since they were last freed.
     pub directory: SharedDirectory,
-    /// The memory in which the directory counts.
-    room: Arc<Room>,
+    /// The quota that the directory is charged to.
+    quota: Arc<Room>,
     chain: Chain,
     taken: crate::taken::Taken,
     clock: Time,
 }
 
-/// A write as the next entry of the log. The sequencer is as before until [`Sequencer::accept`].
+/// A write, encoded as the next log entry. The sequencer is unchanged until [`Sequencer::accept`].
+#[deprecated = "RENAME Sequenced SequencedWrite"]
 pub struct Sequenced {
     pub bytes: Vec<u8>,
     header: Header,
@@ -29,13 +30,19 @@ pub struct Sequenced {
 }
 
 impl Sequencer {
-    /// Goes on from the end of the log.
-    pub fn new(epoch: u64, led: &mut Led, room: Arc<Room>) -> Sequencer {
-        let directory = std::mem::take(&mut led.directory).shared_in(&room);
-        Sequencer { directory, room, chain: Chain::begin(epoch), taken: led.taken.clone(), clock: led.clock }
+    /// Continues from the end of the log.
+    pub fn new(epoch: u64, leader: &mut Led, quota: Arc<Room>) -> Sequencer {
+        let directory = std::mem::take(&mut leader.directory).shared_in(&quota);
+        Sequencer {
+            directory,
+            quota,
+            chain: Chain::begin(epoch),
+            taken: leader.taken.clone(),
+            clock: leader.clock,
+        }
     }
 
-    /// The clock from which on entries use the series numbers of the directory.
+    /// The earliest clock of entries that use the directory's series numbers.
     pub fn numbered_since(&self) -> Time {
         self.taken.series_freed_at().map_or(Time::MIN, |clock| clock + 1)
     }
@@ -50,33 +57,39 @@ impl Sequencer {
     }
 
     /// Returns true if the shard has this write, or a later one of its sender.
+    #[deprecated = "RENAME has_taken has_accepted"]
     pub fn has_taken(&self, (sender, number): (u64, u64)) -> bool {
         number <= self.taken.last(sender)
     }
 
-    /// Makes the next entry of a write with the shard's own series numbers. Its clock becomes `clock`, or just later
-    /// than that of the entry before. A write that the shard has becomes an entry that is ignored when the log is run.
+    /// Encodes a write, which must use the shard's series numbers, as the next entry. Its clock is `clock`, or just after
+    /// that of the previous entry. A duplicate write becomes an entry that is ignored when the log is run.
     pub fn next(&self, (sender, number): (u64, u64), clock: Time, entry: &mut Entry) -> Sequenced {
         let chain = if self.has_taken((sender, number)) { Chain::default() } else { self.chain.next() };
         let header = Header { sender, number, chain };
         let clock = clock.max(self.clock + 1);
+
         let directory = self.directory.lock();
-        (entry.clock, entry.first_series) = (clock, directory.logged());
+        entry.clock = clock;
+        entry.first_series = directory.logged();
         entry.new_series = directory.unlogged().to_vec();
         let series = directory.len();
         drop(directory);
+
         Sequenced { bytes: header.encode(entry), header, named: entry.named.clone(), clock, series }
     }
 
-    /// The log has the entry, or it was proposed.
+    /// Advances past an entry that was logged or proposed.
     pub fn accept(&mut self, entry: &Sequenced) {
         let Header { sender, number, chain } = entry.header;
         self.directory.lock().set_logged(entry.series);
         self.taken.take(sender, number, entry.clock);
         self.taken.take_named(&entry.named, entry.clock);
-        (self.chain, self.clock) = (chain, entry.clock);
+        self.chain = chain;
+        self.clock = entry.clock;
+
         if sender == FREE_SERIES {
-            self.directory = Directory::default().shared_in(&self.room);
+            self.directory = Directory::default().shared_in(&self.quota);
         }
     }
 

@@ -1,10 +1,10 @@
-//! The memory that the names of series take. It is limited, because clients can make up any number of them.
+//! Limits the memory for the names of series, because clients can create any number of them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tokio::sync::Notify;
 
-/// Bytes of a series or a measurement beside its text: in its shard, its directory and their tables.
+/// The overhead of a series or a measurement, in its shard, its directory and their tables.
 const ENTRY_BYTES: usize = 128;
 
 /// The memory of one process for names.
@@ -14,32 +14,34 @@ pub struct SeriesMemory {
     pub series: Arc<Room>,
     /// For the series of the shards that this member leads. They share their names with the router's.
     pub logged: Arc<Room>,
-    /// For measurements, which the router keeps: a room of their own, for after a start it learns them anew.
+    /// For the router's measurements. They have a separate quota because they must be learned again after a restart.
     pub measurements: Arc<Room>,
     /// For raw keys, which the router can forget.
     pub keys: Arc<Room>,
 }
 
-/// So many bytes for all who keep something in it.
+/// A memory limit that several owners share.
 #[derive(Debug)]
+#[deprecated = "RENAME Room Quota"]
 pub struct Room {
     bytes_max: usize,
     bytes: AtomicUsize,
-    /// Most of the content is freed once the room is full. Until then it may take twice the limit.
+    /// Most of the content is freed once the quota is reached. Until then it may use twice the limit.
     is_reclaimable: AtomicBool,
     /// Notified when the content has changed, and when a write that added series has ended.
     pub changed: Notify,
 }
 
-/// The bytes of one owner in a [`Room`]. Dropping it makes room.
+/// The bytes that one owner has charged to a [`Quota`]. Dropping it releases them.
 #[derive(Debug, Default)]
+#[deprecated = "RENAME Kept QuotaCharge"]
 pub struct Kept {
-    room: Option<Arc<Room>>,
+    quota: Option<Arc<Room>>,
     bytes: usize,
 }
 
 impl SeriesMemory {
-    /// With so many bytes for series, and a quarter of that each for measurements and keys.
+    /// Allows `bytes_max` for series, and a quarter of that each for measurements and keys.
     pub fn new(bytes_max: u64) -> SeriesMemory {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         let [series, logged, measurements, keys] = [1, 1, 4, 4].map(|parts| Room::new(bytes_max / parts));
@@ -79,15 +81,15 @@ impl Room {
 }
 
 impl Kept {
-    /// Nothing yet.
-    pub fn new(room: &Arc<Room>) -> Kept {
-        Kept { room: Some(room.clone()), bytes: 0 }
+    /// An empty charge.
+    pub fn new(quota: &Arc<Room>) -> Kept {
+        Kept { quota: Some(quota.clone()), bytes: 0 }
     }
 
-    /// Moves to a room.
-    pub fn enter(&mut self, room: &Arc<Room>) {
+    /// Moves the charge to another quota.
+    pub fn enter(&mut self, quota: &Arc<Room>) {
         let bytes = std::mem::take(self).bytes;
-        *self = Kept::new(room);
+        *self = Kept::new(quota);
         self.set(bytes);
     }
 
@@ -96,27 +98,27 @@ impl Kept {
         self.set(self.bytes + name.len() + ENTRY_BYTES);
     }
 
-    /// Sets how many bytes they are.
+    /// Sets the size of the charge.
     pub fn set(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes);
-        if let Some(room) = &self.room {
-            room.bytes.fetch_add(bytes.wrapping_sub(before), Relaxed);
+        if let Some(quota) = &self.quota {
+            quota.bytes.fetch_add(bytes.wrapping_sub(before), Relaxed);
         }
         if bytes != before {
             self.notify();
         }
     }
 
-    /// Notifies [`Room::changed`].
+    /// Notifies [`Quota::changed`].
     pub fn notify(&self) {
-        if let Some(room) = &self.room {
-            room.changed.notify_one();
+        if let Some(quota) = &self.quota {
+            quota.changed.notify_one();
         }
     }
 
-    /// The room has no place for more.
+    /// Whether the quota is exhausted.
     pub fn is_full(&self) -> bool {
-        self.room.as_ref().is_some_and(|room| room.is_full())
+        self.quota.as_ref().is_some_and(|quota| quota.is_full())
     }
 }
 

@@ -62,8 +62,8 @@ impl ShardStatuses {
         self.set_series_use(number, SeriesUse::default());
     }
 
-    fn set_series_use(&self, shard: u32, figures: SeriesUse) {
-        if std::mem::replace(&mut *self.shards[shard as usize].series.lock(), figures) != figures {
+    fn set_series_use(&self, shard: u32, usage: SeriesUse) {
+        if std::mem::replace(&mut *self.shards[shard as usize].series.lock(), usage) != usage {
             self.series_changed.notify_one();
         }
     }
@@ -76,12 +76,15 @@ impl ShardStatuses {
         self.shards.iter().map(|status| status.due.load(Relaxed)).min().unwrap_or(Time::MAX)
     }
 
-    /// The shards that want a tick now. Each is named once until [`Self::tick_done`].
+    /// The shards that are due for a tick. Each is returned only once until [`Self::tick_done`].
     pub fn due(&self, now: Time) -> Vec<u32> {
-        let statuses = self.shards.iter().enumerate();
-        let due = statuses.filter(|(_, status)| status.due.load(Relaxed) <= now);
-        let due = due.filter(|(_, status)| !status.tick_pending.swap(true, Relaxed));
-        due.map(|(shard, _)| shard as u32).collect()
+        let mut due = Vec::new();
+        for (shard, status) in self.shards.iter().enumerate() {
+            if status.due.load(Relaxed) <= now && !status.tick_pending.swap(true, Relaxed) {
+                due.push(shard as u32);
+            }
+        }
+        due
     }
 
     /// The tick of a shard has been run, or lost.
@@ -91,8 +94,8 @@ impl ShardStatuses {
 
     /// Groups, and groups that ended because they were idle since the process started.
     pub fn groups(&self) -> (u64, u64) {
-        let sum = |figure: fn(&ShardStatus) -> &AtomicU64| {
-            self.shards.iter().map(|status| figure(status).load(Relaxed)).sum()
+        let sum = |counter: fn(&ShardStatus) -> &AtomicU64| {
+            self.shards.iter().map(|status| counter(status).load(Relaxed)).sum()
         };
         (sum(|status| &status.groups), sum(|status| &status.expired))
     }

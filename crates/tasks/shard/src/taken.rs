@@ -1,4 +1,4 @@
-//! The last write that a shard has taken of each sender, so that a write that is sent again counts once.
+//! The last write that a shard has accepted from each sender, so that a retried write counts once.
 
 use model::{Identity, NamedWrite};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub fn loopback_sender(shard: u32) -> u64 {
     LOOPBACK + u64::from(shard)
 }
 
-/// Bits of a number that tell the writes of one entry apart.
+/// The bits of a number that distinguish the writes of one entry.
 const SEQUENCE_BITS: u32 = 26;
 
 /// The number of a write among those of its sender: numbers ascend with the place of the entry that led to it.
@@ -44,6 +44,7 @@ pub fn is_loopback(sender: u64) -> bool {
 
 /// Number and clock of the last write of each sender.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Taken LastWrites"]
 pub struct Taken(BTreeMap<u64, (u64, i64)>);
 
 impl Taken {
@@ -63,6 +64,7 @@ impl Taken {
     }
 
     /// Remembers the names of merged writes. Returns the lines of those that were known.
+    #[deprecated = "RENAME take_named record_named"]
     pub fn take_named(&mut self, writes: &[NamedWrite], clock: i64) -> Vec<Range<u32>> {
         let mut duplicates = Vec::new();
         for write in writes {
@@ -76,6 +78,7 @@ impl Taken {
     }
 
     /// Remembers a write. When there are too many senders, the half that has been silent longest is forgotten.
+    #[deprecated = "RENAME take record"]
     pub fn take(&mut self, sender: u64, number: u64, clock: i64) {
         self.0.insert(sender, (number, clock));
         if self.0.len() > SENDERS_MAX {
@@ -100,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn of_too_many_senders_the_silent_ones_are_forgotten() {
+    fn the_longest_silent_senders_are_forgotten_first() {
         let mut taken = Taken::default();
         taken.take(loopback_sender(3), 1, -1);
         for sender in 0..SENDERS_MAX as u64 {

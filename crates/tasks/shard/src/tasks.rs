@@ -36,7 +36,7 @@ impl Tasks {
         Tasks { meter, ..self }
     }
 
-    /// Builds a task that is to be started. The run that it gets takes this one.
+    /// Builds a task that is about to start. [`Self::build`] reuses the result for its run.
     pub fn prepare(&self, definition: &Definition) -> Result<Arc<Task>, DefinitionError> {
         let task = self.build_measured(definition)?;
         *self.prepared.lock() = Some((definition.encode(), task.clone()));
@@ -52,7 +52,8 @@ impl Tasks {
         Ok(task)
     }
 
-    /// Builds a task for one shard of its own. `task_master` is the first part of the names of its anonymous topics.
+    /// Builds a task for a single private shard. `task_master` is the prefix of its anonymous topics.
+    #[deprecated = "RENAME build_alone build_unsharded"]
     pub fn build_alone(
         &self,
         definition: &Definition,
@@ -81,7 +82,7 @@ impl Tasks {
         Ok(self.built.lock().entry(run.to_vec()).or_insert(built).clone())
     }
 
-    /// The same. A task that does not build is left out, and the log says why.
+    /// Like [`Self::build`], but logs the error.
     pub fn build_or_log(&self, run: &[u8]) -> Option<Arc<Task>> {
         let built = self.build(run);
         built

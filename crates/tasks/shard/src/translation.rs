@@ -16,7 +16,7 @@ pub struct Translation {
 }
 
 impl Translation {
-    /// The series column of each run in the target's numbers. `number` is asked for series that are not cached.
+    /// The series column of each run in the target's numbers. `number` is called for series that are not cached.
     pub fn columns(
         &mut self,
         source: &SharedDirectory,

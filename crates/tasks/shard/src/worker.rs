@@ -1,7 +1,7 @@
-//! A worker runs the pipelines of some of the shards, on a thread of its own. Nothing else touches them.
+//! A worker runs the pipelines of some shards on a dedicated thread. Nothing else touches them.
 //!
-//! To wake that thread costs more than running a few points. Whoever has added a small entry runs it at once
-//! ([`Worker::run_entries`]), and leaves to the thread what may block.
+//! Waking that thread costs more than running a few points. A writer therefore runs a small entry inline
+//! ([`Worker::run_entries`]), and leaves anything that may block to the thread.
 
 use crate::backlog::Backlog;
 use crate::entry::{group, kind};
@@ -16,11 +16,12 @@ use raft_log::Content;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::mpsc::Sender;
 
-/// Wait before a log that cannot be read is read again.
+/// Delay before a failed read of the log is retried.
 const REPLAY_RETRY: Duration = Duration::from_secs(1);
 
-/// Work that a writer does itself. It must not hold up other requests.
+/// The most work that a writer does inline, so that it does not delay other requests.
 const INLINE_MAX: Duration = Duration::from_micros(200);
 
 pub struct Worker {
@@ -29,7 +30,7 @@ pub struct Worker {
     backlog: Arc<Backlog>,
 }
 
-/// Locked by whoever runs the shards.
+/// Locked by the thread that is running the shards: the worker's, or a writer's.
 struct Core {
     queue: Arc<Queue>,
     /// Jobs that were taken from the queue, and come next.
@@ -40,10 +41,10 @@ struct Core {
     statuses: Arc<ShardStatuses>,
     /// The shards that it runs, by number.
     shards: BTreeMap<u32, RunningShard>,
-    /// Shards whose log behind the checkpoint is still to be run, and its last entry. Those that begin together are all
-    /// loaded first: a server that starts does not wait for long replays.
+    /// The shards that still need a replay, each with its last entry. Shards that start together are all loaded first, so
+    /// that startup does not wait for long replays.
     behind: BTreeMap<u32, u64>,
-    /// A small entry is little work for all tasks of the shards.
+    /// All tasks are cheap enough to run a small entry inline.
     is_light: bool,
     effects: Effects,
 }
@@ -80,8 +81,8 @@ impl Worker {
         self.queue.push_entries([Job::Entry(entry)]);
     }
 
-    /// Runs the entries that wait if that is little work, and leaves them to the thread otherwise. `shard` is one of
-    /// the worker's.
+    /// Runs the queued entries inline if that is little work, and wakes the thread otherwise. `shard` is any of the
+    /// worker's shards.
     pub fn run_entries(&self, shard: u32) {
         let mut jobs = VecDeque::new();
         loop {
@@ -89,7 +90,7 @@ impl Worker {
                 return self.queue.wake();
             }
 
-            // Whoever has the lock looks at the queue again afterwards.
+            // The holder of the lock checks the queue again after releasing it.
             let Some(mut core) = self.core.try_lock() else { return };
             if !core.is_light || !core.behind.is_empty() || !self.queue.take_entries(&mut jobs) {
                 drop(core);
@@ -144,12 +145,12 @@ impl Core {
             Job::Lead { shard, generation, upto, reply } => {
                 self.forget(shard);
                 match self.recovery.load(shard, generation, upto) {
-                    Ok((running, led)) => {
-                        let _ = reply.send(Ok(led));
+                    Ok((running, leader)) => {
+                        let _ = reply.send(Ok(leader));
                         self.shards.insert(shard, running);
                         self.behind.insert(shard, upto);
                     }
-                    // Whoever asked may not lead any more, and has said so behind this job.
+                    // The member may have lost the leadership meanwhile, and dropped the receiver.
                     Err(why) => drop(reply.send(Err(why))),
                 }
             }
@@ -162,40 +163,50 @@ impl Core {
                 let running = self.shards.get_mut(&shard);
                 let _ = reply.send(running.and_then(|running| running.shard.show(&task, node)));
             }
-            Job::Read(read) => read(self.shards.iter().map(|(number, one)| (*number, &one.shard)).collect()),
+            Job::Read(read) => {
+                read(self.shards.iter().map(|(number, running)| (*number, &running.shard)).collect())
+            }
             Job::Oldest { shard, part, reply } => {
                 let running = self.shards.get(&shard);
                 let _ =
                     reply.send(running.and_then(|running| running.shard.oldest(crate::clock::wall(), part)));
             }
             Job::Checkpoint { shard, interval, waiting } => {
-                let now = Instant::now();
-                let shards = self.shards.len() as u32;
-                let is_selected = |number| shard.is_none_or(|shard| shard == number);
-                for running in self.shards.values_mut().filter(|running| is_selected(running.number)) {
-                    running.written(self.world.written(running.number));
-                    let log = &self.recovery.log;
-                    let pinned_bytes = log
-                        .pinning_index(group(running.number))
-                        .map_or(0, |_| log.stats().segment_bytes as usize);
-
-                    // The shards' intervals differ a little, so that they do not all save at once.
-                    let interval = interval
-                        .map(|interval| interval.saturating_add(interval / 32 * (running.number % 8)));
-                    if interval
-                        .is_none_or(|interval| running.schedule.is_due(now, interval, shards, pinned_bytes))
-                        && let Some(mut checkpoint) = running.checkpoint(interval.is_none())
-                    {
-                        checkpoint.waiting = waiting.clone();
-                        self.world.save(checkpoint);
-                    }
-                }
+                self.checkpoint(shard, interval, waiting.as_ref())
             }
             Job::Passed { done } => {
-                // Who asked may have gone.
+                // The receiver may have been dropped.
                 let _ = done.send(());
             }
             Job::CarryOut | Job::End => {}
+        }
+    }
+
+    /// Runs a [`Job::Checkpoint`].
+    fn checkpoint(&mut self, shard: Option<u32>, interval: Option<Duration>, waiting: Option<&Sender<()>>) {
+        let now = Instant::now();
+        let shards = self.shards.len() as u32;
+        let is_selected = |number| shard.is_none_or(|shard| shard == number);
+
+        for running in self.shards.values_mut().filter(|running| is_selected(running.number)) {
+            running.written(self.world.written(running.number));
+            let log = &self.recovery.log;
+            let pins_log = log.pinning_index(group(running.number)).is_some();
+            let pinned_bytes = if pins_log { log.stats().segment_bytes as usize } else { 0 };
+
+            if let Some(interval) = interval {
+                // Stagger the intervals, so that the shards do not all save at the same time.
+                let interval = interval.saturating_add(interval / 32 * (running.number % 8));
+                if !running.schedule.is_due(now, interval, shards, pinned_bytes) {
+                    continue;
+                }
+            }
+
+            let is_forced = interval.is_none();
+            if let Some(mut checkpoint) = running.checkpoint(is_forced) {
+                checkpoint.waiting = waiting.cloned();
+                self.world.save(checkpoint);
+            }
         }
     }
 
@@ -208,7 +219,7 @@ impl Core {
         };
 
         if let Some(running) = self.shards.get_mut(&shard) {
-            // Every member finds the same, so only this entry is lost if it is bad.
+            // A bad entry fails in the same way on every member, so only that entry is lost.
             let cx = self.recovery.context(&*self.world);
             running.apply(committed, points, true, cx, &mut self.effects);
             self.statuses.set(shard, &mut running.shard);
@@ -242,14 +253,14 @@ impl Core {
         }
     }
 
-    /// Runs the log behind the checkpoint.
+    /// Replays the log after the checkpoint.
     fn replay(&mut self, mut running: RunningShard, upto: u64) {
         let shard = running.number;
         let begun = Instant::now();
         let entries = upto.saturating_sub(running.applied());
 
         let mut effects = Effects::default();
-        // It could be read a moment ago.
+        // The log was readable when the shard was loaded, so an error may be temporary.
         while let Err(error) = self.recovery.replay(&mut running, upto, &mut effects, &*self.world) {
             if self.queue.ends(&self.jobs, shard) {
                 return;
@@ -264,15 +275,16 @@ impl Core {
         }
 
         self.statuses.set(shard, &mut running.shard);
-        let calls = effects.calls.into_iter().map(Arc::new).chain(running.asked.calls().cloned());
+        let calls = effects.calls.into_iter().map(Arc::new).chain(running.pending_calls.calls().cloned());
         self.world.begin(shard, &running.loopback, calls.collect());
         self.shards.insert(shard, running);
         self.weigh_tasks();
     }
 
-    /// Passes on what the entries asked for.
+    /// Passes the side effects of the entries to the world.
     fn carry_out(&mut self) {
         publish(&*self.world, &mut self.effects);
+
         if !self.effects.calls.is_empty() {
             let calls: Vec<Arc<Call>> = self.effects.calls.drain(..).map(Arc::new).collect();
             for call in &calls {
@@ -280,7 +292,7 @@ impl Core {
                 // A replay would repeat the side effect.
                 running.schedule.expedite();
                 if call.answered {
-                    running.asked.add(call.clone());
+                    running.pending_calls.add(call.clone());
                 }
             }
             self.world.call(calls);
@@ -336,9 +348,9 @@ mod tests {
     }
 
     fn lead(worker: &Worker) -> Result<Led, String> {
-        let (reply, answer) = tokio::sync::oneshot::channel();
+        let (reply, response) = tokio::sync::oneshot::channel();
         worker.push(Job::Lead { shard: SHARD, generation: 1, upto: 0, reply });
-        answer.blocking_recv().unwrap()
+        response.blocking_recv().unwrap()
     }
 
     fn passed(worker: &Worker) -> tokio::sync::oneshot::Receiver<()> {
@@ -348,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_cannot_be_read_holds_up_nobody_once_the_shard_is_led_elsewhere() {
+    fn an_unreadable_log_stops_blocking_the_worker_once_the_shard_moves() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         let log = Arc::new(store::Log::open(data_dir.log_dir(), store::Options::default()).unwrap().0);
@@ -362,7 +374,7 @@ mod tests {
             log.fail_reads(u32::MAX);
             let waits = passed(&worker);
             worker.push(end);
-            // The shard is given up, and the job behind it done.
+            // The replay is abandoned, and the next job runs.
             waits.blocking_recv().unwrap();
             log.fail_reads(0);
         }

@@ -10,16 +10,16 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 /// Called by the threads of the shards, which may be blocked.
 pub trait World: Send + Sync {
-    /// Takes the alert events of a shard to their topics, in their order. Each has the revision of its task's run.
+    /// Publishes the alert events of a shard to their topics, in order. Each has the revision of its task's run.
     fn publish(&self, events: Vec<(Event, u64)>);
 
-    /// Saves a checkpoint, behind the events that were published before.
+    /// Saves a checkpoint, after the events that were published before it.
     fn save(&self, checkpoint: Checkpoint);
 
-    /// Makes calls to other servers, in their order for each node. The answers come back as entries of the log.
+    /// Makes calls to other servers, in order for each node. The responses return as log entries.
     fn call(&self, calls: Vec<Arc<Call>>);
 
-    /// Writes points of a task to the server itself, behind those of the shard that wait.
+    /// Writes points of a task to the server itself, after the shard's queued writes.
     fn write(&self, shard: u32, write: Arc<Write>);
 
     /// The number of the last write of the shard that is logged.
@@ -31,7 +31,7 @@ pub trait World: Send + Sync {
     /// The shard runs here from now on. `writes` and `calls` were left undone.
     fn begin(&self, shard: u32, writes: &VecDeque<Arc<Write>>, calls: Vec<Arc<Call>>);
 
-    /// The shard runs elsewhere from now on. Its next leader asks again for work that is not done yet.
+    /// The shard runs elsewhere from now on. Its next leader repeats the unfinished work.
     fn end(&self, shard: u32);
 }
 
@@ -47,7 +47,7 @@ pub struct Checkpoint {
     pub changes: Changes,
     /// The shard makes no other checkpoint until this is dropped.
     pub permit: Option<OwnedSemaphorePermit>,
-    /// Dropped once it is saved or lost, for those who wait.
+    /// Dropped once the checkpoint is saved or lost, which wakes the receiver.
     pub waiting: Option<mpsc::Sender<()>>,
 }
 
@@ -61,7 +61,8 @@ pub(crate) fn publish(world: &dyn World, effects: &mut Effects) {
     }
 }
 
-/// A world that nothing reaches, for tests.
+/// A world that discards everything, for tests.
+#[deprecated = "RENAME Nowhere NullWorld"]
 pub struct Nowhere;
 
 impl World for Nowhere {

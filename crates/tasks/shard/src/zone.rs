@@ -37,7 +37,7 @@ mod tests {
     use jiff::tz::TimeZoneDatabase;
 
     #[test]
-    fn zones_are_found_by_what_names_them() {
+    fn zones_are_found_by_name_or_posix_rule() {
         let hour = |zone: TimeZone| zone.to_datetime(Timestamp::UNIX_EPOCH).hour();
         assert_eq!(named("Asia/Kolkata").map(hour), Some(5));
         assert_eq!(named("EST5EDT,M3.2.0,M11.1.0").map(hour), Some(19));
