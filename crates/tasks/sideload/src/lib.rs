@@ -1,5 +1,5 @@
-//! Reads what `sideload` nodes find in a folder: a place for each file, with the values of YAML and JSON. All errors are
-//! sentences for whoever enables the task, asks for a reload or runs a rule test.
+//! Reads the sources of `sideload` nodes. In a directory, each YAML or JSON file is one place. Errors are worded for the
+//! user who enables the task, requests a reload or runs a rule test.
 
 mod yaml;
 
@@ -15,10 +15,11 @@ pub const BYTES_MAX: u64 = 64 << 20;
 /// Files and directories of a source.
 const FILES_MAX: usize = 100_000;
 
-/// Folders in folders.
+/// Maximum nesting of directories.
 const DEPTH_MAX: usize = 64;
 
 /// Reads a directory. Only the values that the node uses are kept.
+#[deprecated = "RENAME folder directory"]
 pub fn folder(root: &Path, node: &Sideload) -> Result<Content, String> {
     let failed = |why: String| {
         format!("failed to update sideload cache for source file {:?}: {why}", root.display().to_string())
@@ -121,7 +122,11 @@ impl Walk<'_> {
         for path in entries.iter().map(std::fs::DirEntry::path) {
             let left = self.files_left.checked_sub(1);
             self.files_left = left.ok_or_else(|| format!("there are more than {FILES_MAX} files"))?;
-            if path.is_dir() { self.directory(&path) } else { self.file(&path) }?;
+            if path.is_dir() {
+                self.directory(&path)?;
+            } else {
+                self.file(&path)?;
+            }
         }
 
         self.ancestors.pop();
@@ -176,13 +181,13 @@ mod tests {
 
     fn at(dir: &Path, name: &str, text: &str) {
         let path = dir.join(name);
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect("it is made");
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("it is made");
         std::fs::write(path, text).expect("it is written");
     }
 
     #[test]
-    fn folders_are_read_with_their_folders() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn directories_are_read_recursively() {
+        let dir = tempfile::tempdir().expect("a directory");
         at(dir.path(), "host/a.yml", "v: 1\nother: 2\n");
         at(dir.path(), "host/b.json", r#"{"v":"x","w":[1]}"#);
         at(dir.path(), "all.yaml", "");
@@ -201,39 +206,39 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_names_its_file() {
+    fn errors_name_their_file() {
         for (name, text, expected) in [
             ("a.yml", "v: 1\nv: 2", "appears twice"),
             ("a.json", "{", "failed to unmarshal json values"),
             ("a.yml", "v: [", "failed to unmarshal yaml values"),
             ("a.yml", "- 1", "failed to unmarshal yaml values"),
         ] {
-            let dir = tempfile::tempdir().expect("a folder");
+            let dir = tempfile::tempdir().expect("a directory");
             at(dir.path(), name, text);
             let error = folder(dir.path(), &node(&[], &[])).expect_err(name);
             assert!(error.contains(expected) && error.contains(name), "{error}");
         }
 
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         assert!(folder(&dir.path().join("none"), &node(&[], &[])).is_err());
 
         at(dir.path(), "a.yml", "v: 1");
         assert!(
             folder(&dir.path().join("a.yml"), &node(&[], &[]))
-                .expect_err("no folder")
+                .expect_err("not a directory")
                 .contains("must be a directory")
         );
     }
 
     #[test]
     fn pipes_and_devices_do_not_hold_up_a_task() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let pipe = |name: &str| {
             let made = std::process::Command::new("mkfifo").arg(dir.path().join(name)).status();
             assert!(made.expect("mkfifo").success());
         };
 
-        // Without an ending that we read it is not even opened.
+        // A file with an unknown extension is not opened.
         pipe("pipe");
         assert!(folder(dir.path(), &node(&[], &[])).is_ok());
 
@@ -249,7 +254,7 @@ mod tests {
 
     #[test]
     fn sources_without_bounds_are_refused() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let file = std::fs::File::create(dir.path().join("a.yml")).expect("a file");
         file.set_len(BYTES_MAX + 1).expect("it grows");
         assert!(
