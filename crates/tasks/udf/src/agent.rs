@@ -1,6 +1,6 @@
 //! A running agent, as the node that uses it sees it.
 
-use crate::connection::{Connection, MARK, Queued};
+use crate::connection::{Connection, MARK, QueuedRequest};
 use crate::data::{of_begin, of_end, of_info, of_point, to_init, to_message};
 use crate::error::shortened;
 use crate::{Closed, Data, EdgeKind, Error, Function, Info, Init};
@@ -14,32 +14,32 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 
-/// Bytes of input that wait for an agent. Whoever sends more has to wait.
+/// Capacity of an agent's input queue. Senders wait while it is full.
 const QUEUE_BYTES_MAX: usize = 1 << 20;
 
-/// Asks an agent what it is, and ends it. Takes at most three times the function's timeout.
+/// Starts an agent, requests its info, and stops it. Takes at most three times the function's timeout.
 pub async fn info(function: &Function) -> Result<Info, Error> {
     let (input, queue) = mpsc::unbounded_channel();
     let mut connection = Connection::open(function, None, queue).await?;
-    let info = ask_info(&mut connection).await?;
+    let info = request_info(&mut connection).await?;
     drop(input);
-    // How the agent ends says nothing about its answer.
+    // The info is valid even if the agent does not exit cleanly.
     let _ = timeout(function.timeout, connection.receive()).await;
     Ok(info)
 }
 
-async fn ask_info(connection: &mut Connection) -> Result<Info, Error> {
-    match connection.ask(request::Message::Info(InfoRequest {})).await? {
+async fn request_info(connection: &mut Connection) -> Result<Info, Error> {
+    match connection.exchange(request::Message::Info(InfoRequest {})).await? {
         Some(Message::Info(info)) => Ok(of_info(info)),
-        _ => Err(wrong_answer()),
+        _ => Err(unexpected_response()),
     }
 }
 
-fn wrong_answer() -> Error {
+fn unexpected_response() -> Error {
     Error::Protocol("it sent a response that does not match the request".into())
 }
 
-/// An agent at work for a node. It is killed when this is dropped.
+/// The running agent of a node. It is killed when this is dropped.
 pub struct Agent {
     info: Info,
     timeout: Duration,
@@ -74,10 +74,10 @@ pub async fn start(
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
     Data(Data),
-    /// The answer to [`Input::request_snapshot`]. Agents that write from several threads may send what belongs
-    /// before it a little later.
+    /// The response to [`Input::request_snapshot`]. Agents that write from several threads may send earlier output
+    /// slightly after it.
     Snapshot(Bytes),
-    /// The answer to [`Input::mark`].
+    /// The response to [`Input::mark`].
     Mark,
 }
 
@@ -90,24 +90,26 @@ impl Agent {
     ) -> Result<(Agent, Input), Error> {
         let (queue, requests) = mpsc::unbounded_channel();
         let mut connection = Connection::open(function, Some(init), requests).await?;
-        let info = ask_info(&mut connection).await?;
-        match connection.ask(request::Message::Init(to_init(init))).await? {
-            Some(Message::Init(answer)) if answer.success => {}
-            Some(Message::Init(answer)) => return Err(Error::Refused(shortened(answer.error))),
-            _ => return Err(wrong_answer()),
+        let info = request_info(&mut connection).await?;
+        match connection.exchange(request::Message::Init(to_init(init))).await? {
+            Some(Message::Init(response)) if response.success => {}
+            Some(Message::Init(response)) => return Err(Error::Refused(shortened(response.error))),
+            _ => return Err(unexpected_response()),
         }
 
         if let Some(snapshot) = snapshot {
-            match connection.ask(request::Message::Restore(RestoreRequest { snapshot })).await? {
-                Some(Message::Restore(answer)) if answer.success => {}
-                Some(Message::Restore(answer)) => return Err(Error::NotRestored(shortened(answer.error))),
-                _ => return Err(wrong_answer()),
+            match connection.exchange(request::Message::Restore(RestoreRequest { snapshot })).await? {
+                Some(Message::Restore(response)) if response.success => {}
+                Some(Message::Restore(response)) => {
+                    return Err(Error::NotRestored(shortened(response.error)));
+                }
+                _ => return Err(unexpected_response()),
             }
         }
 
         let agent =
             Agent { info, timeout: function.timeout, connection: Some(connection), is_in_batch: false };
-        Ok((agent, Input { queue, room: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) }))
+        Ok((agent, Input { queue, capacity: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) }))
     }
 
     pub fn info(&self) -> &Info {
@@ -136,30 +138,30 @@ impl Agent {
     /// Closes the agent's input and waits until it has ended. Drops its output. Kills it after twice the function's
     /// timeout.
     pub async fn stop(mut self) -> Result<(), Error> {
-        let patience = 2 * self.timeout;
+        let grace_period = 2 * self.timeout;
         if let Some(connection) = &mut self.connection {
             connection.close();
         }
-        let end = timeout(patience, async {
+        let end = timeout(grace_period, async {
             while self.next().await?.is_some() {}
             Ok(())
         });
-        end.await.unwrap_or(Err(Error::Killed(patience)))
+        end.await.unwrap_or(Err(Error::Killed(grace_period)))
     }
 
     /// Checks that the agent provides what it promised.
     fn check(&mut self, message: Message) -> Result<Output, Error> {
         let provides_batches = self.info.provides == EdgeKind::Batch;
-        let (fits, output) = match message {
+        let (is_expected, output) = match message {
             Message::Begin(begin) => (provides_batches && !self.is_in_batch, of_begin(begin)),
             Message::Point(point) => (provides_batches == self.is_in_batch, of_point(point)),
             Message::End(end) => (self.is_in_batch, of_end(end)),
-            Message::Snapshot(answer) => return Ok(Output::Snapshot(answer.snapshot)),
+            Message::Snapshot(response) => return Ok(Output::Snapshot(response.snapshot)),
             Message::Keepalive(_) => return Ok(Output::Mark),
-            _ => return Err(wrong_answer()),
+            _ => return Err(unexpected_response()),
         };
 
-        if !fits {
+        if !is_expected {
             return Err(Error::Protocol(if provides_batches {
                 "it provides batches, but sent a part of one out of order".into()
             } else {
@@ -172,18 +174,18 @@ impl Agent {
     }
 }
 
-/// The input of an agent. The agent ends when this is dropped: it takes what was sent, sends its last output, and
+/// The input of an agent. The agent ends when this is dropped: it consumes the queued input, sends its last output, and
 /// then [`Agent::next`] returns `None`.
 ///
 /// Agents that use Kapacitor's Go library behind a socket may lose their last output then, because the library closes
-/// the connection too early. Wait for the answer to [`Input::request_snapshot`] before you drop this.
+/// the connection too early. Wait for the response to [`Input::request_snapshot`] before you drop this.
 pub struct Input {
-    queue: mpsc::UnboundedSender<Queued>,
-    room: Arc<Semaphore>,
+    queue: mpsc::UnboundedSender<QueuedRequest>,
+    capacity: Arc<Semaphore>,
 }
 
 impl Input {
-    /// Sends a point or one end of a batch. Waits while too much is on its way to the agent.
+    /// Sends a point, or the beginning or end of a batch. Waits while the input queue is full.
     pub async fn send(&self, data: &Data) -> Result<(), Closed> {
         self.push(to_message(data)).await
     }
@@ -193,8 +195,7 @@ impl Input {
         self.push(request::Message::Snapshot(SnapshotRequest {})).await
     }
 
-    /// Has the agent tell with [`Output::Mark`] when it has taken all that was sent before. For agents without
-    /// snapshots.
+    /// Requests an [`Output::Mark`] once the agent has consumed all earlier input. For agents without snapshots.
     pub async fn mark(&self) -> Result<(), Closed> {
         self.push(request::Message::Keepalive(KeepaliveRequest { time: MARK })).await
     }
@@ -202,7 +203,7 @@ impl Input {
     async fn push(&self, message: request::Message) -> Result<(), Closed> {
         let request = Request { message: Some(message) }.encode_length_delimited_to_vec();
         let bytes = request.len().min(QUEUE_BYTES_MAX) as u32;
-        let room = self.room.clone().acquire_many_owned(bytes).await.map_err(|_| Closed)?;
-        self.queue.send((request, room)).map_err(|_| Closed)
+        let permit = self.capacity.clone().acquire_many_owned(bytes).await.map_err(|_| Closed)?;
+        self.queue.send((request, permit)).map_err(|_| Closed)
     }
 }

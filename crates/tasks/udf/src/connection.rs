@@ -13,31 +13,31 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until, timeout};
 
-/// Time of a keepalive request that a node waits for. Agents answer requests in order, and send the time back.
+/// The time in a keepalive request that a node waits for. Agents respond to requests in order, and echo the time.
 pub const MARK: i64 = -1;
 
-/// Bytes that are read or written at once.
+/// Bytes per read or write.
 const BUFFER_BYTES: usize = 64 << 10;
-/// Bytes of data that an agent may send before it has answered the first requests.
+/// Bytes of data that an agent may send before it has responded to the initial requests.
 const EARLY_BYTES_MAX: usize = 1 << 20;
 
 type Reader = Box<dyn AsyncRead + Send + Unpin>;
 type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
-/// An encoded request, and the room that it takes in the queue.
-pub type Queued = (Vec<u8>, OwnedSemaphorePermit);
+/// An encoded request, and its share of the queue's capacity.
+pub type QueuedRequest = (Vec<u8>, OwnedSemaphorePermit);
 
 /// Everything happens in [`Connection::receive`]: there is no task that could be left behind.
 pub struct Connection {
     reader: Reader,
-    /// `None` when the agent takes no more input.
+    /// `None` when the agent accepts no more input.
     writer: Option<Writer>,
     /// `None` if the agent listens on a socket.
     process: Option<Process>,
     incoming: BytesMut,
     outgoing: BytesMut,
-    queue: mpsc::UnboundedReceiver<Queued>,
-    /// The queue is over, so the agent is expected to end.
+    queue: mpsc::UnboundedReceiver<QueuedRequest>,
+    /// The queue is closed and drained, so the agent is expected to exit.
     is_ending: bool,
     timeout: Duration,
     keepalive: Interval,
@@ -49,7 +49,7 @@ impl Connection {
     pub async fn open(
         function: &Function,
         init: Option<&Init>,
-        queue: mpsc::UnboundedReceiver<Queued>,
+        queue: mpsc::UnboundedReceiver<QueuedRequest>,
     ) -> Result<Connection, Error> {
         let (reader, writer, process): (Reader, Writer, _) = if function.socket.is_empty() {
             let (process, stdout, stdin) = Process::start(function, init)?;
@@ -76,53 +76,53 @@ impl Connection {
         })
     }
 
-    /// Sends a request and waits for the answer. Data that comes before the answer will be received again.
-    pub async fn ask(&mut self, request: request::Message) -> Result<Option<Message>, Error> {
+    /// Sends a request and waits for the response. Data that arrives earlier is put back for [`Self::receive`].
+    pub async fn exchange(&mut self, request: request::Message) -> Result<Option<Message>, Error> {
         self.push(request);
         let mut early = BytesMut::new();
-        let answer = timeout(self.timeout, async {
+        let response = timeout(self.timeout, async {
             while early.len() <= EARLY_BYTES_MAX {
                 match self.receive().await? {
                     Some(data @ (Message::Begin(_) | Message::Point(_) | Message::End(_))) => {
                         let data = Response { message: Some(data) };
                         early.extend_from_slice(&data.encode_length_delimited_to_vec());
                     }
-                    answer => return Ok(answer),
+                    response => return Ok(response),
                 }
             }
 
             Err(Error::Protocol("it sends a lot of data, but no response to the initial requests".into()))
         });
 
-        let answer = match answer.await {
-            Ok(answer) => answer?,
-            Err(_) => self.give_up().await?,
+        let response = match response.await {
+            Ok(response) => response?,
+            Err(_) => self.handle_timeout().await?,
         };
         early.unsplit(self.incoming.split());
         self.incoming = early;
-        Ok(answer)
+        Ok(response)
     }
 
-    /// Takes no more input from the queue than is already there.
+    /// Closes the queue. Input that is already queued is still sent.
     pub fn close(&mut self) {
         self.queue.close();
     }
 
-    /// Waits for the next message but regular keepalives, and meanwhile sends what is queued. Returns `None` when the agent
-    /// has ended because the queue was over. No message is lost if the future is dropped.
+    /// Waits for the next message other than a regular keepalive, and meanwhile sends the queued input. Returns `None`
+    /// when the agent has exited because the queue was closed. No message is lost if the future is dropped.
     pub async fn receive(&mut self) -> Result<Option<Message>, Error> {
-        // A deadline that passed while nobody was waiting here says nothing about the agent.
-        if !self.is_deaf() {
+        // The agent is not to blame for a deadline that passed while its output was not being read.
+        if !self.has_lost_input() {
             self.deadline.take_if(|deadline| *deadline <= Instant::now());
         }
 
         loop {
             if let Some(message) = frame::take(&mut self.incoming)? {
-                if !self.is_deaf() {
+                if !self.has_lost_input() {
                     self.deadline = None;
                 }
                 match message {
-                    Message::Keepalive(answer) if answer.time != MARK => continue,
+                    Message::Keepalive(response) if response.time != MARK => continue,
                     Message::Error(error) => return Err(Error::Reported(shortened(error.error))),
                     message => return Ok(Some(message)),
                 }
@@ -136,7 +136,7 @@ impl Connection {
             }
 
             let is_open = self.writer.is_some();
-            let has_room = !self.is_ending && self.outgoing.len() < BUFFER_BYTES;
+            let has_capacity = !self.is_ending && self.outgoing.len() < BUFFER_BYTES;
             tokio::select! {
                 read = self.reader.read_buf(&mut self.incoming) => if !matches!(read, Ok(1..)) {
                     return self.end().await;
@@ -146,24 +146,24 @@ impl Connection {
                         self.lose_input();
                     }
                 }
-                queued = self.queue.recv(), if is_open && has_room => match queued {
-                    Some((request, _room)) => self.outgoing.extend_from_slice(&request),
+                queued = self.queue.recv(), if is_open && has_capacity => match queued {
+                    Some((request, _permit)) => self.outgoing.extend_from_slice(&request),
                     None => self.is_ending = true,
                 },
                 _ = self.keepalive.tick(), if is_open => self.push_keepalive(),
                 () = sleep_until(self.deadline.unwrap_or_else(Instant::now)), if self.deadline.is_some() => {
-                    return self.give_up().await;
+                    return self.handle_timeout().await;
                 }
             }
         }
     }
 
     /// The agent closed its input by itself. It may still send the reason.
-    fn is_deaf(&self) -> bool {
+    fn has_lost_input(&self) -> bool {
         self.writer.is_none() && !self.is_ending
     }
 
-    /// Gives the agent new time to end.
+    /// Also resets the deadline, so that the agent has time to exit.
     fn close_input(&mut self) {
         if self.writer.take().is_some() {
             self.deadline = None;
@@ -174,7 +174,7 @@ impl Connection {
         self.close_input();
         self.is_ending = false;
         self.outgoing.clear();
-        // Whoever waits for room in the queue learns that there is none.
+        // Dropping the queue releases its permits, so that blocked senders wake up and fail.
         self.queue = mpsc::unbounded_channel().1;
     }
 
@@ -188,9 +188,9 @@ impl Connection {
         self.deadline.get_or_insert_with(|| Instant::now() + self.timeout);
     }
 
-    /// Tells why the agent has sent nothing for too long.
-    async fn give_up(&mut self) -> Result<Option<Message>, Error> {
-        // What a process started may hold its output open.
+    /// Determines why the agent has sent nothing for too long.
+    async fn handle_timeout(&mut self) -> Result<Option<Message>, Error> {
+        // A child of the process may hold its output open after it has exited.
         if self.process.as_mut().is_some_and(Process::has_ended) {
             return self.end().await;
         }

@@ -8,7 +8,7 @@ use proto::udf::request::Message;
 use proto::udf::{BeginBatch, EdgeType, EndBatch, InfoResponse, InitRequest, OptionValue, ValueType};
 use std::collections::BTreeMap;
 
-/// The request that brings data to an agent.
+/// The request that carries data to an agent.
 pub fn to_message(data: &Data) -> Message {
     match data {
         Data::Begin(begin) => Message::Begin(BeginBatch {
@@ -69,7 +69,7 @@ pub fn of_begin(begin: BeginBatch) -> Data {
 }
 
 pub fn of_point(point: proto::udf::Point) -> Data {
-    // A name that stands in several maps keeps its last value, as in Kapacitor.
+    // A name that occurs in several maps keeps its last value, as in Kapacitor.
     let strings = point.fields_string.into_iter().map(|(name, value)| (name, Value::Str(value.into())));
     let ints = point.fields_int.into_iter().map(|(name, value)| (name, Value::Int(value)));
     let floats = point.fields_double.into_iter().map(|(name, value)| (name, Value::Float(value)));

@@ -5,7 +5,7 @@ use thiserror::Error;
 
 const TEXT_BYTES_MAX: usize = 4 << 10;
 
-/// The reason why there is no agent, or no longer.
+/// Why an agent could not start, or has ended.
 #[derive(Debug, Error)]
 pub enum Error {
     #[error("cannot start {program}: {why}")]
@@ -35,12 +35,12 @@ impl Error {
     }
 }
 
-/// The agent takes no more input. [`Agent::next`](crate::Agent::next) returns the reason.
+/// The agent accepts no more input. [`Agent::next`](crate::Agent::next) returns the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the agent no longer accepts input")]
 pub struct Closed;
 
-/// Cuts a text of an agent. Errors end up in logs and in the catalog.
+/// Truncates a message from an agent, because errors end up in logs and in the catalog.
 pub fn shortened(mut text: String) -> String {
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
     text

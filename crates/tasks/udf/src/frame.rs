@@ -6,7 +6,7 @@ use prost::Message as _;
 use proto::udf::Response;
 use proto::udf::response::Message;
 
-/// Bytes of a message that is no snapshot. The largest are points.
+/// Maximum size of a message other than a snapshot. The largest are points.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;
 const SNAPSHOT_BYTES_MAX: usize = 64 << 20;
 /// A varint that is longer does not fit into 64 bits.
@@ -14,7 +14,7 @@ const LENGTH_BYTES_MAX: usize = 10;
 /// The bytes with which messages begin: the first byte of the tag of each field of [`Response`].
 const FIRST_BYTES: [u8; 9] = [0x0a, 0x12, 0x1a, SNAPSHOT, 0x2a, 0x32, 0x82, 0x8a, 0x92];
 const SNAPSHOT: u8 = 0x22;
-/// Bytes that an error shows of what is no message.
+/// Bytes of invalid output that an error shows.
 const SHOWN_BYTES_MAX: usize = 100;
 
 /// Takes the first message off the buffer, or returns `None` if it has not arrived as a whole.
@@ -90,7 +90,8 @@ mod tests {
                 let response = Response { message: Some(message.clone()) };
                 response.encode_length_delimited(&mut bytes).expect("a vector grows");
             }
-            let (mut buffer, mut taken) = (BytesMut::new(), Vec::new());
+            let mut buffer = BytesMut::new();
+            let mut taken = Vec::new();
             for piece in bytes.chunks(piece) {
                 buffer.extend_from_slice(piece);
                 while let Some(message) = take(&mut buffer)? {

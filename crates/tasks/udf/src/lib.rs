@@ -1,8 +1,8 @@
-//! Agents of user-defined functions: programs of the users that take points and give points. They speak
-//! Kapacitor's protocol, over the pipes of a process or over a Unix socket.
+//! Agents of user-defined functions: external programs that consume and produce points. They speak Kapacitor's protocol,
+//! over the pipes of a process or over a Unix socket.
 //!
-//! [`info`] asks an agent what it is. [`Agent::start`] starts one for a node of a task; its [`Input`] takes the
-//! node's points, [`Agent::next`] returns what comes of them.
+//! [`info`] requests an agent's edge types and options. [`Agent::start`] starts one for a node of a task; its [`Input`]
+//! accepts the node's points, and [`Agent::next`] returns the output.
 
 mod agent;
 mod connection;

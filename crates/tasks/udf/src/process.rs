@@ -1,4 +1,4 @@
-//! An agent as a process. It has a process group of its own, of which nothing is left behind.
+//! An agent as a process. It runs in a separate process group, so that its children are killed with it.
 
 use crate::stderr::{Source, log};
 use crate::{Error, Function, Init};
@@ -13,14 +13,14 @@ use tokio::time::timeout;
 /// server, and hold the cluster's secret and passwords.
 const CLIENT_SETTINGS: [&str; 2] = ["KAPACITOR_URL", "KAPACITOR_UNSAFE_SSL"];
 /// The wait for the last lines of a killed agent. A process that left its group may hold the pipe open.
-const LAST_LINES: Duration = Duration::from_secs(1);
+const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub struct Process {
     child: Child,
     /// Taken when it is killed. Later another program may get the number.
     group: Option<libc::pid_t>,
-    /// Returns the last line of the standard error. Goes on alone when the process is killed, as it may have said
-    /// why it failed.
+    /// Returns the last line of standard error. It keeps running after the process is killed, because the remaining lines
+    /// may explain the failure.
     stderr: JoinHandle<String>,
 }
 
@@ -52,10 +52,10 @@ impl Process {
 
     /// Waits for the end of the process and kills what it leaves behind. Returns whether it succeeded, and how it
     /// ended in words.
-    pub async fn end(&mut self, patience: Duration) -> (bool, String) {
-        let status = timeout(patience, self.child.wait()).await;
+    pub async fn end(&mut self, grace_period: Duration) -> (bool, String) {
+        let status = timeout(grace_period, self.child.wait()).await;
         self.kill();
-        let last_line = match timeout(LAST_LINES, &mut self.stderr).await {
+        let last_line = match timeout(STDERR_TIMEOUT, &mut self.stderr).await {
             Ok(Ok(line)) if !line.is_empty() => format!("; its last output was: {line}"),
             _ => String::new(),
         };

@@ -1,5 +1,5 @@
-//! The agents of user-defined functions in a replay. They are its own: neither the agents of the live task nor their
-//! snapshots are touched. None is started again after it has failed.
+//! The agents of user-defined functions in a replay. They are separate from those of the live task and their snapshots,
+//! and are not restarted after a failure.
 
 use crate::{Agent, Data, EdgeKind, Error, Function, Input, Output, start};
 use model::Name;
@@ -9,36 +9,36 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
-/// Bytes that an agent may send while it takes the input that waits.
+/// Maximum output of an agent for one round of input.
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
-/// By node. What still runs is killed when this is dropped.
+/// By node. Running agents are killed when this is dropped.
 #[derive(Default)]
 pub struct ReplayAgents(BTreeMap<Name, Session>);
 
 struct Session {
-    /// The call that starts the agent, to which all answers belong.
+    /// The call that starts the agent. All responses refer to it.
     start: Call,
     function: Function,
     /// `None` before the first input.
     running: Option<(Agent, Input)>,
     input: Vec<Data>,
     input_bytes: usize,
-    output: Collected,
+    output: OutputBuffer,
     /// A server that stops waits until this is dropped.
     _alive: Arc<()>,
 }
 
-/// Output of an agent that the node has not got yet.
+/// Output of an agent that the node has not received yet.
 #[derive(Default)]
-struct Collected {
+struct OutputBuffer {
     bytes: Vec<u8>,
     /// Bytes up to the end of the last complete batch, or of the last point of a stream.
     complete: usize,
 }
 
 impl ReplayAgents {
-    /// Takes a call of a node. Never waits for the agent. `find` returns a function by its name, and a guard that is kept
+    /// Handles a call of a node. Never waits for the agent. `find` returns a function by its name, and a guard that is kept
     /// as long as its agent may run.
     pub fn call(&mut self, call: Call, find: impl FnOnce(&str) -> Option<(Function, Arc<()>)>) {
         let Request::Agent { function, what } = &call.request else { return };
@@ -51,7 +51,7 @@ impl ReplayAgents {
                     running: None,
                     input: Vec::new(),
                     input_bytes: 0,
-                    output: Collected::default(),
+                    output: OutputBuffer::default(),
                     _alive: alive,
                     start: call,
                 };
@@ -68,12 +68,13 @@ impl ReplayAgents {
         }
     }
 
-    /// Waits until no agent has more than `input_max` bytes of input left. Returns the answers of those that had.
+    /// Feeds the agents that have more than `input_max` bytes of queued input, and returns their responses.
+    #[deprecated = "RENAME answers responses"]
     pub async fn answers(&mut self, input_max: usize) -> Vec<Answer> {
         let busy = self.0.values_mut().filter(|session| session.input_bytes > input_max);
         let fed = busy.map(|session| async {
             let part = session.feed().await;
-            session.answer(part)
+            session.response(part)
         });
         futures::future::join_all(fed).await
     }
@@ -82,12 +83,12 @@ impl ReplayAgents {
     pub async fn end(&mut self, node: &str) -> Option<Answer> {
         let mut session = self.0.remove(node)?;
         let part = session.end().await;
-        Some(session.answer(part))
+        Some(session.response(part))
     }
 }
 
 impl Session {
-    fn answer(&self, part: Result<Part, Error>) -> Answer {
+    fn response(&self, part: Result<Part, Error>) -> Answer {
         let part = part.unwrap_or_else(|error| Part::only(End::Failed(Failure::Final, error.to_string())));
         let Call { identity, task, node, .. } = &self.start;
         let task = task.clone();
@@ -104,19 +105,19 @@ impl Session {
         }
     }
 
-    /// Gives the agent the input that waits, and collects its output until it has taken that.
+    /// Sends the queued input to the agent, and collects its output until it has consumed that.
     async fn feed(&mut self) -> Result<Part, Error> {
         let (mut agent, input) = self.take_running().await?;
         self.input_bytes = 0;
         let data = take(&mut self.input);
         let send = async {
-            for one in &data {
-                input.send(one).await?;
+            for item in &data {
+                input.send(item).await?;
             }
             input.mark().await
         };
 
-        // If the agent takes no more input, its output ends with the reason.
+        // If the agent stops accepting input, its output ends with the reason.
         let (_, collected) = tokio::join!(send, self.output.collect(&mut agent));
         collected?;
         self.running = Some((agent, input));
@@ -131,8 +132,8 @@ impl Session {
     }
 }
 
-impl Collected {
-    /// Collects until the agent has taken all that was sent before a mark, or has ended.
+impl OutputBuffer {
+    /// Collects output until the agent acknowledges a mark, or exits.
     async fn collect(&mut self, agent: &mut Agent) -> Result<(), Error> {
         while let Some(Output::Data(data)) = agent.next().await? {
             data.encode(&mut self.bytes);
@@ -148,7 +149,7 @@ impl Collected {
         Ok(())
     }
 
-    /// An answer with the complete output, for so many further points and ends of batches.
+    /// Removes the complete output as a response that acknowledges `taken` further points and batch ends.
     fn take(&mut self, taken: u64) -> Part {
         let rest = self.bytes.split_off(take(&mut self.complete));
         let output = std::mem::replace(&mut self.bytes, rest);

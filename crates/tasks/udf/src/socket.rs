@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 const FIRST_WAIT: Duration = Duration::from_millis(10);
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
-/// Tries again until the function's timeout is over, at growing intervals: the agent may be starting.
+/// Retries with backoff until the function's timeout, because the agent may be starting.
 pub async fn connect(function: &Function) -> Result<UnixStream, Error> {
     let end = Instant::now() + function.timeout;
     let mut wait = FIRST_WAIT;

@@ -11,17 +11,17 @@ const LINES_PER_SECOND_MAX: u32 = 100;
 /// The source of the lines.
 pub struct Source {
     pub program: String,
-    /// Unknown while an agent is only asked what it is.
+    /// `None` for an agent that was only started for its info.
     pub task: Option<String>,
     pub node: Option<String>,
 }
 
-/// Logs all lines, and returns the last one, which tells most when an agent fails.
+/// Logs all lines, and returns the last one, which usually explains a failure.
 pub async fn log(stderr: impl AsyncRead + Unpin, source: Source) -> String {
     let mut reader = BufReader::new(stderr);
     let mut line = Vec::new();
     let mut last = String::new();
-    let mut limit = Limit { second: Instant::now(), written: 0, left_out: 0 };
+    let mut limit = Limit { second: Instant::now(), written: 0, suppressed: 0 };
     while let Ok(1..) = (&mut reader).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await {
         let text = String::from_utf8_lossy(&line).trim_end().to_owned();
         line.clear();
@@ -34,7 +34,7 @@ pub async fn log(stderr: impl AsyncRead + Unpin, source: Source) -> String {
         last = text;
     }
 
-    limit.tell();
+    limit.report_suppressed();
     last
 }
 
@@ -50,28 +50,28 @@ struct Limit {
     /// Start of the present second.
     second: Instant,
     written: u32,
-    left_out: u64,
+    suppressed: u64,
 }
 
 impl Limit {
     fn allows(&mut self) -> bool {
         if self.second.elapsed() >= Duration::from_secs(1) {
-            self.tell();
-            *self = Limit { second: Instant::now(), written: 0, left_out: 0 };
+            self.report_suppressed();
+            *self = Limit { second: Instant::now(), written: 0, suppressed: 0 };
         }
 
         let allowed = self.written < LINES_PER_SECOND_MAX;
         if allowed {
             self.written += 1;
         } else {
-            self.left_out += 1;
+            self.suppressed += 1;
         }
         allowed
     }
 
-    fn tell(&self) {
-        if self.left_out > 0 {
-            tracing::warn!(lines = self.left_out, "log lines of an agent suppressed: too many per second");
+    fn report_suppressed(&self) {
+        if self.suppressed > 0 {
+            tracing::warn!(lines = self.suppressed, "log lines of an agent suppressed: too many per second");
         }
     }
 }
@@ -83,9 +83,9 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
+    struct LogBuffer(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Written {
+    impl Write for LogBuffer {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0.lock().expect("no thread has panicked").write(bytes)
         }
@@ -97,7 +97,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_agent_cannot_flood_the_log() {
-        let written = Written::default();
+        let written = LogBuffer::default();
         let sink = written.clone();
         let subscriber =
             tracing_subscriber::fmt().with_ansi(false).with_writer(move || sink.clone()).finish();
@@ -117,7 +117,7 @@ mod tests {
                 .iter()
                 .all(|line| line.len() < LINE_BYTES_MAX as usize + 200 && line.contains("task=\"t\""))
         );
-        let left_out = notes.iter().filter_map(|note| note.rsplit_once("lines=")?.1.parse::<usize>().ok());
-        assert_eq!(lines.len() + left_out.sum::<usize>(), (1 << 20) / LINE_BYTES_MAX as usize + 1001);
+        let suppressed = notes.iter().filter_map(|note| note.rsplit_once("lines=")?.1.parse::<usize>().ok());
+        assert_eq!(lines.len() + suppressed.sum::<usize>(), (1 << 20) / LINE_BYTES_MAX as usize + 1001);
     }
 }

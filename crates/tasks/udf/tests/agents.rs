@@ -70,13 +70,14 @@ async fn rest(agent: &mut Agent) -> Vec<Output> {
 }
 
 #[tokio::test]
-async fn an_agent_says_what_it_is() {
-    let (Some(mirror), Some(count)) = (function(&["mirror"]), function(&["count"])) else { return };
-    let mirror = info(&mirror).await.expect("it answers");
+async fn an_agent_reports_its_info() {
+    let Some(mirror) = function(&["mirror"]) else { return };
+    let Some(count) = function(&["count"]) else { return };
+    let mirror = info(&mirror).await.expect("it responds");
     assert_eq!((mirror.wants, mirror.provides), (EdgeKind::Stream, EdgeKind::Stream));
     let options = [("every", vec![Kind::Int, Kind::Duration]), ("field", vec![Kind::Str])];
     assert_eq!(mirror.options, options.map(|(name, types)| (name.to_owned(), types)).into());
-    let count = info(&count).await.expect("it answers");
+    let count = info(&count).await.expect("it responds");
     assert_eq!((count.wants, count.provides), (EdgeKind::Batch, EdgeKind::Batch));
 }
 
@@ -120,7 +121,8 @@ async fn a_stream_comes_back_in_order() {
 
 #[tokio::test]
 async fn the_state_of_an_agent_outlives_it() {
-    let (Some(mirror), Some(count)) = (function(&["mirror"]), function(&["count"])) else { return };
+    let Some(mirror) = function(&["mirror"]) else { return };
+    let Some(count) = function(&["count"]) else { return };
     let counted = |outputs: &[Output]| -> Vec<Value> {
         let points = outputs.iter().filter_map(|output| match output {
             Output::Data(Data::Point(point)) => Some(point.fields["count"].clone()),
@@ -163,8 +165,8 @@ async fn the_example_of_the_manual_works() {
     let begin = manual.find("    import json\n").expect("the example begins there");
     let lines = manual[begin..].lines().take_while(|line| line.is_empty() || line.starts_with("    "));
     let example: String = lines.map(|line| format!("{}\n", line.get(4..).unwrap_or_default())).collect();
-    let folder = tempfile::tempdir().expect("a folder");
-    let program = folder.path().join("moving_avg.py");
+    let directory = tempfile::tempdir().expect("a directory");
+    let program = directory.path().join("moving_avg.py");
     std::fs::write(&program, example).expect("written");
     function.args = vec!["-B".into(), program.display().to_string()];
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
@@ -213,14 +215,14 @@ async fn an_agent_can_be_stopped_with_output_on_its_way() {
 
 #[tokio::test]
 async fn an_agent_behind_a_socket() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("agent.sock").to_str().expect("a path in UTF-8").to_owned();
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("agent.sock").to_str().expect("a path in UTF-8").to_owned();
     let Some(server) = function(&["count", &path]) else { return };
     let mut server =
         std::process::Command::new(&server.prog).args(&server.args).spawn().expect("python3 runs");
     // The agent is still starting.
     let socket = Function { socket: path.clone(), timeout: TIMEOUT, ..Function::default() };
-    assert_eq!(info(&socket).await.expect("it answers").wants, EdgeKind::Batch);
+    assert_eq!(info(&socket).await.expect("it responds").wants, EdgeKind::Batch);
     for _ in 0..2 {
         let (mut agent, input) = Agent::start(&socket, &Init::default(), None).await.expect("it starts");
         send(&input, &batch(1, 2)).await;

@@ -5,7 +5,7 @@ use test_support::until;
 use tokio::task::JoinSet;
 use udf::{Agent, Data, End, Error, Function, Init};
 
-/// The answers to the first requests, of an agent that takes and gives a stream.
+/// The responses to the initial requests, of an agent that wants and provides a stream.
 const START: &str = r"printf '\2\12\0\4\22\2\10\1';";
 /// Variable by which the processes of a test are found.
 const MARK: &str = "FARAD_TEST_AGENT";
@@ -43,7 +43,7 @@ async fn failure(function: &Function) -> Error {
             Err(error) => break error,
         }
     };
-    assert!(matches!(agent.next().await, Ok(None)), "an error is told once");
+    assert!(matches!(agent.next().await, Ok(None)), "an error is reported once");
 
     sender.await.expect("nobody waits for an agent that has failed");
     error
@@ -82,7 +82,7 @@ async fn every_failure_has_a_reason() {
         ),
         ("never ends a length", long, r"exec tr '\0' '\377' </dev/zero", "which is not a message"),
         (
-            "sends too much at once",
+            "sends an oversized message",
             long,
             r"printf '\200\200\200\200\4\212'; exec sleep 180",
             "a message of 1073741824 bytes, 4194304",
@@ -94,11 +94,16 @@ async fn every_failure_has_a_reason() {
             "which is not a message",
         ),
         ("sends nothing as a message", long, r"printf '\0\0'; exec sleep 180", "which is not a message"),
-        ("gives a wrong answer", long, r"printf '\2\22\0'; exec sleep 180", "a response that does not match"),
-        ("never answers", short, "cat >/dev/null; :", "did not respond within 500ms"),
+        (
+            "sends the wrong response",
+            long,
+            r"printf '\2\22\0'; exec sleep 180",
+            "a response that does not match",
+        ),
+        ("never responds", short, "cat >/dev/null; :", "did not respond within 500ms"),
         ("never reads", short, "exec sleep 180", "did not respond within 500ms"),
         ("stops reading", short, "START exec sleep 180", "did not respond within 500ms"),
-        ("stops answering", short, "START cat >/dev/null; :", "did not respond within 500ms"),
+        ("stops responding", short, "START cat >/dev/null; :", "did not respond within 500ms"),
         ("gives up", long, r"START printf '\5\62\3\12\1x'; exec sleep 180", "reported an error: x"),
         (
             "sends a batch in a stream",
@@ -107,7 +112,7 @@ async fn every_failure_has_a_reason() {
             "it provides a stream",
         ),
         (
-            "closes its input and goes on",
+            "closes its input and keeps running",
             short,
             r"START exec <&-; while :; do printf '\3\212\1\0'; done",
             "did not respond within 500ms",
@@ -155,7 +160,7 @@ async fn an_agent_that_does_not_end_is_killed_with_its_children() {
 }
 
 #[tokio::test]
-async fn a_flood_of_output_waits_until_somebody_reads_it() {
+async fn a_flood_of_output_waits_until_it_is_read() {
     let mark = "floods";
     // The new line that `yes` writes is the name of the point.
     let script = format!("{START} exec yes \"$(printf '\\6\\212\\1\\3\\22\\1')\"");
