@@ -1,5 +1,5 @@
-//! Reads Docker's answer to `GET /containers/ID/stats`. Whatever is missing or has an unexpected type is left out:
-//! answers differ between versions of Docker, cgroup versions and states of the container.
+//! Parses Docker's response to `GET /containers/ID/stats`. Missing values and unexpected types are skipped, because
+//! responses differ between versions of Docker, cgroup versions and states of the container.
 
 use crate::metrics::{self as m, Family};
 use crate::usage::Usage;

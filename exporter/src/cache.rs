@@ -1,4 +1,4 @@
-//! Keeps the last snapshot, and has a new one collected when it is too old. However many ask, one collection runs.
+//! Caches the last snapshot, and collects a new one when it is too old. Concurrent requests share one collection.
 
 use crate::collector::{Collector, Snapshot};
 use std::sync::Arc;
@@ -6,19 +6,19 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout};
 
-/// Longest wait for a collection. Prometheus waits for ten seconds unless it is told otherwise.
-const WAIT: Duration = Duration::from_secs(8);
+/// Longest wait for a collection. Prometheus' default scrape timeout is ten seconds.
+const COLLECTION_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub struct Cache {
     collector: Arc<Mutex<Collector>>,
-    latest: watch::Sender<Latest>,
+    latest: watch::Sender<CacheEntry>,
 }
 
-type Collected = Result<Arc<Snapshot>, String>;
+type CollectionResult = Result<Arc<Snapshot>, String>;
 
 #[derive(Clone)]
-struct Latest {
-    collected: Collected,
+struct CacheEntry {
+    collected: CollectionResult,
     at: Instant,
 }
 
@@ -26,13 +26,13 @@ impl Cache {
     pub fn new(collector: Collector) -> Cache {
         let none =
             Err("the first collection is still under way: try again, or raise scrape_timeout".to_owned());
-        let latest = watch::Sender::new(Latest { collected: none, at: Instant::now() });
+        let latest = watch::Sender::new(CacheEntry { collected: none, at: Instant::now() });
         Cache { collector: Arc::new(Mutex::new(collector)), latest }
     }
 
     /// A snapshot that is no older than `age_max`, unless collecting takes longer than a client may wait: then the last one.
-    pub async fn get(&self, age_max: Duration) -> Collected {
-        // What is sent after this line is seen.
+    pub async fn get(&self, age_max: Duration) -> CollectionResult {
+        // Subscribe first, so that a collection that finishes from now on is not missed.
         let mut changes = self.latest.subscribe();
         let latest = changes.borrow_and_update().clone();
         if latest.collected.is_ok() && latest.at.elapsed() < age_max {
@@ -41,25 +41,26 @@ impl Cache {
 
         if let Ok(mut collector) = self.collector.clone().try_lock_owned() {
             let sender = self.latest.clone();
-            // A task of its own: it goes on when the client that asked is gone.
+            // A separate task, so that the collection continues if the client disconnects.
             tokio::spawn(async move {
                 let at = Instant::now();
                 let collected = collector.collect().await.map(Arc::new);
-                // Whoever asks after the news must find the collector free.
+                // Unlock before publishing. Otherwise a request could find the collector busy, and wait for a result that
+                // was already sent.
                 drop(collector);
-                let previous = sender.send_replace(Latest { collected: collected.clone(), at });
+                let previous = sender.send_replace(CacheEntry { collected: collected.clone(), at });
                 log(&previous.collected, &collected);
             });
         }
 
-        // If the time is over, the last snapshot is the best there is.
-        let _ = timeout(WAIT, changes.changed()).await;
+        // After a timeout, the last snapshot is returned.
+        let _ = timeout(COLLECTION_TIMEOUT, changes.changed()).await;
         changes.borrow().collected.clone()
     }
 }
 
-/// Logs changes only: what fails is tried again and again.
-fn log(previous: &Collected, now: &Collected) {
+/// Logs only changes, because a failing collection is retried constantly.
+fn log(previous: &CollectionResult, now: &CollectionResult) {
     match now {
         Err(why) if previous.as_ref().err() != Some(why) => tracing::error!("cannot collect: {why}"),
         Err(_) => {}

@@ -16,18 +16,18 @@ use tokio::time::{Instant, timeout_at};
 /// Containers that are read at the same time.
 const PARALLEL_MAX: usize = 32;
 
-/// Longest answer about a container that is read beside those about others. Usual ones have some ten kilobytes, and a
-/// parsed answer may take many times the memory of its text.
-const ANSWER_BYTES_MAX: usize = 128 << 10;
+/// Maximum size of a response that is read concurrently with others. Typical ones have about ten kilobytes, and a parsed
+/// response may take many times the memory of its text.
+const RESPONSE_BYTES_MAX: usize = 128 << 10;
 
-/// Longest answer at all. A container that publishes thousands of ports has megabytes.
-const LARGE_ANSWER_BYTES_MAX: usize = 8 << 20;
+/// Maximum size of any response. That of a container that publishes thousands of ports has megabytes.
+const LARGE_RESPONSE_BYTES_MAX: usize = 8 << 20;
 
 /// More are not read. Their metrics alone would take a hundred megabytes.
 const CONTAINERS_MAX: usize = 10_000;
 
-/// Longest time for all containers. What has not come by then is missing.
-const LIMIT: Duration = Duration::from_secs(60);
+/// Timeout for all containers together. Those that are not read by then count as failed.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Collector {
     source: Arc<Source>,
@@ -40,7 +40,7 @@ struct Source {
     docker: Docker,
     pseudo_files: Option<PseudoFiles>,
     labels: Vec<String>,
-    /// Held while large answers about a container are in memory.
+    /// Held while a large response is in memory, so that there is only one.
     large: Mutex<()>,
 }
 
@@ -53,9 +53,9 @@ pub struct Snapshot {
     pub containers: Vec<Container>,
     /// Containers about which something could not be read.
     pub failed: usize,
-    /// What is wrong with one of them.
+    /// The error of one of them.
     pub problem: Option<String>,
-    /// As Prometheus gets it, once somebody has asked.
+    /// The Prometheus text, rendered at the first request.
     pub text: OnceLock<Bytes>,
 }
 
@@ -76,24 +76,25 @@ impl Collector {
         })
     }
 
-    /// Fails if Docker does not list the containers, or tells of none of them.
+    /// Fails if the containers cannot be listed, or if none of them can be read.
     pub async fn collect(&mut self) -> Result<Snapshot, String> {
         let begun = Instant::now();
         let time = SystemTime::now();
         let ids = self.ids().await?;
-        let asked = ids.len();
+        let total = ids.len();
         let reads = ids.into_iter().map(|id| read(self.source.clone(), id));
         let mut reads = futures::stream::iter(reads).buffer_unordered(PARALLEL_MAX);
+
         let mut containers = Vec::new();
         let mut gone = HashSet::new();
-
         let mut complete = 0;
-        let mut first = None;
-        while let Ok(Some((id, result))) = timeout_at(begun + LIMIT, reads.next()).await {
+        let mut first_problem = None;
+        while let Ok(Some((id, result))) = timeout_at(begun + TIMEOUT, reads.next()).await {
             match result {
                 Ok((container, problem)) => {
                     complete += usize::from(problem.is_none());
-                    first = first.or(problem.map(|problem| format!("{}: {problem}", container.name)));
+                    first_problem =
+                        first_problem.or(problem.map(|problem| format!("{}: {problem}", container.name)));
                     containers.push(container);
                 }
                 Err(Error::Gone) => {
@@ -101,10 +102,10 @@ impl Collector {
                 }
                 Err(Error::TooLarge) => {
                     let why =
-                        || format!("{id}: Docker returned more than {LARGE_ANSWER_BYTES_MAX} bytes for it");
-                    first = first.or_else(|| Some(why()));
+                        || format!("{id}: Docker returned more than {LARGE_RESPONSE_BYTES_MAX} bytes for it");
+                    first_problem = first_problem.or_else(|| Some(why()));
                 }
-                Err(Error::Failed(why)) => first = first.or(Some(why)),
+                Err(Error::Failed(why)) => first_problem = first_problem.or(Some(why)),
             }
         }
 
@@ -113,13 +114,14 @@ impl Collector {
             ids.retain(|id| !gone.contains(id));
         }
 
-        let failed = asked - complete - gone.len();
-        let first = first.unwrap_or_else(|| format!("there was no time for it within {} s", LIMIT.as_secs()));
+        let failed = total - complete - gone.len();
+        let first_problem = first_problem
+            .unwrap_or_else(|| format!("there was no time for it within {} s", TIMEOUT.as_secs()));
         if containers.is_empty() && failed > 0 {
-            return Err(first);
+            return Err(first_problem);
         }
 
-        let problem = (failed > 0).then_some(first);
+        let problem = (failed > 0).then_some(first_problem);
         containers.sort_by(|a, b| a.name.cmp(&b.name));
 
         // Two containers can have one name if they are renamed meanwhile. Prometheus would refuse both.
@@ -145,12 +147,12 @@ impl Collector {
     }
 }
 
-/// Reads one container. What is missing of its usage is told beside it.
+/// Reads one container. The optional string explains why part of its usage is missing.
 async fn read(source: Arc<Source>, id: String) -> (String, Result<(Container, Option<String>), Error>) {
-    let mut result = source.read(&id, ANSWER_BYTES_MAX).await;
+    let mut result = source.read(&id, RESPONSE_BYTES_MAX).await;
     if let Err(Error::TooLarge) = result {
         let _turn = source.large.lock().await;
-        result = source.read(&id, LARGE_ANSWER_BYTES_MAX).await;
+        result = source.read(&id, LARGE_RESPONSE_BYTES_MAX).await;
     }
     (id, result)
 }
@@ -159,23 +161,23 @@ impl Source {
     async fn read(
         self: &Arc<Self>,
         id: &str,
-        answer_bytes_max: usize,
+        response_bytes_max: usize,
     ) -> Result<(Container, Option<String>), Error> {
-        let facts = self.docker.inspect(id, answer_bytes_max).await?;
+        let facts = self.docker.inspect(id, response_bytes_max).await?;
         let (usage, problem) = match &self.pseudo_files {
             _ if !container::is_running(&facts) => (Usage::default(), None),
             Some(_) => {
                 let this = self.clone();
-                let of = id.to_owned();
+                let container_id = id.to_owned();
                 let pid = facts["State"]["Pid"].as_u64().unwrap_or(0);
                 // With the host's network, the counters would be the host's.
                 let own_network = facts["HostConfig"]["NetworkMode"] != "host";
                 let reading = tokio::task::spawn_blocking(move || {
-                    this.pseudo_files.as_ref().map(|files| files.read(&of, pid, own_network))
+                    this.pseudo_files.as_ref().map(|files| files.read(&container_id, pid, own_network))
                 });
                 reading.await.ok().flatten().unwrap_or_default()
             }
-            None => match self.docker.stats(id, answer_bytes_max).await {
+            None => match self.docker.stats(id, response_bytes_max).await {
                 Ok(stats) => (api_usage::read(&stats), None),
                 Err(Error::Failed(why)) => (Usage::default(), Some(why)),
                 Err(error) => return Err(error),

@@ -1,4 +1,4 @@
-//! A container as it was at one moment: who it is, its state, and what it uses.
+//! A container at one moment: its identity, state and resource usage.
 
 use crate::metrics as m;
 use crate::usage::Usage;
@@ -21,7 +21,7 @@ pub struct Container {
 }
 
 impl Container {
-    /// Reads Docker's answer to `GET /containers/ID/json`.
+    /// Reads Docker's response to `GET /containers/ID/json`.
     pub fn new(id: String, facts: &Value, labels: &[String], usage: Usage) -> Container {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let state = &facts["State"];

@@ -1,4 +1,4 @@
-//! Asks the Docker API, over a socket or HTTP. Each request has a limit of time and of size, whatever the engine does.
+//! The client of the Docker API, over a socket or HTTP. Each request has a timeout and a size limit.
 
 use crate::settings::DockerAddress;
 use http_client::Tls;
@@ -10,10 +10,10 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// An engine needs some two seconds for statistics if it does not know `one-shot`.
-const LIMIT: Duration = Duration::from_secs(5);
+/// An engine needs about two seconds for statistics if it does not know `one-shot`.
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest list of containers. That of a thousand has some two megabytes.
+/// Longest list of containers. That of a thousand has about two megabytes.
 const LIST_BYTES_MAX: usize = 64 << 20;
 
 pub struct Docker {
@@ -29,13 +29,13 @@ pub struct Docker {
 pub enum Error {
     /// The container was removed.
     Gone,
-    /// The answer is longer than the caller allows.
+    /// The response is longer than the caller allows.
     TooLarge,
     Failed(String),
 }
 
 #[derive(Deserialize)]
-struct Listed {
+struct ListEntry {
     #[serde(rename = "Id")]
     id: String,
 }
@@ -60,7 +60,7 @@ impl Docker {
 
     /// The ids of all containers, also of those that do not run.
     pub async fn containers(&self) -> Result<Vec<String>, String> {
-        match self.get::<Vec<Listed>>("/containers/json?all=1", LIST_BYTES_MAX).await {
+        match self.get::<Vec<ListEntry>>("/containers/json?all=1", LIST_BYTES_MAX).await {
             Ok(listed) => {
                 Ok(listed.into_iter().map(|container| container.id).filter(|id| is_id(id)).collect())
             }
@@ -90,6 +90,7 @@ impl Docker {
         if let Some(known) = self.version_prefix().clone() {
             return Ok(known);
         }
+
         let pong = self.send("/_ping").await?;
         let version = pong.headers().get("api-version").and_then(|version| version.to_str().ok());
         let version = version.filter(|version| version.split('.').all(is_id));
@@ -99,24 +100,24 @@ impl Docker {
     }
 
     async fn send(&self, path: &str) -> Result<Response, String> {
-        let answer = self.client.get(format!("{}{path}", self.url)).send().await;
-        answer.map_err(|error| http_client::root_cause(&error))
+        let response = self.client.get(format!("{}{path}", self.url)).send().await;
+        response.map_err(|error| http_client::root_cause(&error))
     }
 
     async fn get<T: DeserializeOwned>(&self, path: &str, bytes_max: usize) -> Result<T, Error> {
-        let answered = async {
-            let answer = self.send(&format!("{}{path}", self.negotiate().await?)).await?;
-            let status = answer.status();
-            Ok((status, http_client::beginning(answer, bytes_max + 1).await))
+        let exchange = async {
+            let response = self.send(&format!("{}{path}", self.negotiate().await?)).await?;
+            let status = response.status();
+            Ok((status, http_client::beginning(response, bytes_max + 1).await))
         };
-        let answered = tokio::time::timeout(LIMIT, answered).await;
-        let answered = answered.unwrap_or_else(|_| Err(format!("no response within {} s", LIMIT.as_secs())));
+        let outcome = tokio::time::timeout(TIMEOUT, exchange).await;
+        let outcome = outcome.unwrap_or_else(|_| Err(format!("no response within {} s", TIMEOUT.as_secs())));
         let failed = |why: String| {
             *self.version_prefix() = None;
             Error::Failed(format!("Docker at {}: GET {path}: {why}", self.address))
         };
 
-        match answered {
+        match outcome {
             Ok((StatusCode::NOT_FOUND, _)) => Err(Error::Gone),
             Ok((_, body)) if body.len() > bytes_max => Err(Error::TooLarge),
             Ok((status, body)) if status.is_success() => serde_json::from_slice(&body)
@@ -132,12 +133,13 @@ fn is_id(id: &str) -> bool {
     !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
-/// The certificates in a folder, under the names that Docker's client expects.
-fn tls(folder: &Path) -> Tls {
-    let file = |name: &str| folder.join(name).to_string_lossy().into_owned();
+/// The certificates in a directory, under the names that Docker's client expects.
+fn tls(directory: &Path) -> Tls {
+    let file = |name: &str| directory.join(name).to_string_lossy().into_owned();
     Tls { ca: file("ca.pem"), cert: file("cert.pem"), key: file("key.pem"), ..Tls::default() }
 }
 
+/// Advice for the operating system's errors that are common during setup.
 fn advice(why: &str) -> &'static str {
     match why {
         _ if why.contains("No such file") => {
@@ -148,7 +150,7 @@ fn advice(why: &str) -> &'static str {
     }
 }
 
-/// The text of an error of the API, or the beginning of whatever came.
+/// The message of an API error, or else the beginning of the body.
 fn message(body: &[u8]) -> String {
     let parsed: Option<Value> = serde_json::from_slice(body).ok();
     let message = parsed.as_ref().and_then(|error| error["message"].as_str()).map(str::to_owned);

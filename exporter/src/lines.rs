@@ -12,9 +12,10 @@ pub fn lines(snapshot: &Snapshot, previous: Option<&Snapshot>, host: &str) -> Ve
     let time = snapshot.time.duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
     let of_container = |container| {
         let cpu_percent = previous.and_then(|previous| cpu_percent(snapshot, previous, container));
-        points(container, cpu_percent).into_iter().map(move |(of, fields)| {
-            let tags = tags(container, host, of);
-            format!("{}{tags} {} {time}\n", of.0, fields.join(","))
+        points(container, cpu_percent).into_iter().map(move |(point, fields)| {
+            let (measurement, _) = point;
+            let tags = tags(container, host, point);
+            format!("{measurement}{tags} {} {time}\n", fields.join(","))
         })
     };
     snapshot.containers.iter().flat_map(of_container).collect()
@@ -33,19 +34,19 @@ fn points(container: &Container, cpu_percent: Option<f64>) -> BTreeMap<Point<'_>
         }
     }
 
-    let mut more = |measurement, field: String| points.entry((measurement, "")).or_default().push(field);
+    let mut add_field = |measurement, field: String| points.entry((measurement, "")).or_default().push(field);
     if let Some(percent) = cpu_percent {
-        more(m::CPU, format!("usage_percent={percent}"));
+        add_field(m::CPU, format!("usage_percent={percent}"));
     }
 
     if let (Some(used), Some(limit @ 1..)) =
         (value(container, &m::WORKING_SET), value(container, &m::MEMORY_LIMIT))
     {
-        more(m::MEMORY, format!("usage_percent={}", used as f64 / limit as f64 * 100.0));
+        add_field(m::MEMORY, format!("usage_percent={}", used as f64 / limit as f64 * 100.0));
     }
 
     if let Some(health) = &container.health {
-        more(m::HEALTH, format!("health_status=\"{}\"", health.replace(['"', '\\', '\n'], "_")));
+        add_field(m::HEALTH, format!("health_status=\"{}\"", health.replace(['"', '\\', '\n'], "_")));
     }
     points
 }
@@ -58,7 +59,7 @@ fn value(container: &Container, family: &Family) -> Option<u64> {
 fn cpu_percent(now: &Snapshot, before: &Snapshot, container: &Container) -> Option<f64> {
     let at = before.containers.binary_search_by(|other| other.name.cmp(&container.name)).ok()?;
     let other = before.containers.get(at).filter(|other| other.id == container.id)?;
-    // A container that was restarted counts from nothing.
+    // The counter is reset when the container restarts.
     let used = value(container, &m::CPU_USAGE)?.checked_sub(value(other, &m::CPU_USAGE)?)?;
     let elapsed = now.time.duration_since(before.time).ok().filter(|elapsed| !elapsed.is_zero())?;
     Some(used as f64 / elapsed.as_nanos() as f64 * 100.0)
@@ -72,7 +73,7 @@ fn tags(container: &Container, host: &str, (measurement, part): Point<'_>) -> St
         _ => ("device", part),
     };
 
-    let who = [
+    let identity = [
         ("container_image", image),
         ("container_name", &container.name),
         ("container_status", &container.status),
@@ -86,7 +87,7 @@ fn tags(container: &Container, host: &str, (measurement, part): Point<'_>) -> St
     let mut names = HashSet::new();
 
     // No tag can be empty, or come twice.
-    for (name, text) in who.into_iter().chain(labels).filter(|(_, text)| !text.is_empty()) {
+    for (name, text) in identity.into_iter().chain(labels).filter(|(_, text)| !text.is_empty()) {
         let name = escaped(name);
         if !names.contains(&name) {
             let _ = write!(tags, ",{name}={}", escaped(text));

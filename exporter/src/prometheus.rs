@@ -10,7 +10,7 @@ use std::fmt::{Display, Write};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::UNIX_EPOCH;
 
-/// The lines of each family, which must stand together, by prefix and name.
+/// The lines of each family, which must be contiguous, by prefix and name.
 #[derive(Default)]
 struct Text<'a>(BTreeMap<(&'static str, &'a str), String>);
 
@@ -35,12 +35,12 @@ pub fn text(snapshot: &Snapshot, names: Names, pushed: &Counters) -> String {
     let mut text = Text::default();
     for container in &snapshot.containers {
         if names.original {
-            let who = labels([("container", container.name.as_str())]);
+            let identity = labels([("container", container.name.as_str())]);
             for ((name, label), value) in &container.usage.original {
                 match label {
-                    None => text.original(name, &who, *value),
-                    Some((label, of)) => {
-                        text.original(name, &format!("{who},{}", labels([(label, of)])), *value)
+                    None => text.original(name, &identity, *value),
+                    Some((label, label_value)) => {
+                        text.original(name, &format!("{identity},{}", labels([(label, label_value)])), *value)
                     }
                 }
             }
@@ -52,34 +52,35 @@ pub fn text(snapshot: &Snapshot, names: Names, pushed: &Counters) -> String {
     }
 
     let mut out: String = text.0.into_values().collect();
-    own(&mut out, snapshot, pushed);
+    exporter_metrics(&mut out, snapshot, pushed);
     out
 }
 
 fn typed(text: &mut Text<'_>, container: &Container, snapshot: &Snapshot) {
-    let mut who = labels([("name", &container.name), ("id", &container.id), ("image", &container.image)]);
+    let mut identity =
+        labels([("name", &container.name), ("id", &container.id), ("image", &container.image)]);
     let mut names = HashSet::new();
     for (name, value) in &container.labels {
         let name: String = name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).collect();
         // As in cAdvisor, the first of several labels with one name counts.
         if names.insert(name.clone()) {
-            let _ = write!(who, ",{}", labels([(&format!("container_label_{name}"), value)]));
+            let _ = write!(identity, ",{}", labels([(&format!("container_label_{name}"), value)]));
         }
     }
 
     for ((_, part), (family, value)) in &container.usage.typed {
         let name = if family.measurement == NETWORK { "interface" } else { "device" };
         match part.as_str() {
-            "" => text.typed(family, &who, *value),
-            part => text.typed(family, &format!("{who},{}", labels([(name, part)])), *value),
+            "" => text.typed(family, &identity, *value),
+            part => text.typed(family, &format!("{identity},{}", labels([(name, part)])), *value),
         }
     }
 
     let time = snapshot.time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    text.typed(&LAST_SEEN, &who, time.as_nanos() as u64);
+    text.typed(&LAST_SEEN, &identity, time.as_nanos() as u64);
 }
 
-fn own(out: &mut String, snapshot: &Snapshot, pushed: &Counters) {
+fn exporter_metrics(out: &mut String, snapshot: &Snapshot, pushed: &Counters) {
     let mut single = |name: &str, kind, help, value: &dyn Display| {
         let name = format!("docker_stats_exporter_{name}");
         let _ = writeln!(out, "{}{name} {value}", header(&name, kind, help));
@@ -94,7 +95,7 @@ fn own(out: &mut String, snapshot: &Snapshot, pushed: &Counters) {
     );
 
     single("collect_seconds", Kind::Gauge, "Time that reading took.", &snapshot.duration.as_secs_f64());
-    single("pushed_lines_total", Kind::Counter, "Lines that Farad accepted.", &pushed.taken.load(Relaxed));
+    single("pushed_lines_total", Kind::Counter, "Lines that Farad accepted.", &pushed.accepted.load(Relaxed));
     single("dropped_lines_total", Kind::Counter, "Lines that were dropped.", &pushed.dropped.load(Relaxed));
 }
 
@@ -103,7 +104,7 @@ fn header(name: &str, kind: Kind, help: &str) -> String {
     format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")
 }
 
-/// `name="web",id="f00"`, with the texts escaped.
+/// `name="web",id="f00"`, with the values escaped.
 fn labels<const N: usize>(labels: [(&str, &str); N]) -> String {
     let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
     labels.map(|(name, text)| format!("{name}=\"{}\"", escaped(text))).join(",")

@@ -9,7 +9,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// Hierarchies of cgroup v1, under the names of their folders.
+/// Hierarchies of cgroup v1, under the names of their directories.
 const V1: [&str; 5] = ["cpu", "cpuacct", "memory", "blkio", "pids"];
 
 const FILES_MAX: usize = 500;
@@ -18,7 +18,7 @@ const FILE_BYTES_MAX: u64 = 256 << 10;
 const RECEIVED: [&str; 8] = ["bytes", "packets", "errs", "drop", "fifo", "frame", "compressed", "multicast"];
 const SENT: [&str; 8] = ["bytes", "packets", "errs", "drop", "fifo", "colls", "carrier", "compressed"];
 
-/// The folders that hold the host's control groups and its `/proc`.
+/// The directories that hold the host's control groups and its `/proc`.
 #[derive(Debug)]
 pub struct PseudoFiles {
     pub cgroup: PathBuf,
@@ -29,7 +29,7 @@ pub struct PseudoFiles {
 type Files = BTreeMap<String, String>;
 
 impl PseudoFiles {
-    /// Reads the usage of the container whose first process is `pid`. The second value says what could not be read.
+    /// Reads the usage of the container whose first process is `pid`. The second value describes what could not be read.
     pub fn read(&self, id: &str, pid: u64, own_network: bool) -> (Usage, Option<String>) {
         let mut usage = Usage::default();
         let mut problem = None;
@@ -49,9 +49,12 @@ impl PseudoFiles {
         let paths = read(&process.join("cgroup")).unwrap_or_default();
         let mut found = false;
         for (group, root) in self.hierarchies() {
-            let Some(files) = folder(&root, &paths, group, id).map(|folder| files(&folder)) else { continue };
+            let Some(files) = find_directory(&root, &paths, group, id).map(|directory| files(&directory))
+            else {
+                continue;
+            };
             found = true;
-            for (name, text) in files.iter() {
+            for (name, text) in &files {
                 values(&mut usage, group, name, text);
             }
             devices_v1(&mut usage, &files);
@@ -89,26 +92,26 @@ impl PseudoFiles {
     }
 }
 
-/// The folder of a container in a hierarchy. `paths` is the content of `/proc/PID/cgroup`.
-fn folder(root: &Path, paths: &str, group: &str, id: &str) -> Option<PathBuf> {
-    let told = paths.lines().find_map(|line| {
+/// The directory of a container in a hierarchy. `paths` is the content of `/proc/PID/cgroup`.
+fn find_directory(root: &Path, paths: &str, group: &str, id: &str) -> Option<PathBuf> {
+    let reported = paths.lines().find_map(|line| {
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
         controllers.split(',').any(|controller| controller == group).then_some(path)
     });
 
-    // In a cgroup namespace of its own, the exporter sees paths that begin with `..`.
-    let told = told.filter(|path| path.len() > 1 && !path.split('/').any(|part| part == ".."));
+    // In a private cgroup namespace, the exporter sees paths that begin with `..`.
+    let reported = reported.filter(|path| path.len() > 1 && !path.split('/').any(|part| part == ".."));
     let usual = [
         format!("docker/{id}"),
         format!("system.slice/docker-{id}.scope"),
         format!("machine.slice/libpod-{id}.scope"),
     ];
-    let candidates = told.into_iter().chain(usual.iter().map(String::as_str));
-    candidates.map(|path| root.join(path.trim_start_matches('/'))).find(|folder| folder.is_dir())
+    let candidates = reported.into_iter().chain(usual.iter().map(String::as_str));
+    candidates.map(|path| root.join(path.trim_start_matches('/'))).find(|directory| directory.is_dir())
 }
 
-fn files(folder: &Path) -> Files {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(FILES_MAX);
+fn files(directory: &Path) -> Files {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten().take(FILES_MAX);
     entries.filter_map(|entry| Some((entry.file_name().into_string().ok()?, read(&entry.path())?))).collect()
 }
 
@@ -134,7 +137,7 @@ fn values(usage: &mut Usage, group: &str, file: &str, text: &str) {
     let name = if file.contains(group) { file.to_owned() } else { format!("{group}_{file}") };
     let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
     match file {
-        // The ids of processes say nothing, and there may be thousands.
+        // Process ids are only counted: they are useless as metrics, and there may be thousands.
         "tasks" | "cgroup.procs" => return usage.set(&name, None, lines.len() as u64),
         _ if file.starts_with("cpuacct.usage_percpu") => {
             for (cpu, value) in lines.iter().flatten().enumerate() {
@@ -147,7 +150,7 @@ fn values(usage: &mut Usage, group: &str, file: &str, text: &str) {
         _ => {}
     }
 
-    // A number is no key: its names would be others each time.
+    // A number is not used as a key, because the metric's name would keep changing.
     let is_key = |key: &str| key.parse::<u64>().is_err();
     for (number, words) in lines.iter().enumerate() {
         let Some(value) = words.last().and_then(|value| value.parse().ok()) else { continue };

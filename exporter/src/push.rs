@@ -1,5 +1,5 @@
-//! Pushes line protocol to Farad. What cannot be written waits, within a limit, and is sent again under the same
-//! `Idempotency-Key`, so that it counts once.
+//! Pushes line protocol to Farad. Failed writes stay in a bounded queue, and are retried with the same `Idempotency-Key`,
+//! so that they count once.
 
 use crate::cache::Cache;
 use crate::lines::lines;
@@ -15,8 +15,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 /// Most bytes of one request.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// Beyond this, the oldest lines are given up.
-const WAITING_BYTES_MAX: usize = 32 << 20;
+/// Beyond this, the oldest lines are dropped.
+const QUEUE_BYTES_MAX: usize = 32 << 20;
 
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 const RETRY_MIN: Duration = Duration::from_millis(500);
@@ -25,7 +25,7 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 /// Lines since the start.
 #[derive(Debug, Default)]
 pub struct Counters {
-    pub taken: AtomicU64,
+    pub accepted: AtomicU64,
     pub dropped: AtomicU64,
 }
 
@@ -44,7 +44,7 @@ struct Queue {
 
 /// Why a batch was not written.
 enum Failure {
-    /// It will never be.
+    /// Retrying cannot help.
     Refused(String),
     /// The next attempt may succeed, after the wait that the server asked for.
     Retry(String, Option<Duration>),
@@ -107,7 +107,7 @@ impl Queue {
     fn add(&self, batch: Batch) {
         let mut batches = self.batches();
         batches.push_back(Arc::new(batch));
-        while batches.iter().map(|batch| batch.body.len()).sum::<usize>() > WAITING_BYTES_MAX {
+        while batches.iter().map(|batch| batch.body.len()).sum::<usize>() > QUEUE_BYTES_MAX {
             let lines = batches.pop_front().map_or(0, |oldest| oldest.lines);
             self.counters.dropped.fetch_add(lines, Relaxed);
             tracing::warn!(lines, "dropped the oldest lines: the queue for Farad is full");
@@ -125,7 +125,7 @@ impl Queue {
         }
     }
 
-    /// Removes a batch, unless it was given up meanwhile.
+    /// Removes a batch, unless it was dropped meanwhile.
     fn done(&self, batch: &Arc<Batch>, counter: &AtomicU64) {
         let mut batches = self.batches();
         if batches.front().is_some_and(|front| Arc::ptr_eq(front, batch)) {
@@ -146,7 +146,7 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
         let batch = queue.next().await;
         match write(client, url, &batch).await {
             Ok(()) => {
-                queue.done(&batch, &queue.counters.taken);
+                queue.done(&batch, &queue.counters.accepted);
                 if std::mem::take(&mut failing) {
                     tracing::info!("Farad accepts lines again");
                 }
@@ -156,12 +156,12 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
                 queue.done(&batch, &queue.counters.dropped);
                 tracing::error!(lines = batch.lines, "dropped lines that Farad rejected: {why}");
             }
-            Err(Failure::Retry(why, asked)) => {
-                // The same trouble is told once.
+            Err(Failure::Retry(why, retry_after)) => {
+                // Log only the first failure of an outage.
                 if !std::mem::replace(&mut failing, true) {
                     tracing::warn!("cannot write to Farad, retrying: {why}");
                 }
-                sleep(asked.unwrap_or(backoff.fail()).min(RETRY_MAX)).await;
+                sleep(retry_after.unwrap_or(backoff.fail()).min(RETRY_MAX)).await;
                 url = members.next().unwrap_or(url);
             }
         }
@@ -171,17 +171,17 @@ async fn send(queue: &Queue, urls: &[Url], client: &Client) {
 async fn write(client: &Client, url: &Url, batch: &Batch) -> Result<(), Failure> {
     let request = client.post(url.clone()).header("Idempotency-Key", &batch.key).body(batch.body.clone());
     let host = url.host_str().unwrap_or_default();
-    let answer = request.send().await;
-    let answer = answer
+    let response = request.send().await;
+    let response = response
         .map_err(|error| Failure::Retry(format!("{host}: {}", http_client::root_cause(&error)), None))?;
-    let status = answer.status();
-    let retry_after = http_client::retry_after(&answer);
+    let status = response.status();
+    let retry_after = http_client::retry_after(&response);
 
     if status.is_success() {
         return Ok(());
     }
 
-    let text = http_client::beginning(answer, 500).await;
+    let text = http_client::beginning(response, 500).await;
     let why = format!("{host}: {status}: {}", String::from_utf8_lossy(&text).trim());
     match status {
         StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Err(Failure::Retry(why, retry_after)),

@@ -24,11 +24,11 @@ use tokio::time::{sleep, timeout};
 
 const CONNECTIONS_MAX: usize = 256;
 
-/// Longest time until a request has come.
-const REQUEST_LIMIT: Duration = Duration::from_secs(5);
+/// Timeout for the request headers.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest time for a request and its answer.
-const CONNECTION_LIMIT: Duration = Duration::from_secs(60);
+/// Timeout for a request and its response.
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Wait after the operating system refused a connection.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -65,7 +65,7 @@ pub async fn bind(address: &str) -> Result<TcpListener, String> {
     })
 }
 
-/// Answers requests until the process ends.
+/// Serves requests until the process ends.
 pub async fn serve(listener: TcpListener, server: Server) {
     let router = Router::new()
         .route("/", get(INDEX))
@@ -86,7 +86,8 @@ pub async fn serve(listener: TcpListener, server: Server) {
                 }
 
                 let has_request: Arc<AtomicBool> = Arc::default();
-                let task = tokio::spawn(answer(stream, router.clone(), has_request.clone())).abort_handle();
+                let task = tokio::spawn(handle_connection(stream, router.clone(), has_request.clone()))
+                    .abort_handle();
                 connections.push(Connection { task, has_request });
             }
             Err(error) => {
@@ -97,7 +98,7 @@ pub async fn serve(listener: TcpListener, server: Server) {
     }
 }
 
-async fn answer(stream: TcpStream, router: Router, has_request: Arc<AtomicBool>) {
+async fn handle_connection(stream: TcpStream, router: Router, has_request: Arc<AtomicBool>) {
     let router = TowerToHyperService::new(router);
     let service = service_fn(|request| {
         has_request.store(true, Relaxed);
@@ -107,10 +108,10 @@ async fn answer(stream: TcpStream, router: Router, has_request: Arc<AtomicBool>)
     let connection = http1::Builder::new()
         .keep_alive(false)
         .timer(TokioTimer::new())
-        .header_read_timeout(REQUEST_LIMIT)
+        .header_read_timeout(REQUEST_TIMEOUT)
         .serve_connection(TokioIo::new(stream), service);
 
-    if let Ok(Err(error)) = timeout(CONNECTION_LIMIT, connection).await {
+    if let Ok(Err(error)) = timeout(CONNECTION_TIMEOUT, connection).await {
         tracing::debug!(%error, "a connection ended");
     }
 }

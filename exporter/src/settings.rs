@@ -35,7 +35,7 @@ pub struct Settings {
     pub refresh_interval: Duration,
     pub container_refresh_interval: Duration,
     pub docker: DockerAddress,
-    /// The folders of control groups and processes, if they are to be read.
+    /// The directories of control groups and processes, if they are to be read.
     pub pseudo_files: Option<(PathBuf, PathBuf)>,
     pub listen_address: String,
     pub names: Names,
@@ -47,7 +47,7 @@ pub struct Settings {
 #[derive(Debug, PartialEq, Eq)]
 pub enum DockerAddress {
     Socket(PathBuf),
-    /// The folder holds `ca.pem`, `cert.pem` and `key.pem`.
+    /// The directory holds `ca.pem`, `cert.pem` and `key.pem`.
     Http {
         url: String,
         certificates: Option<PathBuf>,
@@ -218,8 +218,8 @@ mod tests {
         assert_eq!(settings.pseudo_files, None);
         assert_eq!(settings.listen_address, ":8081");
         assert!(settings.push.is_none());
-        let folders = read(&[("USE_PSEUDO_FILES", "1")]).expect("good").pseudo_files;
-        assert_eq!(folders, Some(("/sys/fs/cgroup".into(), "/proc".into())));
+        let directories = read(&[("USE_PSEUDO_FILES", "1")]).expect("good").pseudo_files;
+        assert_eq!(directories, Some(("/sys/fs/cgroup".into(), "/proc".into())));
     }
 
     #[test]

@@ -1,15 +1,15 @@
-//! What a container uses: values under the original exporter's names, and typed samples that are made of them.
+//! The resource usage of a container: values under the original exporter's names, and typed samples derived from them.
 
 use crate::metrics::{self as m, Family};
 use std::collections::BTreeMap;
 
-/// Most values and samples of one container. Real ones have some 150.
+/// Maximum number of values and samples of one container. Real ones have about 150.
 const VALUES_MAX: usize = 5000;
 
 /// Limits above this mean that there is none.
 const UNLIMITED: u64 = 1 << 62;
 
-/// A label and its text.
+/// A label's name and value.
 pub type Label = (&'static str, String);
 
 #[derive(Debug, Default)]

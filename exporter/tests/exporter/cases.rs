@@ -1,9 +1,9 @@
-//! Runs `cases/*.md`: recorded answers of Docker and files of the kernel, and what the exporter makes of them.
+//! Runs `cases/*.md`: recorded responses of Docker and files of the kernel, and what the exporter makes of them.
 //! `UPDATE=1` writes what it makes into the files.
 
 use crate::fake::{Fake, Request};
 use crate::format;
-use crate::program::{Folder, LIMIT};
+use crate::program::{LIMIT, TestDir};
 use cluster_tests::wait;
 use std::collections::HashMap;
 use std::path::Path;
@@ -13,10 +13,10 @@ use std::sync::Arc;
 type Block = (String, String);
 
 #[test]
-fn recorded_answers_and_files() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
+fn recorded_responses_and_files() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     let mut wrong = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("the cases") {
+    for entry in std::fs::read_dir(directory).expect("the cases") {
         let path = entry.expect("a case").path();
         let mut text = std::fs::read_to_string(&path).expect("a case");
         for case in text.clone().split("\n## ").skip(1) {
@@ -63,13 +63,13 @@ fn blocks(case: &str) -> Vec<Block> {
 
 /// The blocks with expectations, and what there is instead.
 fn run(blocks: &[Block]) -> Vec<(String, String, String)> {
-    let folder = Folder::new();
-    let mut answers = HashMap::new();
+    let directory = TestDir::new();
+    let mut responses = HashMap::new();
     let mut variables = Vec::new();
     for (tag, body) in blocks {
         match tag.split_once(' ') {
-            Some(("file", name)) => folder.write(name, body),
-            Some(("docker", path)) => drop(answers.insert(path.to_owned(), body.clone())),
+            Some(("file", name)) => directory.write(name, body),
+            Some(("docker", path)) => drop(responses.insert(path.to_owned(), body.clone())),
             _ if tag == "env" => variables.extend(body.lines().filter_map(|line| line.split_once('='))),
             _ => {}
         }
@@ -81,7 +81,7 @@ fn run(blocks: &[Block]) -> Vec<(String, String, String)> {
         variables.push(("PUSH_URL", &url));
     }
 
-    let exporter = folder.start(&docker(answers), &variables);
+    let exporter = directory.start(&docker(responses), &variables);
     let expectations = blocks.iter().filter(|(tag, _)| tag == "metrics" || tag == "lines");
     let found = expectations.map(|(tag, expected)| {
         let found = if tag == "metrics" { metrics(&exporter.metrics()) } else { pushed(&farad) };
@@ -90,15 +90,16 @@ fn run(blocks: &[Block]) -> Vec<(String, String, String)> {
     found.collect()
 }
 
-/// Lists the containers that there are answers about.
-fn docker(answers: HashMap<String, String>) -> Arc<Fake> {
+/// Lists the containers that have recorded responses.
+fn docker(responses: HashMap<String, String>) -> Arc<Fake> {
     Fake::new(move |request| {
-        let ids = answers.keys().filter_map(|path| path.strip_prefix("/containers/")?.strip_suffix("/json"));
+        let ids =
+            responses.keys().filter_map(|path| path.strip_prefix("/containers/")?.strip_suffix("/json"));
         let ids: Vec<String> = ids.map(|id| format!("{{\"Id\": \"{id}\"}}")).collect();
         match request.path.split('?').next().unwrap_or_default() {
             "/containers/json" => Some((200, format!("[{}]", ids.join(",")))),
-            path => Some(match answers.get(path) {
-                Some(answer) => (200, answer.clone()),
+            path => Some(match responses.get(path) {
+                Some(response) => (200, response.clone()),
                 None => (404, "{\"message\": \"no such container\"}".to_owned()),
             }),
         }

@@ -4,7 +4,7 @@
 use crate::farad::Farad;
 use crate::format;
 use crate::manual::example;
-use crate::program::{Folder, LIMIT};
+use crate::program::{LIMIT, TestDir};
 use cluster_tests::docker::command::{run, within};
 use cluster_tests::docker::{Engine, REQUIRED};
 use cluster_tests::{Failure, Outcome, http, wait};
@@ -33,7 +33,7 @@ fn attempt() -> Outcome {
     build(&engine, &base)?;
     // One of a test that was killed.
     run(engine.docker_within(DOCKER).args(["rm", "-f", HUNGRY]))?;
-    let mut running = Running { engine: &engine, containers: Vec::new() };
+    let mut running = Containers { engine: &engine, containers: Vec::new() };
     let hungry = example("--name hungry");
     let hungry = hungry.lines().find(|line| line.starts_with("docker run")).unwrap_or_default();
     running.start(&hungry.replace("hungry", HUNGRY).replace("debian:bookworm-slim", &base))?;
@@ -52,7 +52,7 @@ fn attempt() -> Outcome {
 
 /// Builds the image as its Dockerfile does, with the program of this test.
 fn build(engine: &Engine, base: &str) -> Outcome {
-    let context = Folder::new();
+    let context = TestDir::new();
     std::fs::copy(PROGRAM, context.path("docker-stats-exporter")).expect("a copy");
     let docker = |arguments: &[&str]| run(engine.docker_within(DOCKER).args(["build", "-q"]).args(arguments));
     docker(&[
@@ -68,18 +68,18 @@ fn build(engine: &Engine, base: &str) -> Outcome {
     ])?;
 
     let runtime = format!("RUNTIME={RUNTIME}");
-    let folder = context.path("").display().to_string();
-    docker(&["-f", "deploy/docker/prebuilt.Dockerfile", "--build-arg", &runtime, "-t", IMAGE, &folder])?;
+    let directory = context.path("").display().to_string();
+    docker(&["-f", "deploy/docker/prebuilt.Dockerfile", "--build-arg", &runtime, "-t", IMAGE, &directory])?;
     Ok(())
 }
 
 /// Dropping it removes its containers, and the images.
-struct Running<'a> {
+struct Containers<'a> {
     engine: &'a Engine,
     containers: Vec<String>,
 }
 
-impl Running<'_> {
+impl Containers<'_> {
     /// Runs a `docker run` of the manual in the background, with this engine's socket and a free port.
     fn start(&mut self, command: &str) -> Outcome<String> {
         let socket = self.engine.host.trim_start_matches("unix://");
@@ -94,15 +94,15 @@ impl Running<'_> {
         Ok(id)
     }
 
-    /// Starts an exporter, and waits until it tells of the hungry container's memory under this name.
+    /// Starts an exporter, and waits until it reports the hungry container's memory under this name.
     fn serves(&mut self, command: &str, name: &str) -> Outcome {
         let id = self.start(command)?;
         let port = run(self.engine.docker_within(DOCKER).args(["port", &id, "8081/tcp"]))?;
         let address = port.lines().next().unwrap_or_default().parse();
         let address = address.map_err(|_| Failure::broken(format!("no port was published: {port}")))?;
         let metrics = wait::until("the exporter in a container", LIMIT, || {
-            let answer = http::request(address, "GET", "/metrics", "", LIMIT)?;
-            if answer.status == 200 { Ok(answer.body) } else { Err(answer.body) }
+            let response = http::request(address, "GET", "/metrics", "", LIMIT)?;
+            if response.status == 200 { Ok(response.body) } else { Err(response.body) }
         })?;
         format::check(&metrics);
 
@@ -122,9 +122,9 @@ impl Running<'_> {
     }
 }
 
-impl Drop for Running<'_> {
+impl Drop for Containers<'_> {
     fn drop(&mut self) {
-        // What cannot be removed now is in the way of the next test, which says so.
+        // The next test reports anything that cannot be removed now.
         let _ = run(self.engine.docker_within(DOCKER).args(["rm", "-f"]).args(&self.containers));
         let _ = run(self.engine.docker_within(DOCKER).args(["rmi", "-f", IMAGE, RUNTIME]));
     }

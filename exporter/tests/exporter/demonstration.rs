@@ -3,7 +3,7 @@
 use crate::fake::Fake;
 use crate::farad::Farad;
 use crate::manual::example;
-use crate::program::Folder;
+use crate::program::TestDir;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 fn engine(used: &Arc<AtomicU64>) -> Arc<Fake> {
     let used = used.clone();
     Fake::new(move |request| {
-        let answer = match request.path.split('?').next().unwrap_or_default() {
+        let response = match request.path.split('?').next().unwrap_or_default() {
             "/containers/json" => "[{\"Id\": \"a1\"}]".to_owned(),
             "/containers/a1/json" => "{\"Name\": \"/hungry\", \"State\": {\"Running\": true}}".to_owned(),
             _ => format!("{{\"memory_stats\": {{\"usage\": {}, \"limit\": 100}}}}", used.load(SeqCst)),
         };
-        Some((200, answer))
+        Some((200, response))
     })
 }
 
@@ -31,17 +31,17 @@ fn follow(used: &AtomicU64, farad: &Farad) {
 fn memory_that_grows_becomes_an_alert() {
     let used = Arc::new(AtomicU64::new(40));
     let farad = Farad::start("docker_container_mem", "");
-    let folder = Folder::new();
+    let directory = TestDir::new();
     let url = format!("http://{}", farad.address);
-    let _exporter = folder.start(&engine(&used), &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
+    let _exporter = directory.start(&engine(&used), &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
     follow(&used, &farad);
 }
 
 #[test]
 fn scraped_memory_becomes_an_alert() {
     let used = Arc::new(AtomicU64::new(40));
-    let folder = Folder::new();
-    let exporter = folder.start(&engine(&used), &[("REFRESH_INTERVAL", "0")]);
+    let directory = TestDir::new();
+    let exporter = directory.start(&engine(&used), &[("REFRESH_INTERVAL", "0")]);
     let scraper = example("[[scraper]]").replace("\"10s\"", "\"100ms\"");
     let scraper = scraper.replace("localhost:8081", &exporter.address.to_string());
     follow(&used, &Farad::start("container_spec_memory_limit_bytes", &scraper));

@@ -16,19 +16,19 @@ pub struct Request {
 }
 
 /// Status and body. `None` leaves the client waiting.
-pub type Answer = Option<(u16, String)>;
+pub type Reply = Option<(u16, String)>;
 
 pub struct Fake {
-    answer: Box<dyn Fn(&Request) -> Answer + Send + Sync>,
+    respond: Box<dyn Fn(&Request) -> Reply + Send + Sync>,
     requests: Mutex<Vec<Request>>,
     running: AtomicUsize,
     pub running_max: AtomicUsize,
 }
 
 impl Fake {
-    pub fn new(answer: impl Fn(&Request) -> Answer + Send + Sync + 'static) -> Arc<Fake> {
+    pub fn new(respond: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Arc<Fake> {
         Arc::new(Fake {
-            answer: Box::new(answer),
+            respond: Box::new(respond),
             requests: Mutex::default(),
             running: AtomicUsize::new(0),
             running_max: AtomicUsize::new(0),
@@ -39,19 +39,27 @@ impl Fake {
     pub fn behind_socket(self: &Arc<Self>, path: &Path) {
         let listener = UnixListener::bind(path).expect("a socket");
         let fake = self.clone();
-        thread::spawn(move || listener.incoming().flatten().for_each(|stream| fake.spawn(stream)));
+        thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                fake.spawn(stream);
+            }
+        });
     }
 
     pub fn behind_port(self: &Arc<Self>) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address");
         let fake = self.clone();
-        thread::spawn(move || listener.incoming().flatten().for_each(|stream| fake.spawn(stream)));
+        thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                fake.spawn(stream);
+            }
+        });
         address
     }
 
-    pub fn answer(&self, request: &Request) -> Answer {
-        (self.answer)(request)
+    pub fn respond(&self, request: &Request) -> Reply {
+        (self.respond)(request)
     }
 
     pub fn requests(&self) -> Vec<Request> {
@@ -73,10 +81,10 @@ impl Fake {
             request.path = request.path.trim_start_matches("/v1.52").to_owned();
             fake.running_max.fetch_max(fake.running.fetch_add(1, SeqCst) + 1, SeqCst);
             fake.requests.lock().expect("no panic").push(request.clone());
-            match (fake.answer)(&request) {
+            match (fake.respond)(&request) {
                 Some((status, body)) => {
                     let length = body.len();
-                    // Before the answer: the client may ask the next at once.
+                    // Before responding, because the client may send its next request immediately.
                     fake.running.fetch_sub(1, SeqCst);
                     let head = format!(
                         "HTTP/1.1 {status} X\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"

@@ -1,7 +1,7 @@
 //! A real `kapacitord` that runs a task of the manual.
 
 use crate::manual::example;
-use crate::program::{Folder, LIMIT};
+use crate::program::{LIMIT, TestDir};
 use cluster_tests::{binary, http, wait};
 use std::fs::File;
 use std::net::SocketAddr;
@@ -10,24 +10,24 @@ use std::process::{Child, Command};
 /// Dropping it kills the server.
 pub struct Farad {
     child: Child,
-    folder: Folder,
+    directory: TestDir,
     pub address: SocketAddr,
 }
 
 impl Farad {
     /// Starts a server that runs the script with a measurement. `more` is the end of its configuration.
     pub fn start(measurement: &str, more: &str) -> Farad {
-        let folder = Folder::new();
+        let directory = TestDir::new();
         let address = SocketAddr::from(([127, 0, 0, 1], test_support::free_port()));
-        folder.write("kapacitor.conf", format!("[[influxdb]]\n  enabled = false\n{more}"));
+        directory.write("kapacitor.conf", format!("[[influxdb]]\n  enabled = false\n{more}"));
 
-        let log = File::create(folder.path("farad.log")).expect("a log");
+        let log = File::create(directory.path("farad.log")).expect("a log");
         let mut command = Command::new(binary::kapacitord().expect("a kapacitord"));
-        command.arg("-config").arg(folder.path("kapacitor.conf")).env_clear().stderr(log);
-        command.env("KAPACITOR_DATA_DIR", folder.path("data"));
+        command.arg("-config").arg(directory.path("kapacitor.conf")).env_clear().stderr(log);
+        command.env("KAPACITOR_DATA_DIR", directory.path("data"));
         command.env("KAPACITOR_HTTP_BIND_ADDRESS", address.to_string());
 
-        let farad = Farad { child: command.spawn().expect("it starts"), folder, address };
+        let farad = Farad { child: command.spawn().expect("it starts"), directory, address };
         let ping = || http::request(address, "GET", "/kapacitor/v1/ping", "", LIMIT);
         wait::until("kapacitord", LIMIT, ping)
             .unwrap_or_else(|failure| panic!("{failure}\n{}", farad.read("farad.log")));
@@ -36,14 +36,14 @@ impl Farad {
     }
 
     fn define(&self, script: &str) {
-        let log = self.folder.path("memory.log").display().to_string();
+        let log = self.directory.path("memory.log").display().to_string();
         let task = serde_json::json!({
             "id": "memory", "type": "stream", "status": "enabled", "script": script.replace("/tmp/memory.log", &log),
         });
-        let answer = http::request(self.address, "POST", "/kapacitor/v1/tasks", &task.to_string(), LIMIT);
-        let answer = answer.expect("an answer");
-        let task: serde_json::Value = serde_json::from_str(&answer.body).unwrap_or_default();
-        assert!(answer.status == 200 && task["executing"] == true, "{answer:?}");
+        let response = http::request(self.address, "POST", "/kapacitor/v1/tasks", &task.to_string(), LIMIT);
+        let response = response.expect("a response");
+        let task: serde_json::Value = serde_json::from_str(&response.body).unwrap_or_default();
+        assert!(response.status == 200 && task["executing"] == true, "{response:?}");
     }
 
     /// Waits for an alert with this message.
@@ -58,7 +58,7 @@ impl Farad {
     }
 
     fn read(&self, name: &str) -> String {
-        std::fs::read_to_string(self.folder.path(name)).unwrap_or_default()
+        std::fs::read_to_string(self.directory.path(name)).unwrap_or_default()
     }
 }
 

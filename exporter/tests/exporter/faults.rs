@@ -1,16 +1,16 @@
 //! Containers come, go and hang; there may be thousands; Docker may be away.
 
-use crate::fake::{Answer, Fake, Request};
+use crate::fake::{Fake, Reply, Request};
 use crate::format;
-use crate::program::{Folder, LIMIT, ends};
+use crate::program::{LIMIT, TestDir, ends};
 use cluster_tests::wait;
 use std::io::Read;
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 
-/// An engine whose containers are called as their ids. `stats` answers for their statistics.
-fn engine(ids: Arc<Mutex<Vec<String>>>, stats: impl Fn(&str) -> Answer + Send + Sync + 'static) -> Arc<Fake> {
+/// An engine whose containers are named after their ids. `stats` provides their statistics.
+fn engine(ids: Arc<Mutex<Vec<String>>>, stats: impl Fn(&str) -> Reply + Send + Sync + 'static) -> Arc<Fake> {
     Fake::new(move |request: &Request| {
         let ids = ids.lock().expect("no panic").clone();
         let mut parts = request.path.trim_start_matches("/containers/").split(['/', '?']);
@@ -31,7 +31,7 @@ fn list(ids: &[&str]) -> Arc<Mutex<Vec<String>>> {
     Arc::new(Mutex::new(ids.iter().map(|id| (*id).to_owned()).collect()))
 }
 
-fn usage(bytes: u64) -> Answer {
+fn usage(bytes: u64) -> Reply {
     Some((200, format!("{{\"memory_stats\": {{\"usage\": {bytes}}}}}")))
 }
 
@@ -40,20 +40,20 @@ fn memory(id: &str, bytes: u64) -> String {
 }
 
 #[test]
-fn answers_stay_the_same_until_they_expire() {
+fn responses_are_cached_until_they_expire() {
     let reads = Arc::new(AtomicU64::new(0));
     let counted = reads.clone();
     let docker = engine(list(&["a"]), move |_| usage(counted.fetch_add(1, SeqCst)));
-    let folder = Folder::new();
-    let kept = folder.start(&docker, &[]);
+    let directory = TestDir::new();
+    let kept = directory.start(&docker, &[]);
     let first = kept.metrics();
     assert!(first.contains(&memory("a", 0)), "{first}");
     assert_eq!((kept.metrics(), reads.load(SeqCst)), (first, 1));
 
-    let folder = Folder::new();
-    let expiring = folder.start(&docker, &[("REFRESH_INTERVAL", "1")]);
+    let directory = TestDir::new();
+    let expiring = directory.start(&docker, &[("REFRESH_INTERVAL", "1")]);
     expiring.metrics();
-    expiring.until("a new answer", |metrics| metrics.contains(&memory("a", 2)));
+    expiring.until("a new response", |metrics| metrics.contains(&memory("a", 2)));
 }
 
 #[test]
@@ -62,13 +62,13 @@ fn many_clients_share_one_collection() {
         std::thread::sleep(std::time::Duration::from_millis(300));
         usage(1)
     });
-    let folder = Folder::new();
-    let exporter = folder.start(&docker, &[]);
+    let directory = TestDir::new();
+    let exporter = directory.start(&docker, &[]);
 
     std::thread::scope(|scope| {
         let clients: Vec<_> = (0..20).map(|_| scope.spawn(|| exporter.metrics())).collect();
         for client in clients {
-            assert!(client.join().expect("an answer").contains(&memory("a", 1)));
+            assert!(client.join().expect("a response").contains(&memory("a", 1)));
         }
     });
 
@@ -79,15 +79,15 @@ fn many_clients_share_one_collection() {
 #[test]
 fn the_list_of_containers_is_read_again() {
     let ids = list(&["a", "gone"]);
-    let folder = Folder::new();
-    let exporter = folder.start(
+    let directory = TestDir::new();
+    let exporter = directory.start(
         &engine(ids.clone(), |_| usage(1)),
         &[("REFRESH_INTERVAL", "0"), ("CONTAINER_REFRESH_INTERVAL", "2")],
     );
     exporter.until("both", |metrics| metrics.contains(&memory("gone", 1)));
     *ids.lock().expect("no panic") = vec!["a".to_owned(), "new".to_owned()];
 
-    // What is gone is seen at once, and is no failure.
+    // A removed container disappears immediately, and does not count as failed.
     let metrics = exporter.metrics();
     assert!(!metrics.contains("gone") && metrics.contains("containers_failed 0\n"), "{metrics}");
     exporter.until("the new one", |metrics| metrics.contains(&memory("new", 1)));
@@ -96,8 +96,8 @@ fn the_list_of_containers_is_read_again() {
 #[test]
 fn a_container_that_hangs_costs_only_its_own_statistics() {
     let docker = engine(list(&["good", "stuck"]), |id| if id == "stuck" { None } else { usage(5) });
-    let folder = Folder::new();
-    let exporter = folder.start(&docker, &[]);
+    let directory = TestDir::new();
+    let exporter = directory.start(&docker, &[]);
     let metrics = exporter.metrics();
     assert!(metrics.contains(&memory("good", 5)), "{metrics}");
     assert!(metrics.contains("docker_stats_is_up{container=\"stuck\"} 1\n"), "{metrics}");
@@ -108,14 +108,19 @@ fn a_container_that_hangs_costs_only_its_own_statistics() {
 #[test]
 fn an_engine_that_hangs_is_an_error_and_comes_back() {
     let hangs = Arc::new(AtomicBool::new(true));
-    let asked = hangs.clone();
+    let is_hanging = hangs.clone();
     let inner = engine(list(&["a"]), |_| usage(1));
-    let docker = Fake::new(move |request| if asked.load(SeqCst) { None } else { inner.answer(request) });
-    let folder = Folder::new();
-    let exporter = folder.start(&docker, &[]);
-    let answer = exporter.get("/metrics");
-    assert_eq!(answer.status, 503);
-    assert!(answer.body.contains("GET /containers/json?all=1: no response within 5 s"), "{}", answer.body);
+    let docker =
+        Fake::new(move |request| if is_hanging.load(SeqCst) { None } else { inner.respond(request) });
+    let directory = TestDir::new();
+    let exporter = directory.start(&docker, &[]);
+    let response = exporter.get("/metrics");
+    assert_eq!(response.status, 503);
+    assert!(
+        response.body.contains("GET /containers/json?all=1: no response within 5 s"),
+        "{}",
+        response.body
+    );
     assert_eq!(exporter.get("/health").status, 200);
 
     hangs.store(false, SeqCst);
@@ -125,23 +130,24 @@ fn an_engine_that_hangs_is_an_error_and_comes_back() {
 
 #[test]
 fn errors_say_what_to_do() {
-    for (answer, expected) in [
+    for (response, expected) in [
         ((200, "<html>"), "the response is not from the Docker API"),
         ((404, ""), "is not the Docker API: it returned 404"),
         ((500, "{\"message\": \"server is on fire\"}"), "500 Internal Server Error: server is on fire"),
     ] {
-        let docker = Fake::new(move |_| Some((answer.0, answer.1.to_owned())));
-        let folder = Folder::new();
-        let answer = folder.start(&docker, &[]).get("/metrics");
-        assert!(answer.status == 503 && answer.body.contains(expected), "{answer:?}");
+        let docker = Fake::new(move |_| Some((response.0, response.1.to_owned())));
+        let directory = TestDir::new();
+        let response = directory.start(&docker, &[]).get("/metrics");
+        assert!(response.status == 503 && response.body.contains(expected), "{response:?}");
     }
 
-    let folder = Folder::new();
-    let exporter = folder.start(&Fake::new(|_| None), &[("DOCKER_CLIENT_URL", "unix:///none/docker.sock")]);
-    let answer = exporter.get("/metrics");
+    let directory = TestDir::new();
+    let exporter =
+        directory.start(&Fake::new(|_| None), &[("DOCKER_CLIENT_URL", "unix:///none/docker.sock")]);
+    let response = exporter.get("/metrics");
     assert!(
-        answer.body.contains("No such file or directory (os error 2): mount the socket with -v"),
-        "{answer:?}"
+        response.body.contains("No such file or directory (os error 2): mount the socket with -v"),
+        "{response:?}"
     );
 }
 
@@ -151,15 +157,15 @@ fn thousands_of_containers_are_read_some_at_a_time() {
 
     let ids = (0..COUNT).map(|number| format!("c{number}")).collect();
     let docker = engine(Arc::new(Mutex::new(ids)), |_| usage(1));
-    let folder = Folder::new();
-    let exporter = folder.start(&docker, &[]);
+    let directory = TestDir::new();
+    let exporter = directory.start(&docker, &[]);
 
-    // On a busy machine it takes longer than a client may wait: then it says so, and goes on.
-    let answer = wait::until("all containers", LIMIT, || {
-        let answer = exporter.get("/metrics");
-        if answer.status == 200 { Ok(answer.body) } else { Err(answer.body) }
+    // On a busy machine the first requests may time out, while the collection continues.
+    let response = wait::until("all containers", LIMIT, || {
+        let response = exporter.get("/metrics");
+        if response.status == 200 { Ok(response.body) } else { Err(response.body) }
     });
-    let metrics = answer.expect("all containers");
+    let metrics = response.expect("all containers");
     format::check(&metrics);
     assert_eq!(metrics.matches("docker_stats_memory_stats_usage{").count(), COUNT);
 
@@ -169,8 +175,8 @@ fn thousands_of_containers_are_read_some_at_a_time() {
 
 #[test]
 fn silent_connections_hold_up_nobody() {
-    let folder = Folder::new();
-    let exporter = folder.start(&engine(list(&["a"]), |_| usage(1)), &[]);
+    let directory = TestDir::new();
+    let exporter = directory.start(&engine(list(&["a"]), |_| usage(1)), &[]);
     let connect = || TcpStream::connect(exporter.address).expect("a connection");
     let silent: Vec<TcpStream> = (0..600).map(|_| connect()).collect();
     assert_eq!(exporter.get("/health").status, 200);
@@ -181,7 +187,7 @@ fn silent_connections_hold_up_nobody() {
 }
 
 #[test]
-fn wrong_settings_end_it_with_a_reason() {
+fn invalid_settings_exit_with_a_reason() {
     for (arguments, variables, expected) in [
         (&["-x"][..], &[][..], "takes no arguments; --help lists the variables"),
         (&[], &[("REFRESH_INTERVAL", "soon")], "REFRESH_INTERVAL=soon: set it to a whole number of seconds"),
@@ -196,16 +202,16 @@ fn wrong_settings_end_it_with_a_reason() {
 }
 
 #[test]
-fn large_answers_are_read_one_after_the_other() {
+fn large_responses_are_read_one_at_a_time() {
     let ids: Vec<String> = (0..32).map(|number| format!("c{number}")).collect();
-    let answer = format!("{{\"memory_stats\": {{\"usage\": 1}}, \"more\": \"{}\"}}", "x".repeat(7 << 20));
-    let docker = engine(Arc::new(Mutex::new(ids.clone())), move |_| Some((200, answer.clone())));
-    let folder = Folder::new();
-    let exporter = folder.start(&docker, &[]);
+    let response = format!("{{\"memory_stats\": {{\"usage\": 1}}, \"more\": \"{}\"}}", "x".repeat(7 << 20));
+    let docker = engine(Arc::new(Mutex::new(ids.clone())), move |_| Some((200, response.clone())));
+    let directory = TestDir::new();
+    let exporter = directory.start(&docker, &[]);
     let whole = |metrics: &str| ids.iter().all(|id| metrics.contains(&memory(id, 1)));
     let all = wait::until("all containers", LIMIT, || {
-        let answer = exporter.get("/metrics");
-        if answer.status == 200 { Ok(answer.body) } else { Err(answer.body) }
+        let response = exporter.get("/metrics");
+        if response.status == 200 { Ok(response.body) } else { Err(response.body) }
     });
     assert!(whole(&all.unwrap_or_else(|failure| panic!("{failure}"))));
     let peak = exporter.memory_peak();
@@ -214,7 +220,7 @@ fn large_answers_are_read_one_after_the_other() {
     let endless = format!("\"{}\"", "x".repeat(9 << 20));
     let docker =
         engine(list(&["a", "b"]), move |id| if id == "a" { usage(1) } else { Some((200, endless.clone())) });
-    let folder = Folder::new();
-    let metrics = folder.start(&docker, &[]).metrics();
+    let directory = TestDir::new();
+    let metrics = directory.start(&docker, &[]).metrics();
     assert!(metrics.contains(&memory("a", 1)) && metrics.contains("containers_failed 1\n"), "{metrics}");
 }

@@ -1,4 +1,4 @@
-//! Runs the real program: with recorded answers and files (`cases/*.md`), against a Docker API that misbehaves, with a
+//! Runs the real program: with recorded responses and files (`cases/*.md`), against a Docker API that misbehaves, with a
 //! real `kapacitord`, and with real containers where a Docker engine can be started.
 
 mod cases;

@@ -1,8 +1,8 @@
-//! The examples of docs/manual/inputs/docker-stats-exporter.md, so that tests run them as they stand there.
+//! The examples of docs/manual/inputs/docker-stats-exporter.md, so that tests run them verbatim.
 
 use std::path::Path;
 
-/// The indented block that contains a text, without its indentation.
+/// The indented block that contains a string, without its indentation.
 pub fn example(containing: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/manual/inputs/docker-stats-exporter.md");
     let text = std::fs::read_to_string(path).expect("the manual");

@@ -1,4 +1,4 @@
-//! Starts `docker-stats-exporter` in a folder of its own.
+//! Starts `docker-stats-exporter` in a temporary directory.
 
 use crate::fake::Fake;
 use cluster_tests::{http, wait};
@@ -14,7 +14,7 @@ pub const LIMIT: Duration = Duration::from_secs(30);
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_docker-stats-exporter");
 
-pub struct Folder(tempfile::TempDir);
+pub struct TestDir(tempfile::TempDir);
 
 /// Dropping it kills the process.
 pub struct Exporter {
@@ -23,23 +23,23 @@ pub struct Exporter {
     pub address: SocketAddr,
 }
 
-impl Folder {
-    pub fn new() -> Folder {
-        Folder(tempfile::tempdir().expect("a folder"))
+impl TestDir {
+    pub fn new() -> TestDir {
+        TestDir(tempfile::tempdir().expect("a directory"))
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    /// Writes a file, in folders that are made if they are missing.
+    /// Writes a file, and creates its missing directories.
     pub fn write(&self, name: &str, contents: impl AsRef<[u8]>) {
         let path = self.path(name);
-        std::fs::create_dir_all(path.parent().unwrap_or(Path::new("/"))).expect("a folder");
+        std::fs::create_dir_all(path.parent().unwrap_or(Path::new("/"))).expect("a directory");
         std::fs::write(path, contents).expect("written");
     }
 
-    /// Starts the exporter for a Docker engine, with the control groups and processes of this folder.
+    /// Starts the exporter for a Docker engine, with the control groups and processes of this directory.
     pub fn start(&self, docker: &Arc<Fake>, variables: &[(&str, &str)]) -> Exporter {
         docker.behind_socket(&self.path("docker.sock"));
         let socket = format!("unix://{}", self.path("docker.sock").display());
@@ -68,13 +68,13 @@ impl Folder {
 
 impl Exporter {
     pub fn get(&self, path: &str) -> http::Answer {
-        http::request(self.address, "GET", path, "", LIMIT).expect("an answer")
+        http::request(self.address, "GET", path, "", LIMIT).expect("a response")
     }
 
     pub fn metrics(&self) -> String {
-        let answer = self.get("/metrics");
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        answer.body
+        let response = self.get("/metrics");
+        assert_eq!(response.status, 200, "{}", response.body);
+        response.body
     }
 
     /// Waits until `/metrics` fulfils a condition.

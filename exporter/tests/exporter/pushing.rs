@@ -1,7 +1,7 @@
-//! Lines reach Farad once, whatever its members answer.
+//! Lines reach Farad once, however its members respond.
 
-use crate::fake::{Answer, Fake, Request};
-use crate::program::{Exporter, Folder, LIMIT};
+use crate::fake::{Fake, Reply, Request};
+use crate::program::{Exporter, LIMIT, TestDir};
 use cluster_tests::wait;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -24,17 +24,17 @@ fn docker() -> Arc<Fake> {
     })
 }
 
-/// Answers in turn, the last one for ever.
-fn farad(answers: &'static [(u16, &str)]) -> Arc<Fake> {
+/// Sends the responses in order, and then repeats the last one.
+fn farad(responses: &'static [(u16, &str)]) -> Arc<Fake> {
     let number = AtomicUsize::new(0);
-    Fake::new(move |_| -> Answer {
-        let (status, text) = answers[number.fetch_add(1, SeqCst).min(answers.len() - 1)];
+    Fake::new(move |_| -> Reply {
+        let (status, text) = responses[number.fetch_add(1, SeqCst).min(responses.len() - 1)];
         Some((status, text.to_owned()))
     })
 }
 
-fn start(folder: &Folder, urls: &str) -> Exporter {
-    folder.start(&docker(), &[("PUSH_URL", urls), ("PUSH_INTERVAL", "1"), ("REFRESH_INTERVAL", "0")])
+fn start(directory: &TestDir, urls: &str) -> Exporter {
+    directory.start(&docker(), &[("PUSH_URL", urls), ("PUSH_INTERVAL", "1"), ("REFRESH_INTERVAL", "0")])
 }
 
 fn requests(farad: &Fake, count: usize) -> Vec<Request> {
@@ -44,10 +44,10 @@ fn requests(farad: &Fake, count: usize) -> Vec<Request> {
 }
 
 #[test]
-fn what_was_not_taken_is_sent_again_under_its_key() {
+fn a_failed_write_is_retried_with_the_same_key() {
     let farad = farad(&[(503, "busy"), (503, "busy"), (204, "")]);
-    let folder = Folder::new();
-    let exporter = start(&folder, &format!("http://{}", farad.behind_port()));
+    let directory = TestDir::new();
+    let exporter = start(&directory, &format!("http://{}", farad.behind_port()));
     let requests = requests(&farad, 4);
     assert_eq!(requests[0].path, "/write?db=telegraf&rp=autogen");
     assert!(!requests[0].idempotency_key.is_empty());
@@ -68,8 +68,8 @@ fn what_was_not_taken_is_sent_again_under_its_key() {
 #[test]
 fn percentages_are_there_for_alerts() {
     let farad = farad(&[(204, "")]);
-    let folder = Folder::new();
-    let _exporter = start(&folder, &format!("http://{}", farad.behind_port()));
+    let directory = TestDir::new();
+    let _exporter = start(&directory, &format!("http://{}", farad.behind_port()));
     let requests = requests(&farad, 2);
     assert!(requests[0].body.contains("usage=50i,limit=100i,usage_percent=50 "), "{requests:?}");
     // That of the processor needs two samples.
@@ -78,10 +78,10 @@ fn percentages_are_there_for_alerts() {
 }
 
 #[test]
-fn what_is_refused_is_given_up_and_told() {
+fn rejected_lines_are_dropped_and_logged() {
     let farad = farad(&[(400, "{\"error\": \"database is required\"}"), (204, "")]);
-    let folder = Folder::new();
-    let exporter = start(&folder, &format!("http://{}", farad.behind_port()));
+    let directory = TestDir::new();
+    let exporter = start(&directory, &format!("http://{}", farad.behind_port()));
     let requests = requests(&farad, 2);
     assert_ne!(requests[0].idempotency_key, requests[1].idempotency_key);
     exporter.until("the figures", |metrics| !metrics.contains("dropped_lines_total 0"));
@@ -89,12 +89,12 @@ fn what_is_refused_is_given_up_and_told() {
 }
 
 #[test]
-fn the_next_member_takes_what_one_does_not() {
+fn a_write_fails_over_to_the_next_member() {
     let first = farad(&[(500, "")]);
     let second = farad(&[(204, "")]);
-    let folder = Folder::new();
+    let directory = TestDir::new();
     let urls = format!("http://127.0.0.1:1,http://{},http://{}", first.behind_port(), second.behind_port());
-    let _exporter = start(&folder, &urls);
+    let _exporter = start(&directory, &urls);
     let taken = requests(&second, 2);
     assert_eq!(first.requests(), taken[..1]);
 }
@@ -129,9 +129,9 @@ fn the_rules_of_the_library_understand_what_is_pushed() {
     });
 
     let farad = farad(&[(204, "")]);
-    let folder = Folder::new();
+    let directory = TestDir::new();
     let url = format!("http://{}", farad.behind_port());
-    let _exporter = folder.start(&docker, &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
+    let _exporter = directory.start(&docker, &[("PUSH_URL", &url), ("PUSH_INTERVAL", "1")]);
     let lines = requests(&farad, 1).remove(0).body;
 
     let mut messages = Vec::new();
