@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-/// The alert log, from where it stood when the demonstration started.
+/// The alert log, from its end at the start of the demonstration.
 pub struct Alerts {
     path: PathBuf,
     read: u64,

@@ -1,4 +1,4 @@
-//! The example application of `deploy/kubernetes`: answers each request with the number of requests so far, and writes that
+//! The example application of `deploy/kubernetes`: responds to each request with the number of requests so far, and writes that
 //! number to Kapacitor once a second.
 
 use crate::arguments::Arguments;
@@ -12,11 +12,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 const WRITE: &str = "/write?db=autoscale&rp=autogen&precision=s";
 
-/// Bytes of the head of a request.
-const HEAD_MAX: u64 = 16 << 10;
+/// Maximum size of the request headers.
+const HEADER_BYTES_MAX: u64 = 16 << 10;
 
 /// Longest silence of a client.
-const LIMIT: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs until a signal comes.
 pub fn app(flags: &Arguments) -> Result<(), String> {
@@ -36,7 +36,7 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let counted = counted.clone();
-            // A client that goes away needs no answer.
+            // Errors are ignored: they only mean that the client is gone or too slow.
             std::thread::spawn(move || serve(&stream, &counted).is_ok());
         }
     });
@@ -47,7 +47,7 @@ pub fn app(flags: &Arguments) -> Result<(), String> {
         let line =
             format!("requests,host={host},replicaset={replicaset} value={}i {time}", requests.load(Relaxed));
         let outcome = members.request("POST", WRITE, &[], &line);
-        if let (Err(failure), true) = (&outcome, written) {
+        if written && let Err(failure) = &outcome {
             say(&format!("the number of requests is not written: {failure}"));
         }
         written = outcome.is_ok();
@@ -64,19 +64,19 @@ fn wait_for_next_second() -> u64 {
 }
 
 fn serve(mut stream: &TcpStream, requests: &AtomicU64) -> std::io::Result<()> {
-    stream.set_read_timeout(Some(LIMIT))?;
-    stream.set_write_timeout(Some(LIMIT))?;
-    let mut head = BufReader::new(stream).take(HEAD_MAX);
+    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    stream.set_write_timeout(Some(IDLE_TIMEOUT))?;
+    let mut headers = BufReader::new(stream).take(HEADER_BYTES_MAX);
     let mut line = String::new();
 
-    // A probe connects and says nothing.
-    if head.read_line(&mut line)? == 0 {
+    // A TCP probe connects without sending anything.
+    if headers.read_line(&mut line)? == 0 {
         return Ok(());
     }
 
     while !line.trim_end().is_empty() {
         line.clear();
-        head.read_line(&mut line)?;
+        headers.read_line(&mut line)?;
     }
 
     let text = format!("Current request count {}\n", requests.fetch_add(1, Relaxed) + 1);

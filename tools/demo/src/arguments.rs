@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_flag_or_has_no_value_is_refused() {
+    fn positional_arguments_and_missing_values_are_rejected() {
         for line in ["a", "-url", "-", "-- x", "-=x"] {
             assert!(parse(line).is_err(), "{line}");
         }

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 /// Seconds before the first burst, from one to the next, and how long each lasts.
-const FIRST: u64 = 8;
-const EVERY: u64 = 60;
-const LASTS: u64 = 12;
+const DELAY_SECONDS: u64 = 8;
+const PERIOD_SECONDS: u64 = 60;
+const DURATION_SECONDS: u64 = 12;
 
 /// [`Burst::step`] must be called once a second.
 pub struct Burst {
@@ -24,18 +24,20 @@ impl Burst {
 
     pub fn step(&mut self) {
         self.second += 1;
-        if self.second < FIRST {
+        if self.second < DELAY_SECONDS {
             return;
         }
-        match (self.second - FIRST) % EVERY {
+        match (self.second - DELAY_SECONDS) % PERIOD_SECONDS {
             0 => self.start(),
-            LASTS => self.stop(),
+            DURATION_SECONDS => self.stop(),
             _ => {}
         }
     }
 
     fn start(&mut self) {
-        say(&format!("(keeping the processors busy for {LASTS} seconds, so that there is something to see)"));
+        say(&format!(
+            "(keeping the processors busy for {DURATION_SECONDS} seconds, so that there is something to see)"
+        ));
         self.on.store(true, Ordering::Relaxed);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         self.threads = (0..cores)

@@ -1,4 +1,4 @@
-//! Defines the demonstration task in a cluster, as soon as it takes definitions.
+//! Defines the demonstration task in a cluster, as soon as it accepts definitions.
 
 use crate::arguments::Arguments;
 use crate::http::Failure;
@@ -14,12 +14,11 @@ pub const TASK: &str = "/kapacitor/v1/tasks/demo";
 const SCRIPT: &str = include_str!("cluster.tick");
 
 /// How long members may take to find each other and agree on a leader.
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// How long to wait before the members are asked again.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The task with that script, as the API takes it.
+/// The task with that script, as the API expects it.
 pub fn task(script: &str) -> String {
     serde_json::json!({
         "id": "demo", "type": "stream", "status": "enabled", "script": script,
@@ -37,15 +36,15 @@ pub fn define(flags: &Arguments) -> Result<(), String> {
 
     let begun = Instant::now();
     loop {
-        match once(&mut members, &task) {
+        match try_define(&mut members, &task) {
             Ok(done) => {
                 say(&done);
                 return Ok(());
             }
-            Err(failure) if !failure.may_pass() || begun.elapsed() > LIMIT => {
+            Err(failure) if !failure.is_transient() || begun.elapsed() > TIMEOUT => {
                 return Err(format!("the task `demo` cannot be defined: {failure}"));
             }
-            Err(_) => stop::pause_until(Instant::now() + PAUSE),
+            Err(_) => stop::pause_until(Instant::now() + RETRY_DELAY),
         }
 
         if stop::asked() {
@@ -63,7 +62,7 @@ fn script(receiver: &str) -> Result<String, String> {
     }
 }
 
-fn once(members: &mut Members, task: &str) -> Result<String, Failure> {
+fn try_define(members: &mut Members, task: &str) -> Result<String, Failure> {
     match members.request("GET", TASK, &[], "") {
         Ok(_) => return Ok("The task `demo` is there, with all that it remembers.".to_owned()),
         Err(Failure::Refused(404, _)) => {}
@@ -78,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_receiver_stands_in_the_script() {
+    fn the_receiver_is_substituted_in_the_script() {
         let script = script("http://receiver:8080/").expect("a script");
         assert!(script.contains(".post('http://receiver:8080/')") && !script.contains("RECEIVER"));
     }

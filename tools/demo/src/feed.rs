@@ -1,19 +1,18 @@
 //! Writes this machine's CPU and memory to the members of a cluster in turn, once a second. Samples
-//! that no member takes are kept and written later.
+//! that no member accepts are queued and written later.
 
 use crate::arguments::Arguments;
-use crate::http::Failure;
 use crate::members::Members;
 use crate::{burst, sample, say, stop};
 use std::collections::VecDeque;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-/// Samples that may wait for a member; the oldest are given up.
-const WAITING_MAX: usize = 600;
+/// Queue capacity. Beyond it, the oldest samples are dropped.
+const QUEUE_MAX: usize = 600;
 
-/// Samples that nobody has taken yet.
-struct Waiting {
-    /// Tells the writes of this process from those of another.
+/// Samples that no member has accepted yet.
+struct Queue {
+    /// Distinguishes the writes of this process from those of another.
     name: String,
     number: u64,
     samples: VecDeque<(String, String)>,
@@ -25,7 +24,7 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
     stop::on_signals();
     let mut members = Members::of(flags.values("url"))?;
     let host = flags.value("host").map_or_else(sample::host, |host| Ok(sample::tag(host)))?;
-    let mut waiting = Waiting { name: format!("{host}-{}", now()), number: 0, samples: VecDeque::new() };
+    let mut queue = Queue { name: format!("{host}-{}", now()), number: 0, samples: VecDeque::new() };
     let mut cpu = sample::Cpu::default();
     let mut burst = burst::Burst::new();
 
@@ -33,10 +32,10 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
     while !stop::asked() {
         let begun = Instant::now();
         burst.step();
-        if let Some(sample) = sample::look(&mut cpu) {
-            waiting.push(sample.lines(&host, Some(now())));
+        if let Some(sample) = sample::take(&mut cpu) {
+            queue.push(sample.lines(&host, Some(now())));
         }
-        waiting.write(&mut members);
+        queue.write(&mut members);
         stop::pause_until(begun + sample::EVERY);
     }
 
@@ -44,25 +43,22 @@ pub fn feed(flags: &Arguments) -> Result<(), String> {
     Ok(())
 }
 
-impl Waiting {
+impl Queue {
     fn push(&mut self, lines: String) {
-        if self.samples.len() == WAITING_MAX {
+        if self.samples.len() == QUEUE_MAX {
             self.samples.pop_front();
         }
         self.number += 1;
         self.samples.push_back((format!("{}-{}", self.name, self.number), lines));
     }
 
-    /// Writes the oldest first. By the key, the next member recognises a write whose answer got
-    /// lost.
+    /// Writes the oldest first. The key lets the next member deduplicate a write whose response was lost.
     fn write(&mut self, members: &mut Members) {
         while let Some((key, lines)) = self.samples.front() {
             match members.request("POST", sample::WRITE, &[("Idempotency-Key", key)], lines) {
                 Ok(_) => {}
-                Err(Failure::Refused(status, why)) if !Failure::Refused(status, String::new()).may_pass() => {
-                    say(&format!("a sample was refused and is given up: {status} {why}"));
-                }
-                Err(_) => return,
+                Err(failure) if failure.is_transient() => return,
+                Err(failure) => say(&format!("a sample was rejected and is dropped: {failure}")),
             }
             self.samples.pop_front();
         }

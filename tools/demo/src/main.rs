@@ -1,6 +1,5 @@
-//! The demonstration. Without arguments it starts a `kapacitord` of its own and shows the alerts of
-//! this machine (`make run`); with one it plays a part beside a cluster that runs already
-//! (`docker-compose.yml`).
+//! The demonstration. Without arguments it starts a `kapacitord` and shows the alerts of this machine (`make run`). With
+//! one, it plays a part beside a running cluster (`docker-compose.yml`).
 
 mod alerts;
 mod app;
@@ -11,9 +10,9 @@ mod feed;
 mod http;
 mod members;
 mod receive;
+mod recent_keys;
 mod run;
 mod sample;
-mod seen;
 mod server;
 mod stop;
 
@@ -107,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_part_is_answered_with_the_parts_there_are() {
+    fn an_unknown_part_lists_the_known_ones() {
         let error = part(&["fed".to_owned()]).expect_err("there is no such part");
         assert!(PARTS.iter().all(|part| error.contains(part.name)), "{error}");
     }

@@ -1,11 +1,11 @@
-//! The members of a cluster, asked in turn: when one does not answer, the next is asked.
+//! Sends requests to the members of a cluster in round-robin order, and fails over to the next one.
 
 use crate::http::{self, Failure};
 use crate::say;
 use std::time::{Duration, Instant};
 
-/// How long a member that did not answer is left alone, while others do.
-const REST: Duration = Duration::from_secs(5);
+/// How long a member that failed is tried only after all others.
+const AVOIDED_FOR: Duration = Duration::from_secs(5);
 
 /// The port of a member whose URL names none.
 const PORT: u16 = 9092;
@@ -18,14 +18,14 @@ pub struct Members {
 
 struct Member {
     address: String,
-    /// The last time that it did not answer; `None` while it does.
-    silent: Option<Instant>,
+    /// When it last failed; `None` while it responds.
+    failed_at: Option<Instant>,
 }
 
 impl Members {
     pub fn of<'a>(urls: impl Iterator<Item = &'a str>) -> Result<Members, String> {
         let all = urls
-            .map(|url| Ok(Member { address: address(url)?, silent: None }))
+            .map(|url| Ok(Member { address: address(url)?, failed_at: None }))
             .collect::<Result<Vec<_>, String>>()?;
         if all.is_empty() {
             Err("no member is named: add -url http://HOST:9092 for each".to_owned())
@@ -34,8 +34,8 @@ impl Members {
         }
     }
 
-    /// Asks the members in turn until one answers. A refusal that every member would repeat ends
-    /// it. Returns host and port of the member that answered.
+    /// Tries the members in turn until one responds, and returns its host and port. A permanent error is not retried,
+    /// because every member would repeat it.
     pub fn request(
         &mut self,
         method: &str,
@@ -43,16 +43,16 @@ impl Members {
         headers: &[(&str, &str)],
         body: &str,
     ) -> Result<String, Failure> {
-        let mut last = Failure::Silent("no member was asked".to_owned());
+        let mut last = Failure::Unreachable("no member was asked".to_owned());
         for at in self.order() {
             let member = &mut self.all[at];
             match http::request(&member.address, method, path, headers, body) {
-                Err(failure) if failure.may_pass() => {
+                Err(failure) if failure.is_transient() => {
                     member.failed(&failure);
                     last = failure;
                 }
                 result => {
-                    member.answered();
+                    member.responded();
                     self.next = (at + 1) % self.all.len();
                     return result.map(|_| self.all[at].address.clone());
                 }
@@ -61,28 +61,28 @@ impl Members {
         Err(last)
     }
 
-    /// The order in which to ask the members. Those that rest come last.
+    /// The order in which to try the members. Those that failed recently come last.
     fn order(&self) -> Vec<usize> {
         let mut order: Vec<usize> = (0..self.all.len()).map(|at| (self.next + at) % self.all.len()).collect();
-        order.sort_by_key(|at| self.all[*at].rests());
+        order.sort_by_key(|at| self.all[*at].is_avoided());
         order
     }
 }
 
 impl Member {
-    fn rests(&self) -> bool {
-        self.silent.is_some_and(|since| since.elapsed() < REST)
+    fn is_avoided(&self) -> bool {
+        self.failed_at.is_some_and(|since| since.elapsed() < AVOIDED_FOR)
     }
 
     fn failed(&mut self, failure: &Failure) {
-        if self.silent.replace(Instant::now()).is_none() {
-            say(&format!("{} cannot be used, the others go on ({failure})", self.address));
+        if self.failed_at.replace(Instant::now()).is_none() {
+            say(&format!("{} cannot be used, continuing with the others ({failure})", self.address));
         }
     }
 
-    fn answered(&mut self) {
-        if self.silent.take().is_some() {
-            say(&format!("{} answers", self.address));
+    fn responded(&mut self) {
+        if self.failed_at.take().is_some() {
+            say(&format!("{} responds", self.address));
         }
     }
 }
@@ -108,7 +108,7 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::TcpListener;
 
-    /// A member that answers each request with the next of these statuses.
+    /// A member that responds to each request with the next of these statuses.
     fn member(statuses: &'static [u16]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
@@ -118,14 +118,14 @@ mod tests {
                 let mut request = [0; 4096];
                 let read = stream.read(&mut request).expect("a request");
                 assert!(request[..read].starts_with(b"POST /write"));
-                let answer = format!("HTTP/1.1 {status} so\r\nContent-Length: 2\r\n\r\nhi");
-                stream.write_all(answer.as_bytes()).expect("an answer");
+                let response = format!("HTTP/1.1 {status} so\r\nContent-Length: 2\r\n\r\nhi");
+                stream.write_all(response.as_bytes()).expect("a response");
             }
         });
         url
     }
 
-    fn ask(members: &mut Members) -> Result<String, Failure> {
+    fn send(members: &mut Members) -> Result<String, Failure> {
         members.request("POST", "/write", &[], "")
     }
 
@@ -134,16 +134,16 @@ mod tests {
     }
 
     #[test]
-    fn members_are_asked_in_turn() {
+    fn members_are_used_in_turn() {
         let a = member(&[204, 204]);
         let b = member(&[204]);
         let mut members = Members::of([a.as_str(), b.as_str()].into_iter()).expect("members");
-        let answers: Vec<_> = (0..3).map(|_| ask(&mut members)).collect();
-        assert_eq!(answers, [host(&a), host(&b), host(&a)]);
+        let responses: Vec<_> = (0..3).map(|_| send(&mut members)).collect();
+        assert_eq!(responses, [host(&a), host(&b), host(&a)]);
     }
 
     #[test]
-    fn the_next_is_asked_when_one_is_silent_or_overloaded_and_it_rests_then() {
+    fn an_unreachable_or_overloaded_member_is_skipped_and_then_avoided() {
         let gone = {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
             format!("http://{}", listener.local_addr().expect("an address"))
@@ -151,7 +151,7 @@ mod tests {
         let full = member(&[503]);
         let good = member(&[204, 204]);
         let mut members = Members::of([gone.as_str(), &full, &good].into_iter()).expect("members");
-        assert_eq!([ask(&mut members), ask(&mut members)], [host(&good), host(&good)]);
+        assert_eq!([send(&mut members), send(&mut members)], [host(&good), host(&good)]);
     }
 
     #[test]
@@ -159,8 +159,8 @@ mod tests {
         let a = member(&[400]);
         let b = member(&[204]);
         let mut members = Members::of([a.as_str(), b.as_str()].into_iter()).expect("members");
-        assert_eq!(ask(&mut members), Err(Failure::Refused(400, "hi".to_owned())));
-        assert_eq!(ask(&mut members), host(&b));
+        assert_eq!(send(&mut members), Err(Failure::Refused(400, "hi".to_owned())));
+        assert_eq!(send(&mut members), host(&b));
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! A webhook receiver: shows each alert that is posted in one line, and says if its idempotency key
+//! A webhook receiver: shows each alert that is posted in one line, and marks it if its idempotency key
 //! was seen before.
 
 use crate::arguments::Arguments;
-use crate::seen::Seen;
+use crate::recent_keys::RecentKeys;
 use crate::{alerts, say, stop};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -11,13 +11,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// In bytes.
-const HEAD_MAX: u64 = 16 << 10;
-const BODY_MAX: u64 = 4 << 20;
+const HEADER_BYTES_MAX: u64 = 16 << 10;
+const BODY_BYTES_MAX: u64 = 4 << 20;
 
 /// Connections at a time, and how long one may stay silent.
 const CONNECTIONS_MAX: usize = 64;
-const LIMIT: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Status = (u16, &'static str);
 
@@ -38,44 +37,44 @@ pub fn receive(flags: &Arguments) -> Result<(), String> {
     listener.set_nonblocking(true).map_err(cannot)?;
     say(&format!("Receiving alerts on {}.", listener.local_addr().map_err(cannot)?));
 
-    let seen = Arc::new(Mutex::new(Seen::default()));
+    let recent_keys = Arc::new(Mutex::new(RecentKeys::default()));
     let open = Arc::new(AtomicUsize::new(0));
     while !stop::asked() {
         match listener.accept() {
-            Ok((stream, _)) => start(stream, &seen, &open),
+            Ok((stream, _)) => start(stream, &recent_keys, &open),
             Err(_) => stop::pause_until(Instant::now() + Duration::from_millis(20)),
         }
     }
     Ok(())
 }
 
-/// Serves a connection on a thread of its own. Connections above the limit are closed, and their
+/// Serves a connection on a new thread. Connections above the limit are closed, and their
 /// senders try again.
-fn start(stream: TcpStream, seen: &Arc<Mutex<Seen>>, open: &Arc<AtomicUsize>) {
+fn start(stream: TcpStream, recent_keys: &Arc<Mutex<RecentKeys>>, open: &Arc<AtomicUsize>) {
     if open.fetch_add(1, Ordering::Relaxed) >= CONNECTIONS_MAX {
         open.fetch_sub(1, Ordering::Relaxed);
         return;
     }
 
-    let seen = seen.clone();
+    let recent_keys = recent_keys.clone();
     let open = open.clone();
     std::thread::spawn(move || {
         // The sender tries again when a connection breaks.
-        let _ = serve(&stream, &seen);
+        let _ = serve(&stream, &recent_keys);
         open.fetch_sub(1, Ordering::Relaxed);
     });
 }
 
-fn serve(mut stream: &TcpStream, seen: &Mutex<Seen>) -> std::io::Result<()> {
+fn serve(mut stream: &TcpStream, recent_keys: &Mutex<RecentKeys>) -> std::io::Result<()> {
     stream.set_nonblocking(false)?;
-    stream.set_read_timeout(Some(LIMIT))?;
-    stream.set_write_timeout(Some(LIMIT))?;
+    stream.set_read_timeout(Some(IDLE_TIMEOUT))?;
+    stream.set_write_timeout(Some(IDLE_TIMEOUT))?;
 
     let (status, reason) = match read(&mut BufReader::new(stream))? {
         Ok(request) => {
             let new = request.key.as_deref().is_none_or(|key| {
                 // The keys are intact even if a thread panicked.
-                seen.lock().unwrap_or_else(PoisonError::into_inner).is_new(key)
+                recent_keys.lock().unwrap_or_else(PoisonError::into_inner).is_new(key)
             });
             say(&line(&request, new));
             (200, "OK")
@@ -86,17 +85,17 @@ fn serve(mut stream: &TcpStream, seen: &Mutex<Seen>) -> std::io::Result<()> {
     stream.flush()
 }
 
-/// Reads a request. The inner error is the status to answer with.
+/// Reads a request. The inner error is the status to respond with.
 fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
-    let mut head = stream.by_ref().take(HEAD_MAX);
+    let mut headers = stream.by_ref().take(HEADER_BYTES_MAX);
     let mut first = String::new();
-    head.read_line(&mut first)?;
+    headers.read_line(&mut first)?;
 
     let mut key = None;
     let mut length = None;
     loop {
         let mut line = String::new();
-        if head.read_line(&mut line)? == 0 {
+        if headers.read_line(&mut line)? == 0 {
             return Ok(Err((431, "Request Header Fields Too Large")));
         }
 
@@ -119,7 +118,7 @@ fn read(stream: &mut impl BufRead) -> std::io::Result<Result<Request, Status>> {
 
     match length {
         None => Ok(Err((411, "Length Required"))),
-        Some(length) if length > BODY_MAX => Ok(Err((413, "Content Too Large"))),
+        Some(length) if length > BODY_BYTES_MAX => Ok(Err((413, "Content Too Large"))),
         Some(length) => {
             let mut body = Vec::new();
             let whole = stream.take(length).read_to_end(&mut body)? as u64 == length;
@@ -176,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_tells_level_message_key_and_repeat() {
+    fn a_line_shows_level_message_key_and_repeat() {
         let body =
             r#"{"time":"2026-01-02T03:04:05Z","level":"CRITICAL","message":"a\nb","previousLevel":"OK"}"#;
         let request = Request { key: Some("7".to_owned()), body: body.into() };

@@ -1,4 +1,4 @@
-//! The idempotency keys that were received lately, to tell a repeat from something new.
+//! The idempotency keys that were received recently, to detect repeats.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -6,12 +6,12 @@ use std::collections::{HashSet, VecDeque};
 const KEYS_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub struct Seen {
+pub struct RecentKeys {
     keys: HashSet<String>,
     order: VecDeque<String>,
 }
 
-impl Seen {
+impl RecentKeys {
     /// Remembers a key. Returns false when it was known.
     pub fn is_new(&mut self, key: &str) -> bool {
         if !self.keys.insert(key.to_owned()) {
@@ -34,10 +34,10 @@ mod tests {
 
     #[test]
     fn a_key_is_new_once_and_the_oldest_is_forgotten() {
-        let mut seen = Seen::default();
-        assert!(seen.is_new("first") && !seen.is_new("first"));
-        assert!((0..KEYS_MAX).all(|number| seen.is_new(&number.to_string())));
-        assert_eq!((seen.keys.len(), seen.order.len()), (KEYS_MAX, KEYS_MAX));
-        assert!(seen.is_new("first"));
+        let mut recent = RecentKeys::default();
+        assert!(recent.is_new("first") && !recent.is_new("first"));
+        assert!((0..KEYS_MAX).all(|number| recent.is_new(&number.to_string())));
+        assert_eq!((recent.keys.len(), recent.order.len()), (KEYS_MAX, KEYS_MAX));
+        assert!(recent.is_new("first"));
     }
 }

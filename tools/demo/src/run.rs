@@ -7,8 +7,8 @@ use crate::{alerts, burst, define, http, sample, say, server, stop};
 use std::path::Path;
 use std::time::Instant;
 
-/// The folder for all data, below the current one.
-const FOLDER: &str = ".data";
+/// The directory for all data, below the current one.
+const DATA_DIR: &str = ".data";
 
 const SCRIPT: &str = include_str!("demo.tick");
 
@@ -16,12 +16,12 @@ const SCRIPT: &str = include_str!("demo.tick");
 pub fn run(flags: &Arguments) -> Result<(), String> {
     flags.only(&[])?;
     stop::on_signals();
-    std::fs::create_dir_all(FOLDER).map_err(|error| format!("cannot make {FOLDER}: {error}"))?;
+    std::fs::create_dir_all(DATA_DIR).map_err(|error| format!("cannot make {DATA_DIR}: {error}"))?;
 
-    let folder =
-        Path::new(FOLDER).canonicalize().map_err(|error| format!("cannot find {FOLDER}: {error}"))?;
-    let mut server = server::Server::start(&folder)?;
-    let log = folder.join("alerts.log");
+    let directory =
+        Path::new(DATA_DIR).canonicalize().map_err(|error| format!("cannot find {DATA_DIR}: {error}"))?;
+    let mut server = server::Server::start(&directory)?;
+    let log = directory.join("alerts.log");
     let mut alerts = alerts::Alerts::follow(&log);
     define_here(&log.display().to_string())?;
     say("kapacitord runs on http://127.0.0.1:9092, the task `demo` watches this machine.");
@@ -34,7 +34,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
         let begun = Instant::now();
         server.check()?;
         burst.step();
-        if let Some(sample) = sample::look(&mut cpu) {
+        if let Some(sample) = sample::take(&mut cpu) {
             http::request(LOCAL, "POST", sample::WRITE, &[], &sample.lines(&host, None))
                 .map_err(|error| error.to_string())?;
         }
@@ -43,7 +43,7 @@ pub fn run(flags: &Arguments) -> Result<(), String> {
     }
 
     burst.stop();
-    say("Stopping. The next `make run` goes on where this one stopped.");
+    say("Stopping. The next `make run` continues where this one stopped.");
     server.stop();
     alerts.show();
     Ok(())

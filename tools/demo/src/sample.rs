@@ -7,7 +7,7 @@ pub const EVERY: Duration = Duration::from_secs(1);
 
 pub const WRITE: &str = "/write?db=demo&rp=autogen";
 
-/// The counters of `/proc/stat` at the last look.
+/// The counters of `/proc/stat` at the last sample.
 #[derive(Default)]
 pub struct Cpu {
     busy: u64,
@@ -15,7 +15,7 @@ pub struct Cpu {
 }
 
 pub struct Sample {
-    /// Percent of the time since the last look that the processors were busy.
+    /// Percent of the time since the last sample that the processors were busy.
     usage: f64,
     /// In bytes.
     used: u64,
@@ -23,7 +23,7 @@ pub struct Sample {
 }
 
 /// Takes a sample. The first call gives `None`, because the usage is a difference.
-pub fn look(cpu: &mut Cpu) -> Option<Sample> {
+pub fn take(cpu: &mut Cpu) -> Option<Sample> {
     let usage = cpu.usage(&fs::read_to_string("/proc/stat").ok()?)?;
     let memory = fs::read_to_string("/proc/meminfo").ok()?;
     let total = meminfo(&memory, "MemTotal:")?;
@@ -49,7 +49,7 @@ pub fn host() -> Result<String, String> {
     name.map(|name| tag(name.trim())).map_err(|error| format!("cannot read this machine's name: {error}"))
 }
 
-/// Makes a text fit for a tag: replaces the characters that mean something in line protocol.
+/// Makes a string safe as a tag value: replaces the characters that are special in line protocol.
 pub fn tag(text: &str) -> String {
     text.replace(|c: char| " ,=\\".contains(c) || c.is_control(), "_")
 }
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn usage_is_the_share_of_busy_time_since_the_last_look() {
+    fn usage_is_the_share_of_busy_time_since_the_last_sample() {
         let mut cpu = Cpu::default();
         assert_eq!(cpu.usage("cpu  10 0 10 80 0 0 0 0 0 0\n"), None);
         assert_eq!(cpu.usage("cpu  20 0 20 160 0 0 0 0 0 0\n"), Some(20.0));

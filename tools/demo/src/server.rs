@@ -1,4 +1,4 @@
-//! The server of the demonstration: a `kapacitord` of our own.
+//! The server of the demonstration: a `kapacitord` as a child process.
 
 use crate::http;
 use std::net::TcpListener;
@@ -6,15 +6,15 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-/// How long the server may take to answer, and to stop.
-const LIMIT: Duration = Duration::from_secs(30);
+/// How long the server may take to respond, and to stop.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A running `kapacitord`. Dropping it ends it.
 pub struct Server(Child);
 
 impl Server {
-    /// Starts the `kapacitord` that lies beside this program, with its data in `folder`.
-    pub fn start(folder: &Path) -> Result<Server, String> {
+    /// Starts the `kapacitord` next to this program, with its data in `directory`.
+    pub fn start(directory: &Path) -> Result<Server, String> {
         // A server that is there already would take our points.
         TcpListener::bind(http::LOCAL).map_err(|error| {
             format!("{} is taken ({error}): stop what listens there and try again", http::LOCAL)
@@ -23,8 +23,8 @@ impl Server {
         let program =
             std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
         let kapacitord = program.with_file_name("kapacitord");
-        let config = folder.join("kapacitor.conf");
-        std::fs::write(&config, settings(folder))
+        let config = directory.join("kapacitor.conf");
+        std::fs::write(&config, settings(directory))
             .map_err(|error| format!("cannot write {}: {error}", config.display()))?;
 
         let child = Command::new(&kapacitord)
@@ -37,10 +37,10 @@ impl Server {
 
         while http::request(http::LOCAL, "GET", "/kapacitor/v1/ping", &[], "").is_err() {
             server.check()?;
-            if begun.elapsed() > LIMIT {
+            if begun.elapsed() > TIMEOUT {
                 return Err(format!(
-                    "kapacitord does not answer; see {}",
-                    folder.join("kapacitord.log").display()
+                    "kapacitord does not respond; see {}",
+                    directory.join("kapacitord.log").display()
                 ));
             }
             std::thread::sleep(Duration::from_millis(50));
@@ -64,7 +64,7 @@ impl Server {
             unsafe { libc::kill(pid, libc::SIGTERM) };
         }
         let begun = Instant::now();
-        while begun.elapsed() < LIMIT && matches!(self.0.try_wait(), Ok(None)) {
+        while begun.elapsed() < TIMEOUT && matches!(self.0.try_wait(), Ok(None)) {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -78,13 +78,13 @@ impl Drop for Server {
     }
 }
 
-fn settings(folder: &Path) -> String {
-    let folder = folder.display();
+fn settings(directory: &Path) -> String {
+    let directory = directory.display();
     format!(
         "# Written by `make run`.\n\
-         data_dir = \"{folder}/kapacitor\"\n\
+         data_dir = \"{directory}/kapacitor\"\n\
          [http]\n  bind-address = \"{}\"\n  log-enabled = false\n\
-         [logging]\n  file = \"{folder}/kapacitord.log\"\n  level = \"INFO\"\n\
+         [logging]\n  file = \"{directory}/kapacitord.log\"\n  level = \"INFO\"\n\
          [[influxdb]]\n  enabled = false\n",
         http::LOCAL
     )

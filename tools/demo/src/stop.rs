@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 static STOP: AtomicBool = AtomicBool::new(false);
 
-/// How often a pause looks whether it should end.
+/// How often a pause checks whether it should end.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// From now on the signals set a flag instead of ending the process.
@@ -22,6 +22,7 @@ extern "C" fn on_signal(_: libc::c_int) {
 }
 
 /// A signal came.
+#[deprecated = "RENAME asked is_requested"]
 pub fn asked() -> bool {
     STOP.load(Ordering::Relaxed)
 }

@@ -45,9 +45,9 @@ fn post(address: &str, key: &str, body: &str) -> String {
     let length = body.len();
     write!(stream, "POST / HTTP/1.1\r\nIdempotency-Key: {key}\r\nContent-Length: {length}\r\n\r\n{body}")
         .expect("a request");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).expect("an answer");
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).expect("a response");
+    response
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn the_receiver_shows_alerts_and_marks_repeats() {
 }
 
 #[test]
-fn the_feeder_writes_a_sample_again_with_the_same_key_until_it_is_taken() {
+fn the_feeder_retries_a_sample_with_the_same_key_until_it_is_accepted() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
     let part = Part::start(&["feed", "-url", &url, "-host", "a b"]);
@@ -75,7 +75,7 @@ fn the_feeder_writes_a_sample_again_with_the_same_key_until_it_is_taken() {
     for status in [503, 204] {
         let (stream, _) = listener.accept().expect("a connection");
         requests.push(request(&stream));
-        write!(&stream, "HTTP/1.1 {status} so\r\nContent-Length: 0\r\n\r\n").expect("an answer");
+        write!(&stream, "HTTP/1.1 {status} so\r\nContent-Length: 0\r\n\r\n").expect("a response");
     }
 
     assert!(requests[0].starts_with("POST /write?db=demo&rp=autogen HTTP/1.1\r\n"), "{}", requests[0]);
@@ -83,7 +83,7 @@ fn the_feeder_writes_a_sample_again_with_the_same_key_until_it_is_taken() {
     assert!(requests[0].contains("\r\n\r\ncpu,host=a_b usage="), "{}", requests[0]);
     assert_eq!(requests[0], requests[1]);
 
-    // Nobody listens any more: the feeder must not wait for an answer when it is asked to stop.
+    // Nobody listens any more: the feeder must not wait for a response when it is asked to stop.
     drop(listener);
     part.stop();
 }
@@ -96,14 +96,14 @@ fn the_application_counts_requests_and_writes_their_number() {
     let first = part.line();
     let address = first.strip_prefix("Serving on ").expect(&first).trim_end_matches('.');
     for count in 1..=2 {
-        let answer = post(address, "k", "");
-        assert!(answer.ends_with(&format!("\r\n\r\nCurrent request count {count}\n")), "{answer}");
+        let response = post(address, "k", "");
+        assert!(response.ends_with(&format!("\r\n\r\nCurrent request count {count}\n")), "{response}");
     }
 
     let written = loop {
         let (stream, _) = listener.accept().expect("a connection");
         let text = request(&stream);
-        write!(&stream, "HTTP/1.1 204 so\r\nContent-Length: 0\r\n\r\n").expect("an answer");
+        write!(&stream, "HTTP/1.1 204 so\r\nContent-Length: 0\r\n\r\n").expect("a response");
         if text.contains(" value=2i ") {
             break text;
         }
@@ -134,7 +134,7 @@ fn request(stream: &TcpStream) -> String {
 }
 
 #[test]
-fn wrong_words_are_answered_and_end_it() {
+fn invalid_arguments_exit_with_an_error() {
     for (args, expected) in [
         (&["fed"][..], "there is no part"),
         (&["feed"], "no member is named"),
