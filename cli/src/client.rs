@@ -1,6 +1,7 @@
-//! The HTTP client, with errors that tell the user what to do.
+//! The HTTP client, with actionable error messages.
 
 mod address;
+mod cause;
 mod routes;
 
 use std::sync::OnceLock;
@@ -14,11 +15,12 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::printable::{self, Lines};
-use crate::shapes::Changed;
+use crate::shapes::ChangeResponse;
 use crate::surroundings::Surroundings;
 use gofmt::flags::{Flag, Kind, Parsed};
 
 pub use address::split as split_urls;
+pub use cause::Cause;
 pub use routes::{
     FLUX_PAGE, FLUX_TASKS, routes_path, silence_path, table_path, task_path, template_path,
     topic_handler_path, topic_handlers_path, topic_path,
@@ -34,7 +36,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Enabling a task waits for its start.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Follows the error of a server that asks for a password when none was given.
 const NO_USER: &str = "; give a user, as -url http://USER:PASSWORD@HOST:9092 or in KAPACITOR_URL; \
@@ -60,12 +62,12 @@ pub enum ClientError {
     Url(String),
     #[error("cannot prepare TLS: {0}")]
     Tls(String),
-    /// The server could not be reached or did not answer.
+    /// The server could not be reached or did not respond.
     #[error("{0}")]
     Transport(String),
     /// The message is the server's own.
     #[error("{message}")]
-    Refused { status: StatusCode, message: String },
+    Refused { status: StatusCode, message: String, cause: Cause },
     #[error("failed to decode JSON: {0}")]
     Decode(serde_json::Error),
 }
@@ -77,14 +79,14 @@ pub struct Client {
     candidates: Vec<Url>,
     /// The candidate that gets all requests, chosen at the first one.
     base: OnceLock<Url>,
-    /// The longest wait for an answer.
+    /// The longest wait for a response.
     limit: Duration,
 }
 
 impl Client {
     /// The URL may contain credentials and a path prefix, or be a list of members' URLs with commas between them.
     pub fn new(url: &str, tls: &Tls) -> Result<Self, ClientError> {
-        Self::with_limit(url, tls, ANSWER_TIMEOUT)
+        Self::with_timeout(url, tls, RESPONSE_TIMEOUT)
     }
 
     /// The user in the URL, who logs in. `None` without one.
@@ -93,7 +95,7 @@ impl Client {
             .filter(|name| !name.is_empty())
     }
 
-    pub fn with_limit(url: &str, tls: &Tls, limit: Duration) -> Result<Self, ClientError> {
+    pub fn with_timeout(url: &str, tls: &Tls, limit: Duration) -> Result<Self, ClientError> {
         let candidates = address::candidates(url)?;
         let builder = blocking::Client::builder()
             .user_agent("KapacitorClient")
@@ -106,7 +108,7 @@ impl Client {
         } else {
             builder.tls_backend_preconfigured(tls.config().map_err(ClientError::Tls)?)
         };
-        let http = builder.build().map_err(|error| ClientError::Tls(causes(&error)))?;
+        let http = builder.build().map_err(|error| ClientError::Tls(root_cause(&error)))?;
         Ok(Self { http, candidates, base: OnceLock::new(), limit })
     }
 
@@ -114,7 +116,7 @@ impl Client {
         self.read(path, query, Lines::Many)
     }
 
-    /// Reads texts that are printed in tables.
+    /// Like [`Client::get`], but also escapes line breaks, which would break a table.
     fn get_lines<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, ClientError> {
         self.read(path, query, Lines::One)
     }
@@ -128,13 +130,13 @@ impl Client {
         printable::escaped(self.json(path, query)?, lines).map_err(ClientError::Decode)
     }
 
-    /// An answer with the control characters that it has: it must be escaped before a terminal shows it.
+    /// Returns the raw response. Escape its control characters before printing it.
     pub fn json(&self, path: &str, query: &[(&str, &str)]) -> Result<Value, ClientError> {
         let mut url = self.url(path);
         if !query.is_empty() {
             url.query_pairs_mut().extend_pairs(query);
         }
-        serde_json::from_slice(&self.answer(self.http.get(url))?).map_err(ClientError::Decode)
+        serde_json::from_slice(&self.fetch(self.http.get(url))?).map_err(ClientError::Decode)
     }
 
     /// All items of a list of many pages, as the server gives them.
@@ -153,7 +155,7 @@ impl Client {
         }
     }
 
-    /// The array that an answer has under a name, as the server gives it.
+    /// The array that a response has under a name, as the server gives it.
     pub fn array(&self, path: &str, name: &str, query: &[(&str, &str)]) -> Result<Vec<Value>, ClientError> {
         match self.json(path, query)?.get_mut(name).map(Value::take) {
             Some(Value::Array(items)) => Ok(items),
@@ -161,30 +163,30 @@ impl Client {
         }
     }
 
-    /// Sends a POST request and reads the answer; JSON null when it has no body.
-    pub fn order(&self, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
-        let answer = self.answer(self.http.request(Method::POST, self.url(path)).json(body))?;
-        if answer.is_empty() {
+    /// Sends a POST request and reads the response; JSON null when it has no body.
+    pub fn post(&self, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
+        let response = self.fetch(self.http.request(Method::POST, self.url(path)).json(body))?;
+        if response.is_empty() {
             return Ok(Value::Null);
         }
-        printable::decode(&answer, Lines::One).map_err(ClientError::Decode)
+        printable::decode(&response, Lines::One).map_err(ClientError::Decode)
     }
 
-    /// Sends a request, and returns the answer with the control characters that it has.
-    pub fn ask(&self, method: Method, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
-        let answer = self.answer(self.http.request(method, self.url(path)).json(body))?;
-        serde_json::from_slice(&answer).map_err(ClientError::Decode)
+    /// Sends a request and returns the raw response. Escape its control characters before printing it.
+    pub fn request(&self, method: Method, path: &str, body: &impl Serialize) -> Result<Value, ClientError> {
+        let response = self.fetch(self.http.request(method, self.url(path)).json(body))?;
+        serde_json::from_slice(&response).map_err(ClientError::Decode)
     }
 
-    /// Changes a definition, and returns the warnings of the answer.
+    /// Changes a definition, and returns the warnings of the response.
     fn change(&self, method: Method, path: &str, body: &Value) -> Result<Vec<String>, ClientError> {
-        let answer = self.answer(self.http.request(method, self.url(path)).json(body))?;
-        // It is changed, whatever else the server says.
-        Ok(printable::decode::<Changed>(&answer, Lines::One).unwrap_or_default().warnings)
+        let response = self.fetch(self.http.request(method, self.url(path)).json(body))?;
+        // The change has succeeded, so an unreadable body is not an error.
+        Ok(printable::decode::<ChangeResponse>(&response, Lines::One).unwrap_or_default().warnings)
     }
 
     fn send(&self, method: Method, path: &str, body: &impl Serialize) -> Result<(), ClientError> {
-        self.answer(self.http.request(method, self.url(path)).json(body)).map(|_| ())
+        self.fetch(self.http.request(method, self.url(path)).json(body)).map(|_| ())
     }
 
     /// The first candidate that responds. A request is never repeated on another one, because it may have taken effect.
@@ -194,19 +196,19 @@ impl Client {
             if self.candidates.len() == 1 && first.path() == "/" {
                 return first.clone();
             }
-            self.candidates.iter().find_map(|base| self.responding(base)).unwrap_or_else(|| first.clone())
+            self.candidates.iter().find_map(|base| self.probe(base)).unwrap_or_else(|| first.clone())
         })
     }
 
     /// Kapacitor's client ignores the path of a URL, so this drops one below which the server has no API.
-    fn responding(&self, base: &Url) -> Option<Url> {
+    fn probe(&self, base: &Url) -> Option<Url> {
         let ping =
             self.http.get(address::below(base, &format!("{BASE}/ping"))).timeout(PING_TIMEOUT).send().ok()?;
         // A user with narrow permissions is refused on an unknown path.
         let is_unknown = ping.status() == StatusCode::NOT_FOUND
             || ping.status() == StatusCode::FORBIDDEN && ping.headers().contains_key("x-kapacitor-version");
         if is_unknown && base.path() != "/" {
-            return self.responding(&base.join("/").ok()?);
+            return self.probe(&base.join("/").ok()?);
         }
         (ping.status() != StatusCode::NOT_FOUND && !ping.status().is_server_error()).then(|| base.clone())
     }
@@ -216,13 +218,13 @@ impl Client {
     }
 
     /// Sends a request, and returns the body when it succeeds.
-    fn answer(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
-        let body = self.respond(request)?.bytes();
+    fn fetch(&self, request: RequestBuilder) -> Result<Vec<u8>, ClientError> {
+        let body = self.execute(request)?.bytes();
         Ok(body.map_err(|error| self.transport(&error))?.to_vec())
     }
 
     /// Sends a request, and returns the response when it succeeds.
-    fn respond(&self, request: RequestBuilder) -> Result<Response, ClientError> {
+    fn execute(&self, request: RequestBuilder) -> Result<Response, ClientError> {
         let response = request.send().map_err(|error| self.transport(&error))?;
         let status = response.status();
         if status.is_success() {
@@ -230,24 +232,16 @@ impl Client {
         }
 
         let body = response.bytes().map_err(|error| self.transport(&error))?;
-        let text = serde_json::from_slice::<Value>(&body).ok().and_then(|answer| {
-            // Of Flux tasks, errors have only a message.
-            answer
-                .get("error")
-                .or(answer.get("message"))?
-                .as_str()
-                .filter(|text| !text.is_empty())
-                .map(str::to_owned)
-        });
-
-        let mut message = text.unwrap_or_else(|| {
+        let mut message = error_message(&body).unwrap_or_else(|| {
             format!("invalid response: code {}: body: {}", status.as_u16(), String::from_utf8_lossy(&body))
         });
         if status == StatusCode::UNAUTHORIZED && self.base().username().is_empty() {
             message.push_str(NO_USER);
         }
 
-        Err(ClientError::Refused { status, message: printable::escape(&message, Lines::Many) })
+        let message = printable::escape(&message, Lines::Many);
+        let cause = Cause::classify(&message);
+        Err(ClientError::Refused { status, message, cause })
     }
 
     /// The server's URL without credentials, because the password must not end up in a log.
@@ -258,10 +252,10 @@ impl Client {
         server.as_str().trim_end_matches('/').to_owned()
     }
 
-    /// Explains a failed request, and says what to do.
+    /// Describes a failed request and suggests a fix.
     fn transport(&self, error: &reqwest::Error) -> ClientError {
         let server = self.server();
-        let cause = causes(error);
+        let cause = root_cause(error);
         let text = if cause.contains("certificate") {
             format!(
                 "cannot trust {server}: {cause}; name its certificate or certificate authority with -caFile, or skip the check with -skipVerify"
@@ -283,8 +277,16 @@ pub fn decode<T: DeserializeOwned>(response: Value) -> Result<T, ClientError> {
     serde_json::from_value(response).map_err(ClientError::Decode)
 }
 
-/// The innermost cause in words; the outer ones only say that a request failed.
-fn causes(error: &reqwest::Error) -> String {
+/// The message in the body of an error response.
+fn error_message(body: &[u8]) -> Option<String> {
+    let response: Value = serde_json::from_slice(body).ok()?;
+    // The routes of Flux tasks set only `message`.
+    let message = response.get("error").or(response.get("message"))?.as_str()?;
+    (!message.is_empty()).then(|| message.to_owned())
+}
+
+/// The message of the innermost error. The outer ones report only that a request failed.
+fn root_cause(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(inner) = cause.source() {
         cause = inner;
@@ -292,7 +294,7 @@ fn causes(error: &reqwest::Error) -> String {
     cause.to_string()
 }
 
-/// Escapes what has a meaning of its own in a path; the URL type does the rest.
+/// Escapes the characters that are reserved in a path segment. `Url` escapes the rest.
 pub fn escape(id: &str) -> String {
     gofmt::url::escape_only(id, "%/?#")
 }

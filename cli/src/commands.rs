@@ -115,7 +115,7 @@ const MAIN_FLAGS: &[Flag] = &[
     client::CA_FILE,
 ];
 
-/// A flag of commands that list or show something. It may stand anywhere behind the command.
+/// A flag of commands that list or show something. It may appear anywhere after the command.
 const JSON: Flag = Flag { name: "json", kind: Kind::Switch, doc: "Print JSON instead of text." };
 
 pub struct Command {
@@ -169,7 +169,7 @@ fn run(
         return Ok(1);
     };
 
-    if let Some(line) = Line::asked(&main.rest) {
+    if let Some(line) = Line::from_args(&main.rest) {
         return complete::complete(line, surroundings, skip_verify, out).map(|()| 0);
     }
 
@@ -231,11 +231,13 @@ fn report(command: &Command, result: Result<(), Failure>, err: &mut dyn Write) -
             writeln!(err, "Error: {text}")?;
             err.write_all(&excerpt).map(|()| 3)
         }
-        Err(Failure::Mistake(text, excerpt)) => {
+        Err(Failure::InvalidFile(text, excerpt)) => {
             writeln!(err, "Error: {text}")?;
             err.write_all(&excerpt).map(|()| 2)
         }
-        Err(Failure::Failed(text)) => writeln!(err, "Error: {text}").map(|()| 3),
+        Err(Failure::Failed(text) | Failure::UnknownRoute(text)) => {
+            writeln!(err, "Error: {text}").map(|()| 3)
+        }
     }
 }
 

@@ -1,5 +1,5 @@
 //! Completion of command lines. When the user presses Tab, the scripts in `deploy/packages/completion` run
-//! `kapacitor complete LINE`, which prints the words that fit, one per line. No line: the shell offers files.
+//! `kapacitor complete LINE`, which prints the matching words, one per line. Without any, the shell offers files.
 
 use gofmt::flags::{Flag, Kind, Parsed, parse};
 use std::io::{self, Write};
@@ -14,7 +14,7 @@ pub struct Line {
 
 impl Line {
     /// The line of `PROGRAM complete LINE`.
-    pub fn asked(args: &[String]) -> Option<&str> {
+    pub fn from_args(args: &[String]) -> Option<&str> {
         match args {
             [name, line] if name == "complete" => Some(line),
             _ => None,
@@ -36,10 +36,12 @@ impl Line {
 
     /// Prints the candidates that begin with the word.
     pub fn offer(&self, out: &mut dyn Write, candidates: impl IntoIterator<Item = String>) -> io::Result<()> {
-        candidates
-            .into_iter()
-            .filter(|candidate| candidate.starts_with(&self.word))
-            .try_for_each(|candidate| writeln!(out, "{candidate}"))
+        for candidate in candidates {
+            if candidate.starts_with(&self.word) {
+                writeln!(out, "{candidate}")?;
+            }
+        }
+        Ok(())
     }
 
     /// Prints the flags that begin with the word.

@@ -90,16 +90,16 @@ struct Command {
     more: &'static str,
     /// `-json` is added to all.
     flags: &'static [Flag],
-    run: fn(&mut Session<'_>, &Given) -> Result<(), Failure>,
+    run: fn(&mut Session<'_>, &Arguments) -> Result<(), Failure>,
 }
 
-struct Given {
+struct Arguments {
     flags: Parsed,
-    /// Arguments that are no flags.
+    /// Arguments that are not flags.
     rest: Vec<String>,
 }
 
-impl Given {
+impl Arguments {
     /// The only argument. `what` describes it in the error.
     fn only(&self, what: &str) -> Result<&str, Failure> {
         match self.rest.as_slice() {
@@ -154,7 +154,7 @@ fn run(
     out: &mut dyn Write,
     err: &mut dyn Write,
 ) -> Result<(), Failure> {
-    if let Some(line) = Line::asked(args) {
+    if let Some(line) = Line::from_args(args) {
         return Ok(complete::complete(line, out)?);
     }
 
@@ -168,7 +168,7 @@ fn run(
     let timeout = duration(&main, "timeout", TIMEOUT)?;
     let tls = tls(&main, surroundings)?;
     let url = Some(main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
-    let client = Client::with_limit(&server_url(url.unwrap_or(DEFAULT_URL)), &tls, timeout)?;
+    let client = Client::with_timeout(&server_url(url.unwrap_or(DEFAULT_URL)), &tls, timeout)?;
     let mut session = Session { client, tls, out, err, surroundings, json: main.on("json"), timeout };
     (command.run)(&mut session, &given)?;
     Ok(session.out.flush()?)
@@ -196,7 +196,7 @@ fn duration(flags: &Parsed, name: &str, default: Duration) -> Result<Duration, F
 }
 
 /// Reads flags and arguments in any order.
-fn given(command: &'static Command, args: &[String]) -> Result<Given, Failure> {
+fn given(command: &'static Command, args: &[String]) -> Result<Arguments, Failure> {
     let known = [command.flags, MAIN_FLAGS].concat();
     let mut flags = Parsed::default();
     let mut rest = Vec::new();
@@ -205,7 +205,7 @@ fn given(command: &'static Command, args: &[String]) -> Result<Given, Failure> {
         let parsed = flags::parse(&known, &left).map_err(|refusal| refused(refusal, Some(command)))?;
         left = flags.merge(parsed);
         if left.is_empty() {
-            return Ok(Given { flags, rest });
+            return Ok(Arguments { flags, rest });
         }
         rest.push(left.remove(0));
     }
@@ -255,7 +255,7 @@ fn family(word: &str) -> String {
 
 fn usage() -> String {
     let mut text = "Usage: kapacitorctl [options] command [arguments]\n\nCommands:\n\n".to_owned();
-    for command in COMMANDS.iter() {
+    for command in COMMANDS {
         text.push_str(&command.line());
     }
     text.push_str(&format!("\nOptions:\n\n{}", flags::list(MAIN_FLAGS)));

@@ -1,5 +1,5 @@
 //! What a load directory can define, in one form, whether it comes from a file or from a server. Two definitions are the same
-//! when their texts are.
+//! when their `text` fields are equal.
 
 pub mod files;
 pub mod flux;
@@ -34,7 +34,7 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// Reads a file by the rules of the load directory, and adds to `warnings` what it says without effect.
+    /// Reads a file by the rules of the load directory, and warns about settings that have no effect.
     pub fn read(file: &File, warnings: &mut Vec<String>) -> Result<Definition, String> {
         let (id, request) = match (file.kind, file.format) {
             (Kind::Template | Kind::Task, load_dir::Format::Tick) => {
@@ -111,7 +111,7 @@ impl Definition {
         let mut request = Value::Object(self.request.clone());
         let on_server = on_server.request.clone().into();
         hide(&mut request, &on_server);
-        for shown in self.shown.iter_mut() {
+        if let Some(shown) = &mut self.shown {
             hide(shown, &on_server);
         }
         let Value::Object(request) = request else { return false };
@@ -119,17 +119,17 @@ impl Definition {
         request != self.request
     }
 
-    /// The file was exported from a server that does not tell its secrets.
+    /// The file was exported from a server that hides its secrets.
     pub fn lacks_secrets(&self) -> bool {
         self.kind == Kind::Handler && self.text.contains(HIDDEN)
     }
 
-    /// The script of a template or a task, if it has one of its own.
+    /// The script of a template or a task, unless it comes from a template.
     pub fn script(&self) -> Option<&str> {
         self.request.get("script").and_then(Value::as_str)
     }
 
-    /// Why no file of a load directory can say the same.
+    /// Why no file of a load directory can express this definition.
     pub fn left_out(&self) -> Option<&'static str> {
         if File::new(&self.path, String::new()).is_none() {
             return Some("servers do not load files with this name");
@@ -246,7 +246,9 @@ fn plain(var: &Value) -> Value {
 fn yaml(names: &[&str], members: &Map<String, Value>) -> String {
     let chosen = names.iter().filter_map(|name| Some(((*name).to_owned(), members.get(*name)?.clone())));
     let mut chosen: Map<String, Value> = chosen.collect();
-    chosen.values_mut().for_each(Value::sort_all_objects);
+    for value in chosen.values_mut() {
+        value.sort_all_objects();
+    }
     write_yaml(&Value::Object(chosen))
 }
 

@@ -1,4 +1,4 @@
-//! Shows a mistake in a script: the lines around it, with a caret.
+//! Shows an error in a script: the lines around it, with a caret.
 
 use std::io::{self, Write};
 use std::ops::Range;
@@ -7,16 +7,16 @@ use ariadne::{Color, Config, IndexType, Label, Report, ReportKind, Source};
 
 /// A place in a script and what is wrong there.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct Annotation {
     /// In bytes.
     pub span: Range<usize>,
     pub message: String,
     pub help: Option<String>,
 }
 
-impl Mistake {
+impl Annotation {
     pub fn from_diagnostic(diagnostic: &tick::Diagnostic) -> Self {
-        Mistake {
+        Annotation {
             span: diagnostic.span.start as usize..diagnostic.span.end as usize,
             message: diagnostic.message.clone(),
             help: diagnostic.help.clone(),
@@ -35,7 +35,7 @@ impl Mistake {
             this[column..].find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(this.len() - column);
         let end = floor_up(this, column + word.max(1));
         let message = after.strip_prefix(':').map_or(text, str::trim).to_owned();
-        Some(Mistake { span: start + column..start + end, message, help: None })
+        Some(Annotation { span: start + column..start + end, message, help: None })
     }
 
     /// `name` is the script's file.
@@ -115,13 +115,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_in_texts() {
+    fn positions_in_error_messages() {
         let script = "stream\n    |from()\n        .mesurement('é')\n";
         let text =
             "invalid TICKscript: line 3 char 10: no method or property \"mesurement\" on *pipeline.FromNode";
-        let mistake = Mistake::from_text(text, script).unwrap();
-        assert_eq!(&script[mistake.span.clone()], "mesurement");
-        assert_eq!(mistake.message, "no method or property \"mesurement\" on *pipeline.FromNode");
+        let annotation = Annotation::from_text(text, script).unwrap();
+        assert_eq!(&script[annotation.span.clone()], "mesurement");
+        assert_eq!(annotation.message, "no method or property \"mesurement\" on *pipeline.FromNode");
 
         for text in [
             "task exists",
@@ -132,28 +132,28 @@ mod tests {
             "line 3 char 99999999999999999999",
         ] {
             // A place outside of the script is ignored, or cut to the script's end.
-            if let Some(mistake) = Mistake::from_text(text, script) {
-                assert!(script.get(mistake.span.clone()).is_some(), "{text}");
+            if let Some(annotation) = Annotation::from_text(text, script) {
+                assert!(script.get(annotation.span.clone()).is_some(), "{text}");
             }
         }
 
         for char in 0..40 {
-            let mistake = Mistake::from_text(&format!("line 3 char {char}: x"), script).unwrap();
-            assert!(script.get(mistake.span).is_some(), "{char}");
+            let annotation = Annotation::from_text(&format!("line 3 char {char}: x"), script).unwrap();
+            assert!(script.get(annotation.span).is_some(), "{char}");
         }
     }
 
     #[test]
     fn excerpts() {
         let script = "stream\n    |form()\n";
-        let mistake = Mistake {
+        let annotation = Annotation {
             span: 12..16,
             message: "no such method".to_owned(),
             help: Some("did you mean from?".to_owned()),
         };
 
         let mut out = Vec::new();
-        mistake.write("a.tick", script, false, &mut out).unwrap();
+        annotation.write("a.tick", script, false, &mut out).unwrap();
         let text = String::from_utf8(out).unwrap();
         for part in ["no such method", "a.tick:2:6", "|form()", "did you mean from?"] {
             assert!(text.contains(part), "{text}");

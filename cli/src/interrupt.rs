@@ -1,4 +1,4 @@
-//! Lets long commands end in order when somebody ends them.
+//! Lets long-running commands stop gracefully on SIGINT or SIGTERM.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 

@@ -6,7 +6,7 @@ mod positions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 
-use connection::{Answer, Connection, Message, codes};
+use connection::{Connection, Message, Response, codes};
 use ide::{CompletionKind, Severity};
 use lsp_types::notification::{
     DidChangeTextDocument, DidCloseTextDocument, DidOpenTextDocument, Exit, Notification, PublishDiagnostics,
@@ -30,7 +30,7 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
     let mut documents = Documents::default();
     let mut phase = Phase::New;
     loop {
-        // While changes wait, the diagnostics of an older text are of no use.
+        // Publish diagnostics only when the queue is empty, because a queued edit would make them stale.
         if !connection.read_ahead()? {
             for uri in std::mem::take(&mut documents.changed) {
                 connection.notify(PublishDiagnostics::METHOD, json!(documents.diagnostics(uri)))?;
@@ -40,15 +40,15 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
         let Some(Message { id, method, params }) = connection.next()? else { return Ok(true) };
         let Some(id) = id else {
             match method.as_str() {
-                Exit::METHOD => return Ok(phase == Phase::Over),
-                _ if phase == Phase::Running => documents.take(&method, params),
+                Exit::METHOD => return Ok(phase == Phase::ShutDown),
+                _ if phase == Phase::Running => documents.handle_notification(&method, params),
                 _ => {}
             }
             continue;
         };
 
-        let answer = match (method.as_str(), phase) {
-            // The answer to a request. This server makes none.
+        let response = match (method.as_str(), phase) {
+            // The response to a request. This server makes none.
             ("", _) => continue,
             (Initialize::METHOD, Phase::New) => {
                 phase = Phase::Running;
@@ -57,26 +57,26 @@ pub fn serve(input: impl Read + Send + 'static, output: &mut dyn Write) -> io::R
             }
             (_, Phase::New) => Err((codes::NOT_INITIALIZED, "the server is not initialized".to_owned())),
             (Shutdown::METHOD, Phase::Running) => {
-                phase = Phase::Over;
+                phase = Phase::ShutDown;
                 Ok(Value::Null)
             }
-            (_, Phase::Running) => documents.answer(&method, params),
-            (_, Phase::Over) => Err((codes::INVALID_REQUEST, "the server has been shut down".to_owned())),
+            (_, Phase::Running) => documents.handle_request(&method, params),
+            (_, Phase::ShutDown) => Err((codes::INVALID_REQUEST, "the server has been shut down".to_owned())),
         };
-        connection.answer(&id, answer)?;
+        connection.respond(&id, response)?;
     }
 }
 
-/// How far a session is.
+/// The lifecycle of a session.
 #[derive(Clone, Copy, PartialEq)]
 enum Phase {
     New,
     Running,
-    Over,
+    ShutDown,
 }
 
 fn capabilities() -> ServerCapabilities {
-    let characters = |all: &[&str]| Some(all.iter().map(|&one| one.to_owned()).collect());
+    let characters = |all: &[&str]| Some(all.iter().map(|&character| character.to_owned()).collect());
     ServerCapabilities {
         text_document_sync: Some(TextDocumentSyncCapability::Kind(TextDocumentSyncKind::INCREMENTAL)),
         completion_provider: Some(CompletionOptions {
@@ -94,24 +94,24 @@ fn capabilities() -> ServerCapabilities {
     }
 }
 
-/// The texts that are open in the editor.
+/// The documents that are open in the editor.
 #[derive(Default)]
 struct Documents {
-    texts: BTreeMap<Uri, String>,
+    contents: BTreeMap<Uri, String>,
     /// Those whose diagnostics the client does not have yet.
     changed: BTreeSet<Uri>,
 }
 
-fn respond<R: Request>(params: Value, answer: impl FnOnce(R::Params) -> R::Result) -> Answer {
+fn respond<R: Request>(params: Value, handle: impl FnOnce(R::Params) -> R::Result) -> Response {
     match serde_json::from_value(params) {
-        Ok(params) => Ok(json!(answer(params))),
+        Ok(params) => Ok(json!(handle(params))),
         Err(error) => Err((codes::INVALID_PARAMS, error.to_string())),
     }
 }
 
 impl Documents {
-    fn take(&mut self, method: &str, params: Value) {
-        // A notification has no answer, not even for one that cannot be read.
+    fn handle_notification(&mut self, method: &str, params: Value) {
+        // Notifications have no response, so malformed ones are ignored.
         match method {
             DidOpenTextDocument::METHOD => {
                 let Ok(opened) = serde_json::from_value::<lsp_types::DidOpenTextDocumentParams>(params)
@@ -119,7 +119,7 @@ impl Documents {
                     return;
                 };
                 self.changed.insert(opened.text_document.uri.clone());
-                self.texts.insert(opened.text_document.uri, opened.text_document.text);
+                self.contents.insert(opened.text_document.uri, opened.text_document.text);
             }
             DidChangeTextDocument::METHOD => {
                 let Ok(edit) = serde_json::from_value::<lsp_types::DidChangeTextDocumentParams>(params)
@@ -127,7 +127,7 @@ impl Documents {
                     return;
                 };
 
-                let Some(text) = self.texts.get_mut(&edit.text_document.uri) else { return };
+                let Some(text) = self.contents.get_mut(&edit.text_document.uri) else { return };
                 for change in edit.content_changes {
                     match change.range {
                         None => *text = change.text,
@@ -145,16 +145,16 @@ impl Documents {
                 else {
                     return;
                 };
-                self.texts.remove(&closed.text_document.uri);
+                self.contents.remove(&closed.text_document.uri);
                 self.changed.insert(closed.text_document.uri);
             }
             _ => {}
         }
     }
 
-    /// The diagnostics of a text. One that was closed has none.
+    /// The diagnostics of a document. One that was closed has none.
     fn diagnostics(&self, uri: Uri) -> PublishDiagnosticsParams {
-        let found = self.texts.get(&uri).into_iter().flat_map(|text| {
+        let found = self.contents.get(&uri).into_iter().flat_map(|text| {
             ide::diagnostics(text).into_iter().map(|found| Diagnostic {
                 range: range(text, found.span),
                 severity: Some(match found.severity {
@@ -176,11 +176,11 @@ impl Documents {
 
     /// The text and the byte that a request is about.
     fn place(&self, at: &TextDocumentPositionParams) -> Option<(&str, usize)> {
-        let text = self.texts.get(&at.text_document.uri)?;
+        let text = self.contents.get(&at.text_document.uri)?;
         Some((text, offset(text, at.position)))
     }
 
-    fn answer(&self, method: &str, params: Value) -> Answer {
+    fn handle_request(&self, method: &str, params: Value) -> Response {
         match method {
             Completion::METHOD => respond::<Completion>(params, |params| {
                 let (text, at) = self.place(&params.text_document_position)?;
@@ -205,8 +205,8 @@ impl Documents {
                 ide::signature(text, at).map(signatures)
             }),
             Formatting::METHOD => respond::<Formatting>(params, |params| {
-                let text = self.texts.get(&params.text_document.uri)?;
-                // The mistakes of a text that cannot be formatted are among its diagnostics.
+                let text = self.contents.get(&params.text_document.uri)?;
+                // If formatting fails, the diagnostics already show the errors.
                 let new_text = ide::format(text).ok().filter(|formatted| formatted != text)?;
                 let whole = tick::ast::Span { start: 0, end: text.len() as u32 };
                 Some(vec![TextEdit { range: range(text, whole), new_text }])

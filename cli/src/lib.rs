@@ -2,7 +2,7 @@
 //! cluster, and `tickfmt`, the formatter.
 //!
 //! All are functions of their arguments, the environment and two writers, so that tests run them
-//! without a process. Texts, columns and exit codes are Kapacitor's: scripts read them.
+//! without a process. Messages, columns and exit codes are Kapacitor's: scripts read them.
 
 mod client;
 pub mod commands;

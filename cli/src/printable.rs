@@ -1,4 +1,4 @@
-//! Makes the texts of others safe to print. Control characters in the comment of a silence could change what else the
+//! Makes untrusted strings safe to print. Control characters in the comment of a silence could change what else the
 //! terminal shows.
 
 use serde::de::DeserializeOwned;
@@ -9,16 +9,16 @@ use std::mem::take;
 pub enum Lines {
     /// Line breaks and tabs stay, as in scripts.
     Many,
-    /// For texts in a table.
+    /// For strings in a table.
     One,
 }
 
-/// Reads JSON, and escapes the control characters in all of its texts.
+/// Reads JSON, and escapes the control characters in all of its strings.
 pub fn decode<T: DeserializeOwned>(json: &[u8], lines: Lines) -> serde_json::Result<T> {
     escaped(serde_json::from_slice(json)?, lines)
 }
 
-/// Escapes the control characters in all texts of a value.
+/// Escapes the control characters in all strings of a value.
 pub fn escaped<T: DeserializeOwned>(mut value: Value, lines: Lines) -> serde_json::Result<T> {
     escape_all(&mut value, lines);
     serde_json::from_value(value)
@@ -27,7 +27,7 @@ pub fn escaped<T: DeserializeOwned>(mut value: Value, lines: Lines) -> serde_jso
 /// JSON for programs, which a terminal can show as well.
 pub fn json(value: &Value) -> String {
     let escape = |char| match char {
-        // JSON has escaped the line breaks of texts.
+        // JSON has escaped the line breaks of strings.
         char if is_control(char) && char != '\n' => format!("\\u{:04x}", u32::from(char)),
         char => char.to_string(),
     };
@@ -42,7 +42,11 @@ fn is_control(char: char) -> bool {
 fn escape_all(value: &mut Value, lines: Lines) {
     match value {
         Value::String(text) => *text = escape(text, lines),
-        Value::Array(items) => items.iter_mut().for_each(|item| escape_all(item, lines)),
+        Value::Array(items) => {
+            for item in items {
+                escape_all(item, lines);
+            }
+        }
         Value::Object(members) => {
             let all = take(members).into_iter().map(|(name, mut value)| {
                 escape_all(&mut value, lines);

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use serde_json::Value;
 
-use crate::client::{Client, ClientError};
+use crate::client::{Cause, Client, ClientError};
 use crate::printable;
 use crate::surroundings::Surroundings;
 
@@ -36,7 +36,7 @@ pub enum Failure {
     Help,
     /// A text, then the list of all commands. Exit code 1.
     Commands(Option<String>),
-    /// What was compared differs, or what was checked has mistakes. Exit code 1.
+    /// What was compared differs, or what was checked has errors. Exit code 1.
     Differs,
     /// The command could not do its work. Exit code 3.
     Failed(String),
@@ -44,15 +44,22 @@ pub enum Failure {
     FailedWithUsage(String),
     /// The same, with an excerpt of a script after the text.
     FailedInScript(String, Vec<u8>),
-    /// A file of the user has a mistake: a text, and an excerpt of the file. Exit code 2.
-    Mistake(String, Vec<u8>),
+    /// An input file is invalid: the message, and an excerpt of the file. Exit code 2.
+    InvalidFile(String, Vec<u8>),
+    /// The server lacks a route that the command needs. Exit code 3.
+    UnknownRoute(String),
     /// Nobody reads the output any more.
     Closed,
 }
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
-        Failure::Failed(error.to_string())
+        match error {
+            ClientError::Refused { cause: Cause::UnknownRoute, message, .. } => {
+                Failure::UnknownRoute(message)
+            }
+            other => Failure::Failed(other.to_string()),
+        }
     }
 }
 

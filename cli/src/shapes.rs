@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The part of an answer to a change that a user must see. Kapacitor's answers have none.
+/// The part of a response to a change that a user must see. Kapacitor's responses have none.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct Changed {
+pub struct ChangeResponse {
     pub warnings: Vec<String>,
 }
 

@@ -54,7 +54,7 @@ impl Surroundings {
         }
     }
 
-    /// Somebody can be asked.
+    /// Whether the user can be prompted.
     pub fn is_interactive(&self) -> bool {
         self.stdin.as_deref().is_some_and(File::is_terminal)
     }

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::excerpt::Mistake;
+use crate::excerpt::Annotation;
 use gofmt::flags::{self, Flag, Kind};
 
 /// Added to the name of a backup.
@@ -45,8 +45,8 @@ fn run(
             return usage(wrong, err).map(|()| if wrong.is_empty() { 0 } else { 2 });
         }
     };
-    let write = parsed.on("w");
 
+    let write = parsed.on("w");
     if write && parsed.rest.is_empty() {
         return usage("Cannot write source files, none given.", err).map(|()| 2);
     }
@@ -61,7 +61,7 @@ fn run(
             Ok(text) => match tick::parse(&text) {
                 Err(diagnostic) => {
                     writeln!(err, "{path}: {}", diagnostic.one_line(&text))?;
-                    Mistake::from_diagnostic(&diagnostic).write(path, &text, color, err)?;
+                    Annotation::from_diagnostic(&diagnostic).write(path, &text, color, err)?;
                     code = 1;
                     continue;
                 }

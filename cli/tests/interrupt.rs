@@ -1,4 +1,4 @@
-//! What a run says that somebody ends.
+//! The output of an interrupted `kapacitor run`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -7,8 +7,8 @@ const SCRIPT: &str =
     "dbrp \"d\".\"r\"\nstream|from().measurement('m')|alert().crit(lambda: TRUE).message('{{ .Level }}')";
 
 #[test]
-fn an_interrupted_run_says_what_it_has_done() {
-    let dir = tempfile::tempdir().expect("a folder");
+fn an_interrupted_run_prints_its_summary() {
+    let dir = tempfile::tempdir().expect("a directory");
     let script = dir.path().join("m.tick");
     std::fs::write(&script, SCRIPT).expect("written");
     for signal in [libc::SIGINT, libc::SIGTERM] {
@@ -30,9 +30,9 @@ fn an_interrupted_run_says_what_it_has_done() {
         let ended = run.wait_with_output().expect("it ends");
         drop(input);
 
-        let said = String::from_utf8(ended.stderr).expect("text");
-        assert!(ended.status.success(), "{:?}: {said}", ended.status);
-        assert!(said.starts_with("interrupted after 1 point"), "{said}");
-        assert!(said.ends_with("; alert events: 1, results: 0\n"), "{said}");
+        let stderr = String::from_utf8(ended.stderr).expect("text");
+        assert!(ended.status.success(), "{:?}: {stderr}", ended.status);
+        assert!(stderr.starts_with("interrupted after 1 point"), "{stderr}");
+        assert!(stderr.ends_with("; alert events: 1, results: 0\n"), "{stderr}");
     }
 }

@@ -1,7 +1,7 @@
 //! Runs the client against a fake server. The cases are in `tests/cases/*.md`.
 //!
 //! A case has `run` (arguments, one command line), `file NAME` (written beforehand; `$DIR` is their
-//! folder), `stdin`, `answer STATUS` in order, and what is expected: `request` in order, `stdout`, `stderr`,
+//! directory), `stdin`, `answer STATUS` in order, and what is expected: `request` in order, `stdout`, `stderr`,
 //! `exit`. `$URL` stands for the server. Trailing spaces are shown as `·`.
 //! `UPDATE=1` rewrites what is expected.
 
@@ -84,12 +84,13 @@ fn the_server_itself() {
 /// Those without cases have tests of their own.
 #[test]
 fn every_command_has_a_case() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(PROGRAM.cases);
-    let texts = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let texts = texts.filter(|path| path.is_file()).map(|path| std::fs::read_to_string(path).unwrap());
-    let cases: Vec<support::Case> = texts.flat_map(|text| support::read_cases(&text)).collect();
+    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(PROGRAM.cases);
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let pages = paths.filter(|path| path.is_file()).map(|path| std::fs::read_to_string(path).unwrap());
+    let cases: Vec<support::Case> = pages.flat_map(|text| support::read_cases(&text)).collect();
     for command in cli::commands::COMMANDS {
-        let is_run = |case: &support::Case| case.one("run").split_whitespace().next() == Some(command.name);
+        let is_run =
+            |case: &support::Case| case.single("run").split_whitespace().next() == Some(command.name);
         assert!(["lsp", "version"].contains(&command.name) || cases.iter().any(is_run), "{}", command.name);
     }
 }
@@ -112,8 +113,8 @@ fn two_versions_of_a_script() {
 /// `kapacitor test -watch` runs the tests again when the script changes.
 #[test]
 fn tests_run_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
     let script = "stream|from().measurement('cpu')|alert().crit(lambda: \"usage\" > LIMIT)";
     write("cpu.tick", &script.replace("LIMIT", "90"));
     write(
@@ -123,7 +124,7 @@ fn tests_run_again() {
 
     let mut program = Command::new(env!("CARGO_BIN_EXE_kapacitor"))
         .args(["test", "-watch"])
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -223,10 +224,10 @@ fn pages() {
             ids.map(|n| format!(r#"{{"link":{{"href":"/kapacitor/v1/tasks/t{n}"}},"id":"t{n}"}}"#)).collect();
         (200, format!(r#"{{"tasks":[{}]}}"#, tasks.join(",")))
     };
-    let mut answers = vec![page(0..100), page(100..101)];
-    answers.extend((0..101).map(|_| (204, String::new())));
+    let mut responses = vec![page(0..100), page(100..101)];
+    responses.extend((0..101).map(|_| (204, String::new())));
 
-    let fake = Fake::start(answers);
+    let fake = Fake::start(responses);
     let (code, _, err) = run(&["-url", &fake.url(), "delete", "tasks", "t*"], &surroundings());
     assert_eq!((code, err.as_str()), (0, ""));
 
@@ -240,7 +241,7 @@ fn pages() {
 #[test]
 fn completion() {
     let topics = r#"{"topics": [{"id": "main:cpu:alert2"}, {"id": "system"}]}"#;
-    for (line, answer, expected) in [
+    for (line, response, expected) in [
         ("kapacitor sh", "", "show\nshow-template\nshow-topic-handler\nshow-topic\n"),
         ("kapacitor -", "", "-url\n-skipVerify\n-caFile\n"),
         ("kapacitor -url ", "", ""),
@@ -282,8 +283,9 @@ fn completion() {
         ("kapacitor why cpu h", r#"{"alerts": [{"tags": {"dc": "eu", "host": "db1"}}]}"#, "host=db1\n"),
         ("kapacitor service-tests s", r#"{"services": [{"name": "slack"}]}"#, "slack\n"),
     ] {
-        let fake =
-            Fake::start(Some((200, answer.to_owned())).into_iter().filter(|_| !answer.is_empty()).collect());
+        let fake = Fake::start(
+            Some((200, response.to_owned())).into_iter().filter(|_| !response.is_empty()).collect(),
+        );
         let surroundings = Surroundings { url: Some(fake.url()), ..surroundings() };
         let found = run(&["complete", &line.replace("$URL", &fake.url())], &surroundings);
         assert_eq!(found, (0, expected.to_owned(), String::new()), "{line}");

@@ -1,7 +1,7 @@
 //! Runs `kapacitorctl` against a fake server. The cases are in `tests/cases/ctl/*.md`, in the form
 //! that `kapacitor.rs` describes.
 //!
-//! Answers that several cases share are in `tests/cases/ctl/*.json`: `answer 200 NAME.json`, and
+//! Responses that several cases share are in `tests/cases/ctl/*.json`: `answer 200 NAME.json`, and
 //! lines `/POINTER = JSON` in the block change them.
 
 use crate::support::Fake;
@@ -43,9 +43,9 @@ fn help_and_arguments() {
 
 #[test]
 fn secrets_differ() {
-    let [one, other] = [0, 1].map(|_| run(&["secret"], &surroundings()));
-    assert_ne!(one.1, other.1);
-    for (code, out, err) in [one, other] {
+    let [first, other] = [0, 1].map(|_| run(&["secret"], &surroundings()));
+    assert_ne!(first.1, other.1);
+    for (code, out, err) in [first, other] {
         assert_eq!((code, err.as_str()), (0, ""));
         assert!(out.trim_end().len() == 64 && out.trim_end().chars().all(|c| c.is_ascii_hexdigit()), "{out}");
     }
@@ -83,10 +83,10 @@ fn credentials_and_environment() {
 fn waiting_ends() {
     let member = r#"{"id": "m4", "name": "k-4", "status": "joining"}"#;
     let status = format!(r#"{{"members": [{member}]}}"#);
-    let mut answers = vec![(201, member.to_owned())];
-    answers.extend((0..20).map(|_| (200, status.clone())));
+    let mut responses = vec![(201, member.to_owned())];
+    responses.extend((0..20).map(|_| (200, status.clone())));
 
-    let fake = Fake::start(answers);
+    let fake = Fake::start(responses);
     let url = fake.url();
     let (code, out, err) =
         run(&["-url", &url, "-timeout", "200ms", "member", "add", "k-4:9091"], &surroundings());
@@ -129,23 +129,23 @@ fn completion() {
 }
 
 #[test]
-fn a_kapacitor_is_taken_over() {
+fn a_kapacitor_database_is_imported() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), writer::example(true, 100, "alerts.log")).unwrap();
     let path = file.path().to_str().unwrap();
-    let answer = |status, body: &str| (status, body.to_owned());
+    let response = |status, body: &str| (status, body.to_owned());
     let fake = Fake::start(vec![
-        answer(200, r#"{"tasks": [{"id": "named"}]}"#),
-        answer(200, r#"{"templates": []}"#),
-        answer(200, r#"{"restored": 1}"#),
-        answer(204, ""),
-        answer(404, r#"{"error": "unknown handler"}"#),
-        answer(200, "{}"),
-        answer(200, "{}"),
-        answer(400, r#"{"error": "missing value for var"}"#),
-        answer(200, "{}"),
-        answer(200, r#"{"tasks": []}"#),
-        answer(201, "{}"),
+        response(200, r#"{"tasks": [{"id": "named"}]}"#),
+        response(200, r#"{"templates": []}"#),
+        response(200, r#"{"restored": 1}"#),
+        response(204, ""),
+        response(404, r#"{"error": "unknown handler"}"#),
+        response(200, "{}"),
+        response(200, "{}"),
+        response(400, r#"{"error": "missing value for var"}"#),
+        response(200, "{}"),
+        response(200, r#"{"tasks": []}"#),
+        response(201, "{}"),
     ]);
     let (code, out, err) = run(&["-url", &fake.url(), "import", "-disabled", path], &surroundings());
     let expected = "\

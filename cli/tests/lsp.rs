@@ -41,14 +41,14 @@ fn a_session_of_an_editor() {
     assert_eq!(out, EXPECTED, "{errors}");
 }
 
-/// A message with its head.
+/// A message with its headers.
 fn message(text: &str) -> String {
     format!("Content-Length: {}\r\n\r\n{text}", text.len())
 }
 
 /// Sends a text to the server. Returns its exit code and what it writes.
-fn answered(input: &str) -> (Option<i32>, String) {
-    let dir = tempfile::tempdir().expect("a folder");
+fn exchange(input: &str) -> (Option<i32>, String) {
+    let dir = tempfile::tempdir().expect("a directory");
     fs::write(dir.path().join("input"), input).expect("written");
     let mut server = Command::new(env!("CARGO_BIN_EXE_kapacitor"));
     server.arg("lsp").stdin(File::open(dir.path().join("input")).expect("it is there"));
@@ -58,7 +58,7 @@ fn answered(input: &str) -> (Option<i32>, String) {
 }
 
 #[test]
-fn what_no_editor_should_send_has_an_answer_or_a_clear_error() {
+fn invalid_messages_get_a_response_or_a_clear_error() {
     let initialize = message(r#"{"id":1,"method":"initialize","params":{}}"#);
     let shutdown = message(r#"{"id":"last","method":"shutdown"}"#);
     let exit = message(r#"{"method":"exit"}"#);
@@ -83,7 +83,7 @@ fn what_no_editor_should_send_has_an_answer_or_a_clear_error() {
         ("GET / HTTP/1.1\r\n".to_owned(), 3, &["is not a message header"]),
         (format!("x: {}", "y".repeat(100_000)), 3, &["are not terminated"]),
     ] {
-        let (ended, written) = answered(&input);
+        let (ended, written) = exchange(&input);
         let shown = input.chars().take(200).collect::<String>();
         assert_eq!(ended, Some(code), "{shown}\n{written}");
         assert!(parts.iter().all(|part| written.contains(part)), "{shown}\n{written}");

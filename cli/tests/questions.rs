@@ -1,4 +1,4 @@
-//! What the programs ask on a terminal: whether to go on, and for passwords.
+//! Prompts on a terminal: confirmations and passwords.
 
 use crate::support::Fake;
 use std::fs::File;
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use test_support::blocking::until;
 
-/// A program on a terminal of its own.
+/// A program on its own terminal.
 struct Terminal {
     keyboard: File,
     shown: Arc<Mutex<String>>,
@@ -58,7 +58,7 @@ impl Terminal {
     }
 
     /// Types a line after a question. `hidden` says whether the terminal must not show it.
-    fn answer(&mut self, question: &str, hidden: bool, line: &str) {
+    fn reply(&mut self, question: &str, hidden: bool, line: &str) {
         until(question, || {
             let shown = self.shown.lock().unwrap().clone();
             (shown.contains(question) && self.shows_input() != hidden).then_some(()).ok_or(shown)
@@ -90,7 +90,7 @@ fn changes_are_shown_in_colours_and_confirmed() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("templates")).unwrap();
     std::fs::write(dir.path().join("templates/t.tick"), "stream|from()").unwrap();
-    for (answer, code, requests) in [("y", 0, 4), ("", 3, 2)] {
+    for (reply, code, requests) in [("y", 0, 4), ("", 3, 2)] {
         let missing = (404, r#"{"error": "no template exists"}"#.to_owned());
         // An older server, which checks nothing before.
         let unchecked = missing.clone();
@@ -99,7 +99,7 @@ fn changes_are_shown_in_colours_and_confirmed() {
         command.args(["apply", "-f"]).arg(dir.path()).env("KAPACITOR_URL", fake.url());
 
         let mut terminal = Terminal::start(command);
-        terminal.answer("Make these changes? [y/N] ", false, answer);
+        terminal.reply("Make these changes? [y/N] ", false, reply);
         let (found, text) = terminal.end();
         assert_eq!((found, fake.requests().len()), (Some(code), requests), "{text}");
         assert!(text.contains("\x1b[32m+stream\x1b[0m\n"), "{text}");
@@ -114,8 +114,8 @@ fn passwords_are_typed_twice_and_not_shown() {
         command.args(["user", "add", "ann"]).env("KAPACITOR_URL", fake.url());
 
         let mut terminal = Terminal::start(command);
-        terminal.answer("Password for ann: ", true, "geheim");
-        terminal.answer("Repeat password for ann: ", true, again);
+        terminal.reply("Password for ann: ", true, "geheim");
+        terminal.reply("Repeat password for ann: ", true, again);
 
         let (found, text) = terminal.end();
         let requests = fake.requests();

@@ -1,4 +1,4 @@
-//! What people see of the progress of a recording: the client on a terminal of its own, and what is on the screen.
+//! What people see of the progress of a recording: the client on its own terminal, and what is on the screen.
 
 use crate::support::Fake;
 use std::fs::File;
@@ -25,7 +25,7 @@ struct Screen {
     wraps: bool,
     lines: Vec<String>,
     at: usize,
-    /// The screen whenever the client had shown how far it is.
+    /// The screen whenever the client had shown progress.
     seen: Vec<Vec<String>>,
 }
 
@@ -77,7 +77,7 @@ fn record(columns: u16, name: &str, last: (u16, &str)) -> (Vec<Vec<String>>, Vec
         let link = r#""link": {"href": "/kapacitor/v1/recordings/r1"}, "id": "r1", "status": "running""#;
         format!("{{{link}, {progress}}}")
     };
-    let half = running(r#""progress": 0.5, "size": 1449, "error": "member m2 does not answer""#);
+    let half = running(r#""progress": 0.5, "size": 1449, "error": "member m2 does not respond""#);
     let fake =
         Fake::start(vec![(201, running(r#""progress": 0"#)), (202, half), (last.0, last.1.to_owned())]);
     let (mut reader, program) = terminal(columns);
@@ -110,7 +110,7 @@ fn the_progress_is_one_line_that_goes_away() {
     let begin = " ".repeat(40);
     let half = format!("{}{}", "#".repeat(20), " ".repeat(20));
     let (seen, left) = record(80, "xterm", FINISHED);
-    let why = "member m2 does not answer";
+    let why = "member m2 does not respond";
     assert_eq!(seen[0], ["r1".to_owned(), format!("  0% [{begin}]  ")]);
     assert_eq!(seen[1], ["r1".to_owned(), why.to_owned(), format!(" 50% [{half}] 1.4 kB ")]);
     assert_eq!((seen.len(), left), (2, vec!["r1".to_owned(), why.to_owned(), String::new()]));
@@ -132,5 +132,8 @@ fn errors_have_a_line_of_their_own() {
 #[test]
 fn terminals_that_know_no_sequences_get_none() {
     let (seen, left) = record(80, "dumb", FINISHED);
-    assert_eq!((seen.len(), left), (0, vec!["r1".into(), "member m2 does not answer".into(), String::new()]));
+    assert_eq!(
+        (seen.len(), left),
+        (0, vec!["r1".into(), "member m2 does not respond".into(), String::new()])
+    );
 }

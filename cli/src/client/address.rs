@@ -26,7 +26,8 @@ pub(super) fn candidates(list: &str) -> Result<Vec<Url>, ClientError> {
         let mut url = parse(text)?;
         if let Some(first) = found.first().filter(|_| url.username().is_empty()) {
             // These fail only for a URL without a host.
-            let _ = (url.set_username(first.username()), url.set_password(first.password()));
+            let _ = url.set_username(first.username());
+            let _ = url.set_password(first.password());
         }
         let path = url.path().trim_end_matches('/');
         let prefix = path.strip_suffix(BASE).unwrap_or(path).to_owned();

@@ -14,41 +14,41 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{BASE, Client, ClientError, decode, escape};
+use super::{BASE, Cause, Client, ClientError, decode, escape};
 use crate::printable::{self, Lines};
 use crate::shapes::DebugVars;
 
 /// Below the base.
 pub const FLUX_TASKS: &str = "/api/v2/tasks";
 
-/// Flux tasks in one answer.
+/// Flux tasks in one response.
 pub const FLUX_PAGE: usize = 500;
 
 impl Client {
     /// All tasks whose id matches the pattern (all for an empty one), with the fields named.
     pub fn tasks(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Task>, ClientError> {
-        typed(self.items("tasks", pattern, &named(fields))?)
+        typed(self.items("tasks", pattern, &field_query(fields))?)
     }
 
-    /// As [`Client::tasks`], with all that the cluster has agreed on. Kapacitor ignores the parameter.
-    pub fn agreed_tasks(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Task>, ClientError> {
-        let query = [&[("consistency", "linearizable")], &*named(fields)].concat();
+    /// As [`Client::tasks`], but includes every committed change. Kapacitor ignores the parameter.
+    pub fn linearizable_tasks(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Task>, ClientError> {
+        let query = [&[("consistency", "linearizable")], &*field_query(fields)].concat();
         typed(self.items("tasks", pattern, &query)?)
     }
 
     /// The newest first.
     pub fn recordings(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Recording>, ClientError> {
-        typed(self.items("recordings", pattern, &named(fields))?)
+        typed(self.items("recordings", pattern, &field_query(fields))?)
     }
 
     /// The newest first.
     pub fn replays(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Replay>, ClientError> {
-        typed(self.items("replays", pattern, &named(fields))?)
+        typed(self.items("replays", pattern, &field_query(fields))?)
     }
 
     /// As [`Client::tasks`].
     pub fn templates(&self, pattern: &str, fields: &[&str]) -> Result<Vec<Template>, ClientError> {
-        typed(self.items("templates", pattern, &named(fields))?)
+        typed(self.items("templates", pattern, &field_query(fields))?)
     }
 
     pub fn template(&self, id: &str) -> Result<Template, ClientError> {
@@ -59,15 +59,15 @@ impl Client {
         self.send(Method::POST, &format!("{BASE}/templates"), template)
     }
 
-    /// Returns the tasks that were reloaded. Kapacitor does not tell them.
+    /// Returns the tasks that were reloaded. Kapacitor does not report them.
     pub fn update_template(
         &self,
         path: &str,
         change: &Value,
     ) -> Result<Vec<(String, Reloaded)>, ClientError> {
-        let answer = self.answer(self.http.patch(self.url(path)).json(change))?;
-        // The template is changed, whatever else the server says.
-        Ok(printable::decode::<Template>(&answer, Lines::One).unwrap_or_default().reloaded.0)
+        let response = self.fetch(self.http.patch(self.url(path)).json(change))?;
+        // The change has succeeded, so an unreadable body is not an error.
+        Ok(printable::decode::<Template>(&response, Lines::One).unwrap_or_default().reloaded.0)
     }
 
     /// One task, in the context of a replay if one is named.
@@ -88,20 +88,20 @@ impl Client {
         self.change(Method::PATCH, path, change)
     }
 
-    /// Has a task run as it is now defined. Returns the nodes that lost their state.
+    /// Reloads a task with its current definition. Returns the nodes that lost their state.
     pub fn reload_task(&self, path: &str, reset: bool) -> Result<Vec<String>, ClientError> {
         let mut url = self.url(&format!("{path}/reload"));
         if reset {
             url.set_query(Some("reset=true"));
         }
 
-        match self.answer(self.http.post(url)) {
-            Ok(answer) => {
+        match self.fetch(self.http.post(url)) {
+            Ok(response) => {
                 let reloaded: Reloaded =
-                    printable::decode(&answer, Lines::One).map_err(ClientError::Decode)?;
+                    printable::decode(&response, Lines::One).map_err(ClientError::Decode)?;
                 Ok(reloaded.new)
             }
-            // Kapacitor can only start it anew.
+            // Kapacitor has no reload route, so restart the task.
             Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
                 self.update_task(path, &json!({ "status": "disabled" }))?;
                 self.update_task(path, &json!({ "status": "enabled" }))?;
@@ -111,10 +111,10 @@ impl Client {
         }
     }
 
-    /// Asks the server for mistakes in definitions, and for warnings. Older servers and Kapacitor return none.
+    /// Returns the server's errors and warnings for these definitions. Older servers and Kapacitor return none.
     pub fn check(&self, definitions: &Value) -> Result<Refusals, ClientError> {
-        match self.order(&format!("{BASE}/check"), definitions) {
-            Ok(answer) => decode(answer),
+        match self.post(&format!("{BASE}/check"), definitions) {
+            Ok(response) => decode(response),
             // There may be more definitions than one request can have.
             Err(ClientError::Refused {
                 status: StatusCode::NOT_FOUND | StatusCode::PAYLOAD_TOO_LARGE,
@@ -125,7 +125,7 @@ impl Client {
     }
 
     pub fn delete(&self, path: &str) -> Result<(), ClientError> {
-        self.answer(self.http.request(Method::DELETE, self.url(path))).map(|_| ())
+        self.fetch(self.http.request(Method::DELETE, self.url(path))).map(|_| ())
     }
 
     /// Replaces the routing tree, or only has it checked. Returns whether it differs from the current one.
@@ -135,7 +135,7 @@ impl Client {
         is_dry_run: bool,
     ) -> Result<api_types::AppliedRoutes, ClientError> {
         let body = NewRoutingTree { config: config.clone(), dry_run: is_dry_run };
-        Ok(serde_json::from_value(self.ask(Method::PUT, &routes_path(), &body)?).unwrap_or_default())
+        Ok(serde_json::from_value(self.request(Method::PUT, &routes_path(), &body)?).unwrap_or_default())
     }
 
     /// Merges rows into a table, or replaces its content.
@@ -159,7 +159,7 @@ impl Client {
 
     /// Runs a test with its own options. `path` is its link.
     pub fn test_service(&self, path: &str) -> Result<TestResult, ClientError> {
-        decode(self.order(path, &json!({}))?)
+        decode(self.post(path, &json!({}))?)
     }
 
     pub fn topic(&self, id: &str) -> Result<Topic, ClientError> {
@@ -226,16 +226,14 @@ impl Client {
         if tasks.iter().any(|known| known["flux"] == task["flux"]) {
             return Ok(false);
         }
-        self.ask(Method::POST, &format!("{BASE}{FLUX_TASKS}"), task).map(|_| true)
+        self.request(Method::POST, &format!("{BASE}{FLUX_TASKS}"), task).map(|_| true)
     }
 
     /// Changes the configuration of the server, at a path such as `smtp/`. Returns false if an element that it adds is
     /// there already.
     pub fn override_config(&self, path: &str, change: &Value) -> Result<bool, ClientError> {
         match self.send(Method::POST, &format!("{BASE}/config/{path}"), change) {
-            Err(ClientError::Refused { message, .. }) if message.contains("has duplicate elements") => {
-                Ok(false)
-            }
+            Err(ClientError::Refused { cause: Cause::DuplicateElement, .. }) => Ok(false),
             changed => changed.map(|()| true),
         }
     }
@@ -243,8 +241,8 @@ impl Client {
     /// Gives a topic the states of events that it does not know. Returns how many there were.
     pub fn restore_events(&self, topic: &str, events: &[Value]) -> Result<u64, ClientError> {
         let path = format!("{}/events", topic_path(topic));
-        let answer = self.order(&path, &json!({ "events": events }))?;
-        Ok(answer["restored"].as_u64().unwrap_or_default())
+        let response = self.post(&path, &json!({ "events": events }))?;
+        Ok(response["restored"].as_u64().unwrap_or_default())
     }
 
     pub fn alerts(&self, query: &[(&str, &str)]) -> Result<Alerts, ClientError> {
@@ -261,12 +259,12 @@ impl Client {
 
     /// Returns the alerts that were acknowledged.
     pub fn acknowledge(&self, request: &Acknowledgement) -> Result<Alerts, ClientError> {
-        decode(self.order(&format!("{BASE}/alerts/acknowledge"), request)?)
+        decode(self.post(&format!("{BASE}/alerts/acknowledge"), request)?)
     }
 
     /// Returns the alerts that were ended.
     pub fn resolve(&self, request: &Resolution) -> Result<Alerts, ClientError> {
-        decode(self.order(&format!("{BASE}/alerts/resolve"), request)?)
+        decode(self.post(&format!("{BASE}/alerts/resolve"), request)?)
     }
 
     pub fn silences(&self) -> Result<Silences, ClientError> {
@@ -279,7 +277,7 @@ impl Client {
 
     /// Creates a silence, or replaces the one with its ID.
     pub fn put_silence(&self, silence: &impl Serialize) -> Result<Silence, ClientError> {
-        decode(self.order(&format!("{BASE}/alerts/silences"), silence)?)
+        decode(self.post(&format!("{BASE}/alerts/silences"), silence)?)
     }
 
     pub fn end_silence(&self, id: &str) -> Result<(), ClientError> {
@@ -311,7 +309,7 @@ impl Client {
 
     /// A backup of any length.
     pub fn backup(&self) -> Result<Response, ClientError> {
-        self.respond(self.http.get(self.url(&format!("{BASE}/storage/backup"))).timeout(Duration::MAX))
+        self.execute(self.http.get(self.url(&format!("{BASE}/storage/backup"))).timeout(Duration::MAX))
     }
 
     pub fn debug_vars(&self) -> Result<DebugVars, ClientError> {
@@ -319,14 +317,14 @@ impl Client {
     }
 
     pub fn debug_vars_raw(&self) -> Result<Vec<u8>, ClientError> {
-        self.answer(self.http.get(self.url(&format!("{BASE}/debug/vars"))))
+        self.fetch(self.http.get(self.url(&format!("{BASE}/debug/vars"))))
     }
 
     /// The lines of the server's log that have these tags, from now on until the server stops.
     pub fn logs(&self, tags: BTreeMap<&str, &str>) -> Result<Response, ClientError> {
         let mut url = self.url("/kapacitor/v1preview/logs");
         url.query_pairs_mut().extend_pairs(tags);
-        self.respond(self.http.get(url).timeout(Duration::MAX))
+        self.execute(self.http.get(url).timeout(Duration::MAX))
     }
 }
 
@@ -336,7 +334,7 @@ fn typed<T: DeserializeOwned>(items: Vec<Value>) -> Result<Vec<T>, ClientError> 
 }
 
 /// Asks for these fields of each item only.
-fn named<'a>(fields: &[&'a str]) -> Vec<(&'static str, &'a str)> {
+fn field_query<'a>(fields: &[&'a str]) -> Vec<(&'static str, &'a str)> {
     fields.iter().map(|field| ("fields", *field)).collect()
 }
 

@@ -1,4 +1,4 @@
-//! `kapacitor ack`: somebody takes care of an alert.
+//! `kapacitor ack`: acknowledges alerts.
 
 use super::Command;
 use crate::session::{Failure, Session};

@@ -153,8 +153,8 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         };
         writeln!(out, "{:<9}{}{kept_by}", change.level, change.message)?;
 
-        for one in &change.suppressed {
-            writeln!(out, "  {}", not_sent(one))?;
+        for suppressed in &change.suppressed {
+            writeln!(out, "  {}", not_sent(suppressed))?;
         }
     }
 
@@ -165,30 +165,35 @@ fn history(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 }
 
 fn state(alert: &Alert) -> &'static str {
-    match (alert.silences.is_empty(), &alert.acknowledged) {
-        (false, _) => "silenced",
-        (true, Some(_)) => "acknowledged",
-        (true, None) if alert.inhibited => "inhibited",
-        (true, None) => "",
+    if !alert.silences.is_empty() {
+        "silenced"
+    } else if alert.acknowledged.is_some() {
+        "acknowledged"
+    } else if alert.inhibited {
+        "inhibited"
+    } else {
+        ""
     }
 }
 
-/// Says who acknowledged the alert, and which deliveries were suppressed and why.
+/// Describes who acknowledged the alert, and which deliveries were suppressed and why.
 fn notes(alert: &Alert) -> Vec<String> {
     let ack =
         alert.acknowledged.iter().map(|ack| format!("acknowledged{}", reason(&ack.author, &ack.comment)));
     ack.chain(alert.suppressed.iter().map(not_sent)).collect()
 }
 
-fn not_sent(one: &Suppressed) -> String {
-    let handlers = one.handlers.iter().map(|(handler, count)| format!("{count} to {handler}"));
+fn not_sent(suppressed: &Suppressed) -> String {
+    let handlers = suppressed.handlers.iter().map(|(handler, count)| format!("{count} to {handler}"));
     let handlers = handlers.collect::<Vec<_>>().join(", ");
-    let why = match (one.silence.as_str(), one.error.as_deref().unwrap_or("")) {
-        ("", "") => one.reason.clone(),
-        ("", error) => format!("{}: {error}", one.reason),
-        (silence, _) => format!("silence {silence}{}", reason(text(&one.author), text(&one.comment))),
+    let why = match (suppressed.silence.as_str(), suppressed.error.as_deref().unwrap_or("")) {
+        ("", "") => suppressed.reason.clone(),
+        ("", error) => format!("{}: {error}", suppressed.reason),
+        (silence, _) => {
+            format!("silence {silence}{}", reason(text(&suppressed.author), text(&suppressed.comment)))
+        }
     };
-    format!("not sent by {}: {handlers} ({why})", one.topic)
+    format!("not sent by {}: {handlers} ({why})", suppressed.topic)
 }
 
 /// Empty for a field that is missing or null.

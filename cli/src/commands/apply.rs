@@ -1,18 +1,18 @@
-//! `kapacitor apply` and `diff`: makes a server what files say, and shows the difference.
+//! `kapacitor apply` and `diff`: make a server match a set of files, or show how it differs.
 
 mod change;
 
 use std::collections::BTreeSet;
 
-use config::load_dir::{File, Format, Kind as What};
+use config::load_dir::{File, Format, Kind as DefinitionKind};
 use reqwest::StatusCode;
 use serde_json::json;
 
 use self::change::Change;
 use super::define::excerpt;
-use super::switch::{tell_new, tell_warnings};
+use super::switch::{print_reset_nodes, print_warnings};
 use super::{Command, JSON};
-use crate::client::ClientError;
+use crate::client::{Cause, ClientError};
 use crate::definition::{Definition, files, server, silence};
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
@@ -105,14 +105,14 @@ pub(super) fn apply(
     }
 
     let is_dry_run = mode == Mode::Diff || given.on("dry-run");
-    let asks = !given.on("yes") && session.surroundings.is_interactive();
+    let needs_confirmation = !given.on("yes") && session.surroundings.is_interactive();
     for change in &changes {
         if let Change::Create(new) = change
             && mode == Mode::Install
             && !is_dry_run
         {
-            // Without a question, the lines that follow each change say the same.
-            if asks {
+            // Without a prompt, this would only duplicate the line that is printed after each change.
+            if needs_confirmation {
                 writeln!(session.out, "new {} {}", change::name(new.kind), new.id)?;
             }
             continue;
@@ -128,7 +128,7 @@ pub(super) fn apply(
         return Err(Failure::Differs);
     }
 
-    if asks {
+    if needs_confirmation {
         write!(session.err, "Make these changes? [y/N] ")?;
         session.err.flush()?;
         if !matches!(session.surroundings.read_line()?.trim(), "y" | "Y" | "yes") {
@@ -136,10 +136,13 @@ pub(super) fn apply(
         }
     }
 
-    let tables = changes.iter().map(Change::definition).filter(|table| table.kind == What::Table);
+    let tables = changes.iter().map(Change::definition).filter(|table| table.kind == DefinitionKind::Table);
     let tables: Vec<String> = tables.map(|table| table.id.clone()).collect();
     make(session, changes)?;
-    tables.iter().try_for_each(|name| super::table::warn_of_unread(session, name, |_| true))
+    for name in &tables {
+        super::table::warn_of_unread(session, name, |_| true)?;
+    }
+    Ok(())
 }
 
 /// The files that `-f` names.
@@ -156,15 +159,15 @@ fn find(session: &mut Session<'_>, given: &Parsed) -> Result<Vec<File>, Failure>
     }
 
     for (path, why) in ignored {
-        tell_warnings(session, &path, &[why])?;
+        print_warnings(session, &path, &[why])?;
     }
     Ok(files)
 }
 
-/// Reads all files. One mistake is enough to change nothing.
+/// Reads all files. Fails if any has an error, so that nothing is changed.
 fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Failure> {
     let mut definitions: Vec<Definition> = Vec::new();
-    let mut wrong: usize = 0;
+    let mut error_count: usize = 0;
     for file in files {
         let mut warnings = Vec::new();
         let read = Definition::read(file, &mut warnings).and_then(|new| {
@@ -174,30 +177,41 @@ fn read(session: &mut Session<'_>, files: &[File]) -> Result<Vec<Definition>, Fa
             }
         });
 
-        tell_warnings(session, &file.path, &warnings)?;
+        print_warnings(session, &file.path, &warnings)?;
         match read {
             Ok(definition) => definitions.push(definition),
             Err(why) => {
-                wrong += 1;
+                error_count += 1;
                 let script = (file.format == Format::Tick).then_some(file.text.as_str());
-                refuse(session, &file.path, script, &why)?;
+                print_error(session, &file.path, script, &why, &Cause::Other)?;
             }
         }
     }
 
-    // A new task may alert at once, so its handlers, thresholds and silences come first.
-    definitions.sort_by_key(|new| (matches!(new.kind, What::Template | What::Task | What::Flux), new.kind));
-    match wrong {
+    // A new task may alert immediately, so its handlers, thresholds and silences come first.
+    definitions.sort_by_key(|new| {
+        (matches!(new.kind, DefinitionKind::Template | DefinitionKind::Task | DefinitionKind::Flux), new.kind)
+    });
+    match error_count {
         0 => Ok(definitions),
-        wrong => Err(Failure::Failed(format!("files that cannot be used: {wrong}; nothing was changed"))),
+        error_count => {
+            Err(Failure::Failed(format!("files that cannot be used: {error_count}; nothing was changed")))
+        }
     }
 }
 
-/// Says what is wrong with a file, and shows the place in a script.
-fn refuse(session: &mut Session<'_>, path: &str, script: Option<&str>, why: &str) -> Result<(), Failure> {
+/// Prints the error in a file, with an excerpt if the file is a script.
+fn print_error(
+    session: &mut Session<'_>,
+    path: &str,
+    script: Option<&str>,
+    why: &str,
+    cause: &Cause,
+) -> Result<(), Failure> {
     writeln!(session.err, "{path}: {}", escape(why, Lines::Many))?;
-    let template = why.strip_prefix("unknown template ").and_then(|rest| rest.split(':').next());
-    if let Some(name) = template.filter(|name| offline::library::template(name).is_some()) {
+    if let Cause::UnknownTemplate(name) = cause
+        && offline::library::template(name).is_some()
+    {
         writeln!(session.err, "add it to templates/, or run kapacitor library install {name}")?;
     }
 
@@ -213,20 +227,20 @@ fn compare(
     definitions: Vec<Definition>,
     given: &Parsed,
 ) -> Result<Vec<Change>, Failure> {
-    let mut known: BTreeSet<(What, String)> =
+    let known: BTreeSet<(DefinitionKind, String)> =
         definitions.iter().map(|new| (new.kind, new.id.clone())).collect();
     let mut changes = Vec::new();
     for mut new in definitions {
         let old = server::find(&session.client, new.kind, &new.id)?;
-        if new.kind == What::Silence && silence::is_over(&new.id, &new.request) {
+        if new.kind == DefinitionKind::Silence && silence::is_expired(&new.id, &new.request) {
             changes.extend(old.map(Change::Delete));
             continue;
         }
 
-        // Only the server can tell whether a secret differs.
-        if new.kind == What::Routes {
+        // The server hides its secrets, so only it can compare them.
+        if new.kind == DefinitionKind::Routes {
             let checked = session.client.set_routes(&new.request.clone().into(), true)?;
-            tell_warnings(session, &new.path, checked.notice.as_slice())?;
+            print_warnings(session, &new.path, checked.notice.as_slice())?;
             if !checked.changed {
                 continue;
             }
@@ -246,7 +260,7 @@ fn compare(
         }
 
         changes.push(match old {
-            // Kapacitor would take the word for the secret.
+            // Kapacitor would store the placeholder as the secret.
             Some(old) if old.lacks_secrets() || !new.lacks_secrets() => Change::Update(old, new),
             _ if new.lacks_secrets() => {
                 let text = format!("{} has (hidden) in place of secrets: fill in the real values", new.path);
@@ -256,8 +270,18 @@ fn compare(
         });
     }
 
+    changes.extend(prunable(session, known, given)?.into_iter().map(Change::Delete));
+    Ok(changes)
+}
+
+/// The definitions on the server that match `-prune` and are not `known` from the files, in the order of deletion.
+fn prunable(
+    session: &mut Session<'_>,
+    mut known: BTreeSet<(DefinitionKind, String)>,
+    given: &Parsed,
+) -> Result<Vec<Definition>, Failure> {
     let mut deleted = Vec::new();
-    let in_files: BTreeSet<What> = known.iter().map(|(kind, _)| *kind).collect();
+    let in_files: BTreeSet<DefinitionKind> = known.iter().map(|(kind, _)| *kind).collect();
     for pattern in given.all("prune") {
         if let Some(directory) = unmanaged(pattern, &in_files, given) {
             writeln!(
@@ -274,18 +298,17 @@ fn compare(
         }
     }
 
-    // Tasks go before their templates and handlers.
-    deleted.sort_by_key(|old| old.kind != What::Task);
-    changes.extend(deleted.into_iter().map(Change::Delete));
-    Ok(changes)
+    // Tasks are deleted before their templates and handlers.
+    deleted.sort_by_key(|old| old.kind != DefinitionKind::Task);
+    Ok(deleted)
 }
 
-/// Earlier releases cannot tell, and say no.
+/// Whether the handler's secrets differ from the server's. Always false for releases that cannot compare them.
 fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<bool, Failure> {
     match session.client.check(&json!({ "handlers": [handler.request] })) {
         Err(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => {
             let warning = "its secrets are not compared, which needs the permission api".to_owned();
-            tell_warnings(session, &handler.path, &[warning]).map(|()| false)
+            print_warnings(session, &handler.path, &[warning]).map(|()| false)
         }
         checked => Ok(!checked?.changed_handlers.is_empty()),
     }
@@ -293,16 +316,16 @@ fn has_other_secrets(session: &mut Session<'_>, handler: &Definition) -> Result<
 
 /// The directory of the tables or silences that a pattern names, if the files do not manage them. They are then maintained
 /// in the console or by commands.
-fn unmanaged(pattern: &str, in_files: &BTreeSet<What>, given: &Parsed) -> Option<&'static str> {
+fn unmanaged(pattern: &str, in_files: &BTreeSet<DefinitionKind>, given: &Parsed) -> Option<&'static str> {
     let named = pattern.split('/').next()?;
-    let (directory, kind) = [("tables", What::Table), ("silences", What::Silence)]
+    let (directory, kind) = [("tables", DefinitionKind::Table), ("silences", DefinitionKind::Silence)]
         .into_iter()
         .find(|(name, _)| *name == named)?;
     let exists = given.all("f").any(|root| std::path::Path::new(root).join(directory).is_dir());
     (!exists && !in_files.contains(&kind)).then_some(directory)
 }
 
-/// Has the server check all that is new before anything is changed.
+/// Validates the new definitions on the server before anything is changed.
 fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     let mut new = Vec::new();
     let mut definitions = json!({});
@@ -323,29 +346,34 @@ fn check(session: &mut Session<'_>, changes: &[Change]) -> Result<(), Failure> {
     let find = |kind: &str, id: &str| new.iter().find(|new| change::name(new.kind) == kind && new.id == id);
     for found in &checked.refused {
         if let Some(definition) = find(&found.kind, &found.id) {
-            refuse(session, &definition.path, definition.script(), &found.error)?;
+            let cause = Cause::classify(&found.error);
+            print_error(session, &definition.path, definition.script(), &found.error, &cause)?;
         }
     }
 
     // The server warns that a route handler lacks the tree which is about to be created.
-    let creates_tree =
-        changes.iter().any(|change| matches!(change, Change::Create(new) if new.kind == What::Routes));
+    let creates_tree = changes
+        .iter()
+        .any(|change| matches!(change, Change::Create(new) if new.kind == DefinitionKind::Routes));
     for found in &checked.warnings {
         if creates_tree && found.warning == alert_types::NO_TREE_WARNING {
             continue;
         }
         if let Some(definition) = find(&found.kind, &found.id) {
-            tell_warnings(session, &definition.path, std::slice::from_ref(&found.warning))?;
+            print_warnings(session, &definition.path, std::slice::from_ref(&found.warning))?;
         }
     }
 
     match checked.refused.len() {
         0 => Ok(()),
-        wrong => Err(Failure::Failed(format!("files that the server rejects: {wrong}; nothing was changed"))),
+        error_count => {
+            Err(Failure::Failed(format!("files that the server rejects: {error_count}; nothing was changed")))
+        }
     }
 }
 
-/// Makes all changes that the server accepts. One may need another: a template has a new variable, and its tasks set it.
+/// Applies the changes, and retries rejected ones while any makes progress. Changes may depend on each other, as when a
+/// template has a new variable that its tasks set.
 fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failure> {
     loop {
         let before = changes.len();
@@ -354,9 +382,11 @@ fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failu
             match change.make(&session.client) {
                 Ok(reloaded) => {
                     writeln!(session.out, "{}", change.done())?;
-                    reloaded.iter().try_for_each(|(task, nodes)| tell_new(session, task, nodes))?;
+                    for (task, nodes) in &reloaded {
+                        print_reset_nodes(session, task, nodes)?;
+                    }
                 }
-                Err(ClientError::Refused { message, .. }) => refused.push((change, message)),
+                Err(ClientError::Refused { message, cause, .. }) => refused.push((change, message, cause)),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -366,13 +396,13 @@ fn make(session: &mut Session<'_>, mut changes: Vec<Change>) -> Result<(), Failu
         }
 
         if refused.len() == before {
-            for (change, why) in &refused {
+            for (change, why, cause) in &refused {
                 let definition = change.definition();
-                refuse(session, &definition.path, definition.script(), why)?;
+                print_error(session, &definition.path, definition.script(), why, cause)?;
             }
             return Err(Failure::Failed(format!("changes that the server rejected: {before}")));
         }
 
-        changes = refused.into_iter().map(|(change, _)| change).collect();
+        changes = refused.into_iter().map(|(change, ..)| change).collect();
     }
 }

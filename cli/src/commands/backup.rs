@@ -40,7 +40,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
 fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), Failure> {
     let failed = |error| Failure::Failed(format!("cannot write {file}: {error}"));
-    let mut answer = session.client.backup()?;
+    let mut response = session.client.backup()?;
 
     // Options of handlers may be secret.
     let mut out = OpenOptions::new()
@@ -52,8 +52,8 @@ fn write(session: &mut Session<'_>, unfinished: &str, file: &str) -> Result<(), 
         .map_err(failed)?;
 
     let missing =
-        answer.headers().get("x-farad-missing").and_then(|value| value.to_str().ok()).map(str::to_owned);
-    answer.copy_to(&mut out).map_err(|error| {
+        response.headers().get("x-farad-missing").and_then(|value| value.to_str().ok()).map(str::to_owned);
+    response.copy_to(&mut out).map_err(|error| {
         Failure::Failed(format!("the backup did not complete: {error}; check the server's log and try again"))
     })?;
 

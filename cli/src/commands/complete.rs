@@ -11,10 +11,10 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
-/// A user who presses Tab does not wait for a server that is away.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Short, because an unreachable server would otherwise freeze the shell.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Prints what the line may go on with. `skip_verify` comes from the environment.
+/// Prints the possible completions of the line. `skip_verify` comes from the environment.
 pub(super) fn complete(
     line: &str,
     surroundings: &Surroundings,
@@ -58,10 +58,10 @@ pub(super) fn complete(
     };
 
     let url = Some(line.main.text("url")).filter(|url| !url.is_empty()).or(surroundings.url.as_deref());
-    let client = Client::with_limit(
+    let client = Client::with_timeout(
         url.unwrap_or(DEFAULT_URL),
         &tls(&line.main, surroundings, skip_verify),
-        ANSWER_TIMEOUT,
+        RESPONSE_TIMEOUT,
     );
 
     let ids = client.and_then(|client| match topic(command, args) {
@@ -72,7 +72,7 @@ pub(super) fn complete(
         None => ids(&client, subject),
     });
 
-    // Without an answer, there is nothing to offer.
+    // Without a response, there is nothing to offer.
     line.offer(out, ids.unwrap_or_default())
 }
 
@@ -149,7 +149,7 @@ impl Command {
         if words.len() > 1 { words } else { Vec::new() }
     }
 
-    /// The first argument that is no option, as the usage describes it: `task ID` of `<task ID> [options]`.
+    /// The first argument that is not an option, as the usage describes it: `task ID` of `<task ID> [options]`.
     fn argument(&self) -> &'static str {
         let line = self.usage.lines().next().unwrap_or_default();
         let mut described =

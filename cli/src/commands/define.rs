@@ -1,14 +1,14 @@
-//! `kapacitor define`: makes or changes a task.
+//! `kapacitor define`: creates or updates a task.
 
 use api_types::Dbrp;
 use reqwest::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::Command;
-use super::switch::{DISABLED, ENABLED, RESET, reload, tell_warnings};
+use super::switch::{DISABLED, ENABLED, RESET, print_warnings, reload};
 use crate::client::{ClientError, task_path};
 use crate::dbrp;
-use crate::excerpt::Mistake;
+use crate::excerpt::Annotation;
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
 use gofmt::flags::{self, Flag, Kind, Parsed};
@@ -102,7 +102,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     };
 
     match result {
-        Ok(warnings) => tell_warnings(session, id, &warnings)?,
+        Ok(warnings) => print_warnings(session, id, &warnings)?,
         Err(error) => {
             let excerpt = explain(session, parsed.text("tick"), script.as_deref(), &error)?;
             return Err(Failure::FailedInScript(error.to_string(), excerpt));
@@ -115,7 +115,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The ID before the options. `missing` is what to say without one.
+/// The ID before the options. `missing` is the error message if there is none.
 pub(super) fn split<'a>(
     args: &'a [String],
     flags: &[Flag],
@@ -177,7 +177,7 @@ fn settings(
         let (vars, warnings) = vars::read_vars(&read(file)?, format).map_err(|why| {
             Failure::Failed(format!("invalid {} in file {file}: {why}", format.name().to_ascii_uppercase()))
         })?;
-        tell_warnings(session, file, &warnings)?;
+        print_warnings(session, file, &warnings)?;
         if !vars.is_empty() {
             settings.insert("vars".to_owned(), Value::Object(vars));
         }
@@ -207,7 +207,7 @@ fn file_settings(session: &mut Session<'_>, path: &str, id: &str) -> Result<Map<
     if !file.id.is_empty() && file.id != id {
         return Err(Failure::Failed(format!("Task id given on command line does not match id in {path}")));
     }
-    tell_warnings(session, path, &file.warnings)?;
+    print_warnings(session, path, &file.warnings)?;
     Ok(file.settings)
 }
 
@@ -224,7 +224,7 @@ pub(super) fn explain(
     }
 }
 
-/// An excerpt of the script around a mistake. The parser finds the place if the script does not parse, otherwise it comes
+/// An excerpt of the script around an error. The parser finds the place if the script does not parse, otherwise it comes
 /// from the message. Empty when there is no place.
 pub(super) fn excerpt(
     session: &Session<'_>,
@@ -233,12 +233,12 @@ pub(super) fn excerpt(
     message: &str,
 ) -> Result<Vec<u8>, Failure> {
     let mut excerpt = Vec::new();
-    let mistake = match tick::parse(script) {
-        Err(diagnostic) => Some(Mistake::from_diagnostic(&diagnostic)),
-        Ok(_) => Mistake::from_text(message, script),
+    let annotation = match tick::parse(script) {
+        Err(diagnostic) => Some(Annotation::from_diagnostic(&diagnostic)),
+        Ok(_) => Annotation::from_text(message, script),
     };
-    if let Some(mistake) = mistake {
-        mistake.write(path, script, session.surroundings.color, &mut excerpt)?;
+    if let Some(annotation) = annotation {
+        annotation.write(path, script, session.surroundings.color, &mut excerpt)?;
     }
     Ok(excerpt)
 }

@@ -1,11 +1,11 @@
-//! `kapacitor define-template`: makes or changes a template.
+//! `kapacitor define-template`: creates or updates a template.
 
 use reqwest::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::Command;
 use super::define::{explain, kind, read_script, split};
-use super::switch::tell_new;
+use super::switch::print_reset_nodes;
 use crate::client::{ClientError, template_path};
 use crate::session::{Failure, Session};
 use gofmt::flags::{Flag, Kind};
@@ -57,7 +57,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     };
 
     match result {
-        Ok(reloaded) => reloaded.iter().try_for_each(|(task, nodes)| tell_new(session, task, &nodes.new)),
+        Ok(reloaded) => {
+            reloaded.iter().try_for_each(|(task, nodes)| print_reset_nodes(session, task, &nodes.new))
+        }
         Err(error) => {
             let excerpt = explain(session, path, script.as_deref(), &error)?;
             Err(Failure::FailedInScript(error.to_string(), excerpt))

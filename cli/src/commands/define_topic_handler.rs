@@ -2,7 +2,7 @@
 
 use super::Command;
 use super::define::{format, read};
-use super::switch::tell_warnings;
+use super::switch::print_warnings;
 use crate::session::{Failure, Session};
 use crate::vars;
 use gofmt::flags;
@@ -43,7 +43,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let mut file = handler::definition::read(file);
     handler::definition::resolve_secrets(&mut file, handler::Secrets::ReadFor(std::path::Path::new(path)))
         .map_err(|why| Failure::Failed(format!("{path}: {why}")))?;
-    tell_warnings(session, path, &file.warnings)?;
+    print_warnings(session, path, &file.warnings)?;
 
     let (topic, spec) =
         handler::definition::spec(&file).map_err(|why| Failure::Failed(format!("{path}: {why}")))?;
@@ -52,5 +52,5 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
     // The server reports ignored keys too.
     warnings.retain(|warning| !file.warnings.contains(warning));
-    tell_warnings(session, &spec.id, &warnings)
+    print_warnings(session, &spec.id, &warnings)
 }

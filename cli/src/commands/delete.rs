@@ -48,23 +48,23 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             "tasks" => switch::matching(session, pattern)?.into_iter().map(|task| task.link).collect(),
             "templates" => {
                 let found = session.client.templates(pattern, &["link"])?;
-                links(session, pattern, "template", found.into_iter().map(|one| one.link))?
+                links(session, pattern, "template", found.into_iter().map(|item| item.link))?
             }
             "recordings" => {
                 let found = session.client.recordings(pattern, &["link"])?;
-                links(session, pattern, "recording", found.into_iter().map(|one| one.link))?
+                links(session, pattern, "recording", found.into_iter().map(|item| item.link))?
             }
             "replays" => {
                 let found = session.client.replays(pattern, &["link"])?;
-                links(session, pattern, "replay", found.into_iter().map(|one| one.link))?
+                links(session, pattern, "replay", found.into_iter().map(|item| item.link))?
             }
             "topics" => {
                 let found = session.client.topics(pattern)?;
-                links(session, pattern, "topic", found.into_iter().map(|one| one.link))?
+                links(session, pattern, "topic", found.into_iter().map(|item| item.link))?
             }
             "topic-handlers" => {
                 let found = session.client.topic_handlers(&topic_handlers_path(topic), pattern)?;
-                links(session, pattern, "handler", found.into_iter().map(|one| one.link))?
+                links(session, pattern, "handler", found.into_iter().map(|item| item.link))?
             }
             _ => {
                 let text = format!(
@@ -81,7 +81,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What a pattern matches. Says so if that is nothing.
+/// Collects the links that a pattern matches, and warns if there are none.
 fn links(
     session: &mut Session<'_>,
     pattern: &str,

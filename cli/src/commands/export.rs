@@ -28,31 +28,31 @@ pub(super) const EXPORT: Command = Command {
     run,
 };
 
-const FOLDERS: [&str; 3] = ["templates", "tasks", "handlers"];
+const DIRECTORIES: [&str; 3] = ["templates", "tasks", "handlers"];
 
 fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse(&[], args)?.rest;
-    let folder = match given.as_slice() {
+    let directory = match given.as_slice() {
         [] => None,
-        [folder] => Some(Path::new(folder)),
+        [directory] => Some(Path::new(directory)),
         [_, extra, ..] => return Err(Failure::Arguments(format!("unexpected argument {extra}"))),
     };
 
-    if let Some(folder) =
-        folder.filter(|folder| FOLDERS.iter().chain(&["routes"]).any(|name| folder.join(name).exists()))
+    if let Some(directory) = directory
+        .filter(|directory| DIRECTORIES.iter().chain(&["routes"]).any(|name| directory.join(name).exists()))
     {
         let text = format!(
             "{} already contains tasks, templates or handlers: specify a new directory",
-            folder.display()
+            directory.display()
         );
         return Err(Failure::Failed(text));
     }
 
     let (files, left_out) = files(session)?;
-    match folder {
+    match directory {
         None => session.out.write_all(write_yaml(&Value::Object(files)).as_bytes())?,
-        Some(folder) => write(folder, &files)
-            .map_err(|error| Failure::Failed(format!("cannot write to {}: {error}", folder.display())))?,
+        Some(directory) => write(directory, &files)
+            .map_err(|error| Failure::Failed(format!("cannot write to {}: {error}", directory.display())))?,
     }
 
     if left_out > 0 {
@@ -62,7 +62,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     }
 }
 
-/// The texts of all files by path, and how many definitions have none.
+/// The contents of all files by path, and the number of definitions that were skipped.
 fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failure> {
     let mut files = Map::new();
     let mut left_out = 0;
@@ -72,7 +72,7 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
         for (kind, id) in server::list(&session.client, pattern)? {
             let found = match server::find(&session.client, kind, &id) {
                 // Several have this name.
-                Err(ClientError::Refused { status: StatusCode::CONFLICT, message }) => {
+                Err(ClientError::Refused { status: StatusCode::CONFLICT, message, .. }) => {
                     left_out += 1;
                     writeln!(session.err, "{message}")?;
                     continue;
@@ -105,18 +105,21 @@ fn files(session: &mut Session<'_>) -> Result<(Map<String, Value>, usize), Failu
     Ok((files, left_out))
 }
 
-fn write(folder: &Path, files: &Map<String, Value>) -> std::io::Result<()> {
-    if let Some(path) = files.keys().find(|path| folder.join(path).exists()) {
+fn write(directory: &Path, files: &Map<String, Value>) -> std::io::Result<()> {
+    if let Some(path) = files.keys().find(|path| directory.join(path).exists()) {
         return Err(std::io::Error::other(format!("{path} exists already: specify a new directory")));
     }
 
-    for name in FOLDERS {
-        fs::create_dir_all(folder.join(name))?;
+    for name in DIRECTORIES {
+        fs::create_dir_all(directory.join(name))?;
     }
 
-    files.iter().try_for_each(|(path, text)| {
-        let path = folder.join(path);
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(path, text.as_str().unwrap_or_default())
-    })
+    for (path, text) in files {
+        let path = directory.join(path);
+        if let Some(parent) = path.parent() {
+            fs::create_dir_all(parent)?;
+        }
+        fs::write(path, text.as_str().unwrap_or_default())?;
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! `kapacitor flux`: manages Flux tasks. Tables and texts are those of InfluxDB's client, which is a part of Kapacitor's.
+//! `kapacitor flux`: manages Flux tasks. Tables and messages are those of InfluxDB's client, which is a part of Kapacitor's.
 
 mod runs;
 mod table;
@@ -93,8 +93,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     };
 
     done.map_err(|failure| match failure {
-        // So answers a path that is no route, not a missing task.
-        Failure::Failed(text) if text == "Not Found" => Failure::Failed(
+        Failure::UnknownRoute(_) => Failure::Failed(
             "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section".to_owned(),
         ),
         other => other,
@@ -147,7 +146,7 @@ fn script(session: &Session<'_>, given: &Parsed, words: &[&str]) -> Result<Strin
 
 fn create(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(), Failure> {
     let request = NewFluxTask { flux: script(session, given, words)?, ..NewFluxTask::default() };
-    let task = session.client.ask(Method::POST, &format!("{BASE}{FLUX_TASKS}"), &request)?;
+    let task = session.client.request(Method::POST, &format!("{BASE}{FLUX_TASKS}"), &request)?;
     print(session, task)
 }
 
@@ -172,7 +171,7 @@ fn update(session: &mut Session<'_>, given: &Parsed, words: &[&str]) -> Result<(
     if !words.is_empty() || !first(given, &["file", "f"]).is_empty() {
         change.flux = Some(script(session, given, words)?);
     }
-    let task = session.client.ask(Method::PATCH, &path, &change)?;
+    let task = session.client.request(Method::PATCH, &path, &change)?;
     print(session, task)
 }
 
@@ -188,8 +187,8 @@ fn print(session: &mut Session<'_>, tasks: Value) -> Result<(), Failure> {
     if session.json {
         return session.print(&tasks);
     }
-    let heads = ["ID", "Name", "Organization ID", "Organization", "Status", "Every", "Cron", "ScriptID"];
+    let headers = ["ID", "Name", "Organization ID", "Organization", "Status", "Every", "Cron", "ScriptID"];
     let members = ["id", "name", "orgID", "org", "status", "every", "cron", "scriptID"];
     let tasks = if let Value::Array(tasks) = tasks { tasks } else { vec![tasks] };
-    print_table(session, heads, tasks.iter().map(|task| members.map(|member| text(task, member))))
+    print_table(session, headers, tasks.iter().map(|task| members.map(|member| text(task, member))))
 }

@@ -13,13 +13,13 @@ use serde_json::Value;
 use crate::client::{BASE, decode};
 use crate::session::{Failure, Session};
 
-/// First and longest wait between two looks at a job.
-const POLL: Backoff = Backoff::millis(50, 500);
+/// First and longest interval between two polls of a job.
+const POLL_BACKOFF: Backoff = Backoff::millis(50, 500);
 
 /// Characters of the progress bar.
-const BAR: usize = 40;
+const BAR_WIDTH: usize = 40;
 
-/// Goes to the begin of the terminal's line, and clears it.
+/// Moves to the start of the terminal's line, and clears it.
 pub(super) const CLEAR: &str = "\r\x1b[K";
 
 /// The fields that show the progress of a replay are those of a recording, without `size`.
@@ -33,7 +33,7 @@ pub(super) fn run(
     request: &impl Serialize,
     no_wait: bool,
 ) -> Result<Option<Value>, Failure> {
-    let mut response = session.client.order(&format!("{BASE}/{path}"), request)?;
+    let mut response = session.client.post(&format!("{BASE}/{path}"), request)?;
     let job: Job = decode(response.clone())?;
     writeln!(session.out, "{}", job.id)?;
     session.out.flush()?;
@@ -57,7 +57,7 @@ pub(super) fn run(
 }
 
 fn poll(session: &mut Session<'_>, mut job: Job, response: &mut Value) -> Result<Job, Failure> {
-    let mut backoff = POLL;
+    let mut backoff = POLL_BACKOFF;
     let mut warned = false;
     while job.status == "running" {
         if !job.error.is_empty() && !warned {
@@ -86,14 +86,15 @@ fn clear(session: &mut Session<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// A line that takes the place of the one before.
+/// The progress bar, which overwrites the previous one.
 fn bar(job: &Job) -> String {
     let done = job.progress.clamp(0.0, 1.0);
-    let full = (done * BAR as f64) as usize;
-    let (full, rest) = ("#".repeat(full), " ".repeat(BAR - full));
+    let full = (done * BAR_WIDTH as f64) as usize;
+    let rest = " ".repeat(BAR_WIDTH - full);
+    let full = "#".repeat(full);
     let size = if job.size > 0 { bytes(job.size) } else { String::new() };
-    // A narrow terminal cuts the line off, and shows the space at the end in its last column. If the line went on in the
-    // next row, it could not be written over.
+    // Wrapping is disabled because a wrapped line cannot be overwritten. A narrow terminal truncates the line, and
+    // shows the trailing space in its last column.
     format!("{CLEAR}\x1b[?7l{:>3.0}% [{full}{rest}] {size} \x1b[?7h", done * 100.0)
 }
 
@@ -133,7 +134,7 @@ pub(super) fn duration(text: &str) -> Result<Duration, Failure> {
     Ok(Duration::from_nanos(nanos))
 }
 
-/// A moved time as the server reads it.
+/// Formats the result of timestamp arithmetic for the API. Fails if it overflowed.
 pub(super) fn text(time: Result<Timestamp, jiff::Error>) -> Result<String, Failure> {
     time.map(|time| time.to_string()).map_err(|_| Failure::Arguments("the duration is too long".to_owned()))
 }

@@ -53,12 +53,16 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
 fn list(session: &mut Session<'_>) -> Result<(), Failure> {
     let about = |script: &'static str| script.lines().next().unwrap_or_default().trim_start_matches("// ");
-    let mut templates = library::templates().into_iter().map(|(name, script)| (name, about(script)));
+    let templates = library::templates().into_iter().map(|(name, script)| (name, about(script)));
     if session.json {
         return session
             .print(&templates.map(|(name, about)| json!({"name": name, "description": about})).collect());
     }
-    templates.try_for_each(|(name, about)| Ok(writeln!(session.out, "{name:<16}{about}")?))
+
+    for (name, about) in templates {
+        writeln!(session.out, "{name:<16}{about}")?;
+    }
+    Ok(())
 }
 
 fn template(name: &str) -> Result<File, Failure> {

@@ -62,7 +62,7 @@ fn unknown(kind: &str) -> Failure {
     ))
 }
 
-/// All that the server says of each item.
+/// The matching items with all their fields, for `-json`.
 fn items(client: &Client, kind: &str, patterns: &[&str]) -> Result<Vec<Value>, Failure> {
     let (topics, patterns) = if kind == "topic-handlers" { of_topics(patterns) } else { ("", patterns) };
     let mut items = Vec::new();
@@ -76,12 +76,12 @@ fn items(client: &Client, kind: &str, patterns: &[&str]) -> Result<Vec<Value>, F
             "topic-handlers" => {
                 for topic in client.topics(topics)? {
                     let handlers = client.array(&topic.handlers_link.href, "handlers", &query)?;
-                    items.extend(handlers.into_iter().map(|mut handler| {
-                        handler
-                            .as_object_mut()
-                            .map(|members| members.insert("topic".to_owned(), json!(topic.id)));
-                        handler
-                    }));
+                    for mut handler in handlers {
+                        if let Some(fields) = handler.as_object_mut() {
+                            fields.insert("topic".to_owned(), json!(topic.id));
+                        }
+                        items.push(handler);
+                    }
                 }
             }
             "service-tests" => {
@@ -144,10 +144,14 @@ fn recordings(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failur
     let zone = &session.surroundings.zone;
     writeln!(out, "{:<id$}{:<8}{:<10}{:<10}{:<23}", "ID", "Type", "Status", "Size", "Date")?;
 
-    for one in &recordings {
-        let size = jobs::bytes(one.size);
-        let date = go::rfc822_in(&one.date, zone);
-        writeln!(out, "{:<id$}{:<8}{:<10}{size:<10}{date:<23}", one.id, one.r#type, one.status)?;
+    for recording in &recordings {
+        let size = jobs::bytes(recording.size);
+        let date = go::rfc822_in(&recording.date, zone);
+        writeln!(
+            out,
+            "{:<id$}{:<8}{:<10}{size:<10}{date:<23}",
+            recording.id, recording.r#type, recording.status
+        )?;
     }
     Ok(())
 }
@@ -171,16 +175,16 @@ fn replays(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Failure> 
         "ID", "Task", "Recording", "Status", "Clock", "Date"
     )?;
 
-    for one in &replays {
+    for replay in &replays {
         writeln!(
             out,
             "{:<id$}{:<task$}{:<recording$}{:<9}{:<8}{:<23}",
-            one.id,
-            one.task,
-            one.recording,
-            one.status,
-            one.clock,
-            go::rfc822_in(&one.date, zone)
+            replay.id,
+            replay.task,
+            replay.recording,
+            replay.status,
+            replay.clock,
+            go::rfc822_in(&replay.date, zone)
         )?;
     }
     Ok(())
@@ -245,7 +249,7 @@ fn service_tests(session: &mut Session<'_>, patterns: &[&str]) -> Result<(), Fai
     Ok(())
 }
 
-/// The width of a column: at least that of its head. Kapacitor counts bytes.
+/// The width of a column: at least that of its header. Kapacitor counts bytes.
 pub(super) fn widest<'a>(head: usize, cells: impl Iterator<Item = &'a str>) -> usize {
     cells.map(str::len).fold(head, usize::max)
 }

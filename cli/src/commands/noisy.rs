@@ -60,7 +60,10 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     writeln!(session.out, "From {start} to {stop}")?;
     table(session.out, "Rule", &report.rules)?;
     table(session.out, "Alert", &report.alerts)?;
-    report.notes.iter().try_for_each(|note| Ok(writeln!(session.err, "{note}")?))
+    for note in &report.notes {
+        writeln!(session.err, "{note}")?;
+    }
+    Ok(())
 }
 
 fn table(out: &mut dyn Write, heading: &str, rows: &[Noise]) -> io::Result<()> {
@@ -79,7 +82,9 @@ fn table(out: &mut dyn Write, heading: &str, rows: &[Noise]) -> io::Result<()> {
             name,
             row.brief_percent()
         )?;
-        row.savings.iter().try_for_each(|saving| write!(out, "{:>7}", saving.notifications))?;
+        for saving in &row.savings {
+            write!(out, "{:>7}", saving.notifications)?;
+        }
     }
     writeln!(out)
 }

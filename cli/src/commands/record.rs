@@ -32,9 +32,9 @@ const DURATION: Flag =
 const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "The type of the recording: stream or batch" };
 
 const FLAGS: &[Flag] = &[TASK, DURATION, START, STOP, PAST, QUERY, TYPE, CLUSTER, NO_WAIT, ID];
-const OF_STREAM: &[Flag] = &[TASK, DURATION, PAST, NO_WAIT, ID];
-const OF_BATCH: &[Flag] = &[TASK, START, STOP, PAST, NO_WAIT, ID];
-const OF_QUERY: &[Flag] = &[QUERY, TYPE, CLUSTER, NO_WAIT, ID];
+const STREAM_FLAGS: &[Flag] = &[TASK, DURATION, PAST, NO_WAIT, ID];
+const BATCH_FLAGS: &[Flag] = &[TASK, START, STOP, PAST, NO_WAIT, ID];
+const QUERY_FLAGS: &[Flag] = &[QUERY, TYPE, CLUSTER, NO_WAIT, ID];
 
 pub(super) const RECORD: Command = Command {
     name: "record",
@@ -72,9 +72,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return Err(Failure::Arguments("Must specify one of 'stream', 'batch' or 'query'".to_owned()));
     };
     match kind.as_str() {
-        "stream" => stream(session, &only_flags(OF_STREAM, args)?),
-        "batch" => batch(session, &only_flags(OF_BATCH, args)?),
-        "query" => query(session, &only_flags(OF_QUERY, args)?),
+        "stream" => stream(session, &only_flags(STREAM_FLAGS, args)?),
+        "batch" => batch(session, &only_flags(BATCH_FLAGS, args)?),
+        "query" => query(session, &only_flags(QUERY_FLAGS, args)?),
         other => {
             let text =
                 format!("Unknown record type {}, expected 'stream', 'batch' or 'query'", tick::quote(other));

@@ -9,8 +9,8 @@ use crate::session::{Failure, Session};
 use gofmt::flags::Flag;
 
 const FLAGS: &[Flag] = &[TASK, START, STOP, PAST, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
-const OF_BATCH: &[Flag] = &[TASK, START, STOP, PAST, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
-const OF_QUERY: &[Flag] = &[TASK, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
+const BATCH_FLAGS: &[Flag] = &[TASK, START, STOP, PAST, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
+const QUERY_FLAGS: &[Flag] = &[TASK, QUERY, CLUSTER, REAL_CLOCK, REC_TIME, NO_WAIT, ID, EXECUTE];
 
 pub(super) const REPLAY_LIVE: Command = Command {
     name: "replay-live",
@@ -40,22 +40,22 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         return Err(Failure::Arguments("Must specify one of 'batch' or 'query'".to_owned()));
     };
     let flags = match kind.as_str() {
-        "batch" => OF_BATCH,
-        "query" => OF_QUERY,
+        "batch" => BATCH_FLAGS,
+        "query" => QUERY_FLAGS,
         other => {
             let text =
                 format!("Unknown replay-live type {}, expected 'batch' or 'query'", tick::quote(other));
             return Err(Failure::Arguments(text));
         }
     };
+
     let given = only_flags(flags, args)?;
     let id = given.text("replay-id").to_owned();
-
     let task = needed(&given, "task")?;
     let recording_time = given.on("rec-time");
     let clock = clock(&given);
-
     let execute = given.on("execute");
+
     if kind == "batch" {
         let (start, stop) = range(session, &given)?;
         let request = BatchReplay { id, task, start, stop, recording_time, clock, execute };

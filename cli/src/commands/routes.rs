@@ -1,6 +1,6 @@
 //! `kapacitor routes`: applies, shows, tests and deletes the routing tree.
 
-use super::switch::tell_warnings;
+use super::switch::print_warnings;
 use super::{Command, JSON};
 use crate::client::routes_path;
 use crate::definition::{Definition, server};
@@ -43,8 +43,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let given = flags::parse_anywhere(FLAGS, args)?;
     let words: Vec<&str> = given.rest.iter().map(String::as_str).collect();
     let has_file = !given.text("file").is_empty();
-
     let is_dry_run = given.on("dry-run");
+
     match words[..] {
         ["apply", path] if !has_file => apply(session, path, is_dry_run),
         ["test", ref labels @ ..] if !is_dry_run => test(session, &given, labels),
@@ -78,14 +78,16 @@ fn stored(session: &Session<'_>) -> Result<Definition, Failure> {
 fn apply(session: &mut Session<'_>, path: &str, is_dry_run: bool) -> Result<(), Failure> {
     let mut warnings = Vec::new();
     let document = handler::receivers::read(&read(path)?, Path::new(path), &mut warnings);
-    tell_warnings(session, path, &warnings)?;
+    print_warnings(session, path, &warnings)?;
 
     let applied = session.client.set_routes(&document.map_err(|why| unusable(path, &why))?, is_dry_run)?;
-    tell_warnings(session, path, applied.notice.as_slice())?;
-    let result = match applied.changed {
-        false => "nothing to change",
-        true if is_dry_run => "the routing tree would change",
-        true => "applied the routing tree",
+    print_warnings(session, path, applied.notice.as_slice())?;
+    let result = if !applied.changed {
+        "nothing to change"
+    } else if is_dry_run {
+        "the routing tree would change"
+    } else {
+        "applied the routing tree"
     };
     Ok(writeln!(session.out, "{result}")?)
 }

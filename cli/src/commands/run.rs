@@ -19,20 +19,20 @@ use serde_json::{Map, Value, json};
 
 use super::define::read;
 use super::jobs::CLEAR;
-use super::switch::tell_warnings;
+use super::switch::print_warnings;
 use super::{Command, JSON};
 use crate::dbrp;
-use crate::excerpt::Mistake;
+use crate::excerpt::Annotation;
 use crate::interrupt::interrupted;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::{self, Format};
 use gofmt::flags::{self, Flag, Kind, Parsed};
 
-/// Time between two looks at how far it is.
+/// The minimum time between two progress updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Bytes of output that are written at once.
+/// The output buffer is flushed at this size.
 const OUTPUT_BYTES: usize = 64 << 10;
 
 pub(super) const DBRP: Flag = Flag {
@@ -143,7 +143,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         results: 0,
         failed: None,
     });
-    let listener = Shown { printer: &printer, text: &script.text, prepared: &prepared };
+    let listener = PrintingListener { printer: &printer, text: &script.text, prepared: &prepared };
 
     let played = Run::new(&prepared, &script.text, &setup, Box::new(listener)).and_then(|mut run| {
         let mut refused = None;
@@ -158,7 +158,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             });
 
             match played {
-                // What came before the line is shown all the same.
+                // Finish the run, so that the results before the invalid line are still printed.
                 Err(Error::Line(why)) => {
                     refused = Some(why);
                     break;
@@ -174,11 +174,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
     let mut printer = printer.into_inner();
     printer.flush();
-    let points = printer.points;
-    let alerts = printer.alerts;
-    let results = printer.results;
-
-    let failed = printer.failed;
+    let Printer { points, alerts, results, failed, .. } = printer;
     if let Some(error) = failed {
         return Err(error.into());
     }
@@ -199,7 +195,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     }
 
     let seconds = begun.elapsed().as_secs_f64();
-    // Shorter runs say nothing about the speed.
+    // The throughput of a shorter run is not meaningful.
     let speed = if seconds >= 1.0 {
         format!(" in {seconds:.1} s, {:.2} million a second", points as f64 / seconds / 1e6)
     } else {
@@ -250,7 +246,7 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
 
         let mut values = vars.values.into_iter().collect();
         let warnings = [vars.warnings, script.read_vars(&mut values, &vars.spelling)].concat();
-        tell_warnings(session, file, &warnings)?;
+        print_warnings(session, file, &warnings)?;
         script.vars.extend(values);
     }
 
@@ -264,7 +260,7 @@ pub(super) fn script(session: &mut Session<'_>, path: &str, given: &Parsed) -> R
 pub(super) fn setup(session: &Session<'_>, given: &Parsed) -> Setup {
     let places = match given.text("sideload") {
         "" => Places::Source,
-        folder => Places::Folder(folder.into()),
+        directory => Places::Folder(directory.into()),
     };
     Setup { zone: session.surroundings.zone.clone(), places, ..Setup::default() }
 }
@@ -286,29 +282,29 @@ pub(super) fn failure(session: &Session<'_>, error: Error) -> Failure {
     }
 }
 
-/// The lines around a mistake in a script. Empty if it has no place.
+/// The lines around an error in a script. Empty if it has no place.
 pub(super) fn excerpt(session: &Session<'_>, wrong: &ScriptError) -> Vec<u8> {
     let mut excerpt = Vec::new();
     if let Some(diagnostic) = &wrong.diagnostic
         && diagnostic.span.end > 0
     {
         let color = session.surroundings.color;
-        // A vector takes everything.
-        let _ = Mistake::from_diagnostic(diagnostic).write(&wrong.path, &wrong.text, color, &mut excerpt);
+        // Writing to a vector cannot fail.
+        let _ = Annotation::from_diagnostic(diagnostic).write(&wrong.path, &wrong.text, color, &mut excerpt);
     }
     excerpt
 }
 
-struct Shown<'p, 'a> {
+struct PrintingListener<'p, 'a> {
     printer: &'p RefCell<Printer<'a>>,
     /// The script.
     text: &'p str,
     prepared: &'p Prepared,
 }
 
-impl Listener for Shown<'_, '_> {
-    fn happened(&mut self, one: Happened) -> bool {
-        self.printer.borrow_mut().print(&one)
+impl Listener for PrintingListener<'_, '_> {
+    fn happened(&mut self, output: Happened) -> bool {
+        self.printer.borrow_mut().print(&output)
     }
 
     fn busy(&mut self, clock: model::Time) {
@@ -316,7 +312,7 @@ impl Listener for Shown<'_, '_> {
         printer.flush();
         let clock = time(clock);
         let busiest = busiest(self.text, &self.prepared.task);
-        // It is only for people who wait.
+        // A failure to show progress must not stop the run.
         let _ = writeln!(
             printer.err,
             "still processing the same points, at {clock}: {busiest}. Ctrl-C stops the run"
@@ -324,7 +320,7 @@ impl Listener for Shown<'_, '_> {
     }
 }
 
-/// Prints what a task does, and how far it is.
+/// Prints a task's output and progress.
 struct Printer<'a> {
     out: &'a mut dyn Write,
     err: &'a mut dyn Write,
@@ -346,13 +342,13 @@ impl Printer<'_> {
     fn print(&mut self, happened: &Happened) -> bool {
         match happened.what {
             What::Event(_) => self.alerts += 1,
-            // The event stands for those who are told.
+            // The event is already printed; its deliveries would only repeat it.
             What::Delivery(_) => return true,
             _ => self.results += 1,
         }
 
         let line = if self.json { in_json(happened).to_string() } else { in_text(happened) };
-        // A vector takes everything.
+        // Writing to a vector cannot fail.
         let _ = writeln!(self.text, "{line}");
         if self.text.len() >= OUTPUT_BYTES {
             self.flush();
@@ -366,7 +362,7 @@ impl Printer<'_> {
         if self.terminal && self.shown.elapsed() >= PROGRESS_INTERVAL {
             self.shown = Instant::now();
             let done = progress.done().map_or_else(String::new, |done| format!("{:.0} % ", done * 100.0));
-            // It is only for people who watch.
+            // A failure to show progress must not stop the run.
             let _ = write!(self.err, "{CLEAR}{done}{points} points").and_then(|()| self.err.flush());
         }
     }
@@ -433,7 +429,7 @@ fn point(fact: &Fact) -> Value {
         let named = fact
             .values
             .iter()
-            .filter_map(|(name, of)| Some((name.strip_prefix(begin)?.to_owned(), value(of))));
+            .filter_map(|(name, field)| Some((name.strip_prefix(begin)?.to_owned(), value(field))));
         named.collect()
     };
 

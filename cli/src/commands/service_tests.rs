@@ -42,9 +42,9 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let all = results.len();
     let failed = results.iter().filter(|(_, result)| !result.success).count();
     if session.json {
-        let rows = results
-            .iter()
-            .map(|(name, one)| json!({"service": name, "success": one.success, "message": one.message}));
+        let rows = results.iter().map(
+            |(name, result)| json!({"service": name, "success": result.success, "message": result.message}),
+        );
         session.print(&rows.collect())?;
     } else {
         writeln!(session.out, "{:<20}{:<10}Message", "Service", "Success")?;

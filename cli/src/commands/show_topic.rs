@@ -56,7 +56,7 @@ fn print(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
     session.print(&json!({"topic": topic, "handlers": handlers, "events": events}))
 }
 
-/// For sorting. A text that is no time comes first.
+/// For sorting. An invalid timestamp comes first.
 fn moment(text: &str) -> Option<jiff::Timestamp> {
     text.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! `kapacitor silence`: keeps alerts from handlers for some time.
+//! `kapacitor silence`: suppresses notifications temporarily.
 
 use super::ack::author;
 use super::list::widest;
@@ -68,7 +68,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
 
     let text = |flag: &str| given.text(flag).to_owned();
     let has_end = !given.text("for").is_empty() || !given.text("end").is_empty();
-    let made = session.client.put_silence(&NewSilence {
+    let created = session.client.put_silence(&NewSilence {
         id: text("id"),
         matchers: given.rest.clone(),
         start: text("start"),
@@ -82,20 +82,22 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     })?;
 
     if session.json {
-        return session.print(&json!(made));
+        return session.print(&json!(created));
     }
 
     let zone = &session.surroundings.zone;
-    let start = go::rfc822_in(&made.start, zone);
-    let end = go::rfc822_in(&made.end, zone);
-    let when = if made.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };
-    let again = if made.every.is_empty() { String::new() } else { format!(", again every {}", made.every) };
+    let start = go::rfc822_in(&created.start, zone);
+    let end = go::rfc822_in(&created.end, zone);
+    let when =
+        if created.state == "active" { format!("until {end}") } else { format!("from {start} to {end}") };
+    let again =
+        if created.every.is_empty() { String::new() } else { format!(", again every {}", created.every) };
 
     writeln!(
         session.out,
         "silence {} {when}{again}; alerts that match now: {}",
-        made.id,
-        made.alerts.unwrap_or(0)
+        created.id,
+        created.alerts.unwrap_or(0)
     )?;
     Ok(())
 }
@@ -107,9 +109,9 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
     }
 
     let silences = session.client.silences()?.silences;
-    let id = 1 + widest(2, silences.iter().map(|one| one.id.as_str()));
-    let author = 1 + widest(6, silences.iter().map(|one| one.author.as_str()));
-    let every = 1 + widest(5, silences.iter().map(|one| one.every.as_str()));
+    let id = 1 + widest(2, silences.iter().map(|silence| silence.id.as_str()));
+    let author = 1 + widest(6, silences.iter().map(|silence| silence.author.as_str()));
+    let every = 1 + widest(5, silences.iter().map(|silence| silence.every.as_str()));
     let out = &mut session.out;
     let zone = &session.surroundings.zone;
 
@@ -119,13 +121,13 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
         "ID", "State", "Start", "End", "Every", "Author"
     )?;
 
-    for one in &silences {
-        let start = go::rfc822_in(&one.start, zone);
-        let end = go::rfc822_in(&one.end, zone);
-        write!(out, "{:<id$}{:<8}{start:<21}{end:<21}{:<every$}", one.id, one.state, one.every)?;
-        writeln!(out, "{:<author$}{}", one.author, one.matchers.join(" "))?;
-        if !one.comment.is_empty() {
-            writeln!(out, "  {}", one.comment)?;
+    for silence in &silences {
+        let start = go::rfc822_in(&silence.start, zone);
+        let end = go::rfc822_in(&silence.end, zone);
+        write!(out, "{:<id$}{:<8}{start:<21}{end:<21}{:<every$}", silence.id, silence.state, silence.every)?;
+        writeln!(out, "{:<author$}{}", silence.author, silence.matchers.join(" "))?;
+        if !silence.comment.is_empty() {
+            writeln!(out, "  {}", silence.comment)?;
         }
     }
     Ok(())
@@ -136,7 +138,7 @@ fn end(session: &mut Session<'_>, ids: &[String]) -> Result<(), Failure> {
         return Err(Failure::Arguments("Must specify at least one silence ID".to_owned()));
     }
     for id in ids {
-        // Says so if there is none.
+        // Read it first, so that an unknown ID is reported as an error.
         session.client.silence(id)?;
         session.client.end_silence(id)?;
     }

@@ -1,4 +1,4 @@
-//! `kapacitor stats`: the server in numbers.
+//! `kapacitor stats`: prints the server's statistics.
 
 use super::list::widest;
 use super::{Command, JSON};

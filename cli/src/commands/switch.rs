@@ -68,15 +68,20 @@ pub(super) const RESET: Flag = Flag {
     doc: "Reload with empty state: all windows and counts are reset",
 };
 
-/// Has a task run as it is now defined, and names the nodes that begin anew.
+/// Reloads a task with its current definition, and names the nodes whose state was reset.
 pub(super) fn reload(session: &mut Session<'_>, id: &str, path: &str, reset: bool) -> Result<(), Failure> {
-    let anew = session.client.reload_task(path, reset);
-    let anew = anew.map_err(|error| Failure::Failed(format!("reloading task {id}: {error}")))?;
-    if reset { Ok(()) } else { tell_new(session, id, &anew) }
+    let reset_nodes = session.client.reload_task(path, reset);
+    let reset_nodes =
+        reset_nodes.map_err(|error| Failure::Failed(format!("reloading task {id}: {error}")))?;
+    if reset { Ok(()) } else { print_reset_nodes(session, id, &reset_nodes) }
 }
 
-/// Names the nodes of a task that begin anew.
-pub(super) fn tell_new(session: &mut Session<'_>, id: &str, nodes: &[String]) -> Result<(), Failure> {
+/// Names the nodes of a task whose state was reset.
+pub(super) fn print_reset_nodes(
+    session: &mut Session<'_>,
+    id: &str,
+    nodes: &[String],
+) -> Result<(), Failure> {
     if !nodes.is_empty() {
         writeln!(session.out, "{id}: state reset: {}", nodes.join(", "))?;
     }
@@ -84,7 +89,7 @@ pub(super) fn tell_new(session: &mut Session<'_>, id: &str, nodes: &[String]) ->
 }
 
 /// Prints warnings about a definition or its file. They may quote control characters.
-pub(super) fn tell_warnings(
+pub(super) fn print_warnings(
     session: &mut Session<'_>,
     subject: &str,
     warnings: &[String],
@@ -103,7 +108,7 @@ fn change(session: &mut Session<'_>, args: &[String], status: &str, doing: &str)
         let changed = session.client.update_task(&task.link.href, &json!({ "status": status }));
         let warnings =
             changed.map_err(|error| Failure::Failed(format!("{doing} task {}: {error}", task.id)))?;
-        if status == ENABLED { tell_warnings(session, &task.id, &warnings) } else { Ok(()) }
+        if status == ENABLED { print_warnings(session, &task.id, &warnings) } else { Ok(()) }
     })
 }
 
@@ -129,13 +134,13 @@ fn for_each(
 pub(super) fn matching(session: &mut Session<'_>, pattern: &str) -> Result<Vec<Task>, Failure> {
     let tasks = match session.client.tasks(pattern, &["link"]) {
         // Another member may have defined it a moment ago.
-        Ok(tasks) if tasks.is_empty() => session.client.agreed_tasks(pattern, &["link"]),
+        Ok(tasks) if tasks.is_empty() => session.client.linearizable_tasks(pattern, &["link"]),
         tasks => tasks,
     };
     let tasks = tasks.map_err(|error| Failure::Failed(format!("listing tasks: {error}")))?;
 
     if tasks.is_empty() {
-        // Kapacitor says nothing here, and a misspelt ID goes unseen.
+        // Unlike Kapacitor, warn: a misspelt ID would otherwise go unnoticed.
         writeln!(session.err, "no task matches {pattern}")?;
     }
     Ok(tasks)

@@ -52,7 +52,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             let rows =
                 text.and_then(|text| offline::rows::read(std::path::Path::new(path), &text, &mut warnings));
             let rows = rows.map_err(|why| Failure::Failed(format!("cannot use {path}: {why}")))?;
-            super::switch::tell_warnings(session, path, &warnings)?;
+            super::switch::print_warnings(session, path, &warnings)?;
             (*name, rows.into(), true)
         }
         _ => {
@@ -61,8 +61,8 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             ));
         }
     };
-    let values = rows.as_object().into_iter().flatten().filter_map(|(_, row)| row.as_object()).flatten();
 
+    let values = rows.as_object().into_iter().flatten().filter_map(|(_, row)| row.as_object()).flatten();
     for (key, text) in values.filter_map(|(key, value)| Some((key, value.as_str()?))) {
         if text.starts_with(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_err() {
             writeln!(session.err, "warning: {key:?} is the string {text:?}, which cannot be a threshold")?;
@@ -83,8 +83,10 @@ pub(super) fn warn_of_unread(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<(), Failure> {
     let table: Table = session.client.get(&table_path(name), &[]).unwrap_or_default();
-    let mut warnings = table.warnings.iter().filter(|warning| is_wanted(warning));
-    warnings.try_for_each(|warning| Ok(writeln!(session.err, "warning: {warning}")?))
+    for warning in table.warnings.iter().filter(|warning| is_wanted(warning)) {
+        writeln!(session.err, "warning: {warning}")?;
+    }
+    Ok(())
 }
 
 /// A value that JSON would write differently stays a string, such as `007`. `sideload` converts it where it needs a number.
@@ -100,7 +102,11 @@ fn list(session: &mut Session<'_>) -> Result<(), Failure> {
     if session.json {
         return session.print(&json!(tables));
     }
-    tables.tables.iter().try_for_each(|name| Ok(writeln!(session.out, "{name}")?))
+
+    for name in &tables.tables {
+        writeln!(session.out, "{name}")?;
+    }
+    Ok(())
 }
 
 fn show(session: &mut Session<'_>, name: &str) -> Result<(), Failure> {

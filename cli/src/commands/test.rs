@@ -17,8 +17,8 @@ use crate::session::{Failure, Session};
 use crate::tickfmt::replace;
 use gofmt::flags::{self, Flag, Kind, Parsed};
 
-/// Wait between two looks at the files.
-const POLL: Duration = Duration::from_millis(200);
+/// How often `-watch` checks the files for changes.
+const FILE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(super) const TEST: Command = Command {
     name: "test",
@@ -78,7 +78,7 @@ struct Tests<'a> {
     pattern: Option<Regex>,
     timeout: Option<Duration>,
     given: &'a Parsed,
-    /// All that was read.
+    /// The files that the last run read, which `-watch` monitors.
     files: Vec<PathBuf>,
 }
 
@@ -110,7 +110,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
         let begun = SystemTime::now();
         match tests.run(session) {
             Ok(()) | Err(Failure::Differs) => {}
-            Err(Failure::Mistake(text, excerpt)) => {
+            Err(Failure::InvalidFile(text, excerpt)) => {
                 writeln!(session.err, "Error: {text}")?;
                 session.err.write_all(&excerpt)?;
             }
@@ -125,24 +125,24 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             before.iter().any(|(_, changed)| changed.is_some_and(|at| (begun..now).contains(&at)));
 
         while !changed_meanwhile && tests.state() == before {
-            thread::sleep(POLL);
+            thread::sleep(FILE_POLL_INTERVAL);
         }
     }
 }
 
 impl Tests<'_> {
     fn run(&mut self, session: &mut Session<'_>) -> Result<(), Failure> {
-        let found = find(&self.paths).map_err(|why| Failure::Mistake(why, Vec::new()))?;
+        let found = find(&self.paths).map_err(|why| Failure::InvalidFile(why, Vec::new()))?;
         self.files.clone_from(&found);
         let mut results = Vec::new();
         let mut coverage = Coverage::default();
-        let mut mistakes = 0;
+        let mut invalid_files = 0;
         for path in &found {
             match self.run_file(session, path, &mut coverage) {
                 Ok(outcomes) if outcomes.is_empty() => {}
                 Ok(outcomes) => results.push((path.display().to_string(), outcomes)),
-                Err(Failure::Mistake(text, excerpt)) => {
-                    mistakes += 1;
+                Err(Failure::InvalidFile(text, excerpt)) => {
+                    invalid_files += 1;
                     writeln!(session.err, "{}", escape(&text, Lines::Many))?;
                     session.err.write_all(&excerpt)?;
                 }
@@ -161,19 +161,20 @@ impl Tests<'_> {
         }
 
         let all: usize = results.iter().map(|(_, outcomes)| outcomes.len()).sum();
-        let failed = results.iter().flat_map(|(_, outcomes)| outcomes).filter(|one| !one.passed()).count();
-        match (mistakes, all, failed) {
+        let failed =
+            results.iter().flat_map(|(_, outcomes)| outcomes).filter(|outcome| !outcome.passed()).count();
+        match (invalid_files, all, failed) {
             (0, 0, _) => {
                 let none = "there are no tests: specify files that end with _test.yaml, or check -run";
-                Err(Failure::Mistake(none.to_owned(), Vec::new()))
+                Err(Failure::InvalidFile(none.to_owned(), Vec::new()))
             }
             (0, _, 0) => Ok(writeln!(session.out, "{all} passed")?),
             (0, ..) => {
                 writeln!(session.out, "{} passed, {failed} failed", all - failed)?;
                 Err(Failure::Differs)
             }
-            (mistakes, ..) => Err(Failure::Mistake(
-                format!("files with errors: {mistakes}; their tests were not run"),
+            (invalid_files, ..) => Err(Failure::InvalidFile(
+                format!("files with errors: {invalid_files}; their tests were not run"),
                 Vec::new(),
             )),
         }
@@ -185,9 +186,9 @@ impl Tests<'_> {
         path: &Path,
         coverage: &mut Coverage,
     ) -> Result<Vec<Outcome>, Failure> {
-        let mistake = |session: &Session<'_>, error: &Error| match error {
-            Error::Script(wrong) => Failure::Mistake(wrong.to_string(), excerpt(session, wrong)),
-            other => Failure::Mistake(other.to_string(), Vec::new()),
+        let invalid_file = |session: &Session<'_>, error: &Error| match error {
+            Error::Script(wrong) => Failure::InvalidFile(wrong.to_string(), excerpt(session, wrong)),
+            other => Failure::InvalidFile(other.to_string(), Vec::new()),
         };
 
         let read = || {
@@ -196,7 +197,7 @@ impl Tests<'_> {
             suite.strict = self.given.on("strict");
             Ok::<Suite, Error>(suite)
         };
-        let suite = read().map_err(|error| mistake(session, &error))?;
+        let suite = read().map_err(|error| invalid_file(session, &error))?;
         self.files.extend(suite.files.iter().cloned());
 
         for warning in &suite.warnings {
@@ -206,7 +207,7 @@ impl Tests<'_> {
         let is_wanted = |name: &str| self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(name));
         let cases = suite.cases.iter().filter(|case| is_wanted(&case.name));
         let outcomes = cases.map(|case| suite.run(case, coverage)).collect::<Result<Vec<Outcome>, Error>>();
-        let mut outcomes = outcomes.map_err(|error| mistake(session, &error))?;
+        let mut outcomes = outcomes.map_err(|error| invalid_file(session, &error))?;
         if outcomes.is_empty() {
             return Ok(outcomes);
         }
@@ -217,11 +218,11 @@ impl Tests<'_> {
             replace(path, &text, false)
                 .map_err(|error| Failure::Failed(format!("cannot write {}: {error}", path.display())))?;
             writeln!(session.out, "  updated")?;
-            // What it says now is what the script does.
-            let suite = read().map_err(|error| Failure::Mistake(error.to_string(), Vec::new()))?;
+            // Run the tests again, to report the outcomes against the updated expectations.
+            let suite = read().map_err(|error| Failure::InvalidFile(error.to_string(), Vec::new()))?;
             let cases = suite.cases.iter().filter(|case| is_wanted(&case.name));
             let again = cases.map(|case| suite.run(case, coverage)).collect::<Result<_, Error>>();
-            outcomes = again.map_err(|error| Failure::Mistake(error.to_string(), Vec::new()))?;
+            outcomes = again.map_err(|error| Failure::InvalidFile(error.to_string(), Vec::new()))?;
         }
 
         for outcome in &outcomes {

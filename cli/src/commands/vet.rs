@@ -1,4 +1,4 @@
-//! `kapacitor vet`: finds mistakes in scripts without a server.
+//! `kapacitor vet`: finds errors in scripts without a server.
 
 mod definitions;
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{Command, JSON};
 use crate::definition::files::by_directory;
-use crate::excerpt::Mistake;
+use crate::excerpt::Annotation;
 use crate::printable::{Lines, escape};
 use crate::session::{Failure, Session};
 use crate::vars::Format;
@@ -66,7 +66,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     let fails = |severity: Severity, is_strict_kind: bool| {
         severity == Severity::Error || parsed.on("pedantic") || (parsed.on("strict") && is_strict_kind)
     };
-    let mut has_mistake = false;
+    let mut has_failure = false;
     let mut rows = Vec::new();
     for path in &parsed.rest {
         for (name, text) in read(session, path)? {
@@ -75,7 +75,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
                 for definitions::Finding { severity, message, is_strict } in
                     definitions::findings(&name, &text, is_named)
                 {
-                    has_mistake |= fails(severity, is_strict);
+                    has_failure |= fails(severity, is_strict);
                     if session.json {
                         rows.push(file_row(&name, severity, &message))
                     } else {
@@ -91,7 +91,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
             }
 
             for found in ide::diagnostics(&text) {
-                has_mistake |= fails(found.severity, found.code <= STRICT_CODE_MAX);
+                has_failure |= fails(found.severity, found.code <= STRICT_CODE_MAX);
                 if session.json {
                     rows.push(row(&name, &text, &found))
                 } else {
@@ -104,7 +104,7 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     if session.json {
         session.print(&Value::Array(rows))?;
     }
-    if has_mistake { Err(Failure::Differs) } else { Ok(()) }
+    if has_failure { Err(Failure::Differs) } else { Ok(()) }
 }
 
 /// True for YAML, JSON, and the CSV files in a directory `tables`.
@@ -156,9 +156,9 @@ fn title(severity: Severity) -> (&'static str, Color) {
 fn write(session: &mut Session<'_>, name: &str, text: &str, found: Diagnostic) -> Result<(), Failure> {
     let (title, color) = title(found.severity);
     let span = found.span.start as usize..found.span.end as usize;
-    let mistake = Mistake { span, message: found.message, help: found.help };
+    let annotation = Annotation { span, message: found.message, help: found.help };
     let title = format!("{title} {}", found.code);
-    Ok(mistake.write_as((&title, color), name, text, session.surroundings.colored_output, session.out)?)
+    Ok(annotation.write_as((&title, color), name, text, session.surroundings.colored_output, session.out)?)
 }
 
 /// A finding about a definition as a whole.

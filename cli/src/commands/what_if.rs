@@ -61,18 +61,19 @@ fn run(session: &mut Session<'_>, args: &[String]) -> Result<(), Failure> {
     };
 
     let zone = session.surroundings.zone.clone();
-    let scripts = (script(session, old, &given)?, script(session, new, &given)?);
-    let timelines = what_if(&scripts.0, &scripts.1, &data, &setup(session, &given));
+    let old_script = script(session, old, &given)?;
+    let new_script = script(session, new, &given)?;
+    let timelines = what_if(&old_script, &new_script, &data, &setup(session, &given));
     let ([before, after], doubt) = timelines.map_err(|error| failure(session, error))?;
     if let Some(doubt) = doubt {
         writeln!(session.err, "{}", escape(&doubt, Lines::One))?;
     }
 
     let compared = compare(&before, &after);
-    let picture = given.text("svg");
-    if !picture.is_empty() {
-        std::fs::write(picture, svg(&compared, [old, new], &zone))
-            .map_err(|error| Failure::Failed(format!("cannot write {picture}: {error}")))?;
+    let chart_path = given.text("svg");
+    if !chart_path.is_empty() {
+        std::fs::write(chart_path, svg(&compared, [old, new], &zone))
+            .map_err(|error| Failure::Failed(format!("cannot write {chart_path}: {error}")))?;
     }
 
     if session.json {
@@ -112,22 +113,28 @@ fn past(session: &Session<'_>, url: &str, given: &Parsed) -> Result<Past, Failur
 
 fn print(session: &mut Session<'_>, compared: &[Compared], zone: &TimeZone) -> Result<(), Failure> {
     let differing: Vec<&Compared> =
-        compared.iter().filter(|one| one.difference != Difference::Same).collect();
+        compared.iter().filter(|alert| alert.difference != Difference::Same).collect();
     let same = compared.len() - differing.len();
     if differing.is_empty() {
         return Ok(writeln!(session.out, "No difference. Alerts: {same}")?);
     }
 
-    let shown =
-        |episode: &Option<Episode>| episode.as_ref().map_or("–".to_owned(), |one| in_text(one, zone));
+    let shown = |episode: &Option<Episode>| {
+        episode.as_ref().map_or("–".to_owned(), |episode| in_text(episode, zone))
+    };
     let head = ["Change", "Old", "New", "Alert"].map(str::to_owned);
-    let rows = differing.iter().map(|one| {
-        [one.difference.name().to_owned(), shown(&one.old), shown(&one.new), escape(&one.id, Lines::One)]
+    let rows = differing.iter().map(|alert| {
+        [
+            alert.difference.name().to_owned(),
+            shown(&alert.old),
+            shown(&alert.new),
+            escape(&alert.id, Lines::One),
+        ]
     });
     let rows: Vec<[String; 4]> = std::iter::once(head).chain(rows).collect();
+
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
     let change = width(0);
-
     let old = width(1);
     let new = width(2);
     for row in &rows {
@@ -157,11 +164,11 @@ fn in_text(episode: &Episode, zone: &TimeZone) -> String {
 
 fn in_json(compared: &Compared) -> Value {
     let episode = |episode: &Option<Episode>| {
-        episode.as_ref().map(|one| {
+        episode.as_ref().map(|episode| {
             json!({
-                "level": one.level().name(),
-                "from": timestamp(one.from).to_string(),
-                "to": one.to.map(|to| timestamp(to).to_string()),
+                "level": episode.level().name(),
+                "from": timestamp(episode.from).to_string(),
+                "to": episode.to.map(|to| timestamp(to).to_string()),
             })
         })
     };

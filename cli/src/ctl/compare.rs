@@ -6,10 +6,10 @@ mod tally;
 
 use super::predecessor;
 use super::session::{Failure, Session};
-use super::{Command, Given, duration};
+use super::{Arguments, Command, duration};
 use crate::client::{BASE, Client, ClientError, decode};
 use api_types::{ComparedTask, ComparedTasks};
-use episode::{Allowance, Seen, Side};
+use episode::{Allowance, Observation, Side};
 use gofmt::flags::{Flag, Kind};
 use jiff::Timestamp;
 use model::Level;
@@ -62,16 +62,17 @@ const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The longest page of alerts that the server gives.
 const PAGE: usize = 10_000;
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let old = predecessor::connect(session, given.only("the URL of Kapacitor")?)?;
     let option = |name, seconds| duration(&given.flags, name, Duration::from_secs(seconds));
     let length = option("for", 600)?;
     let every = option("every", 5)?;
     let tolerance = option("tolerance", 30)?;
     let warm_up = option("warm-up", 900)?;
+
     let running: ComparedTasks = decode(session.client.json(&format!("{BASE}/trial/tasks"), &[])?)?;
     let enabled = old.tasks("", &["id", "status"])?.into_iter().filter(|task| task.status == "enabled");
-    let tasks = running.tasks.into_iter().map(|one| task(one, tolerance, warm_up));
+    let tasks = running.tasks.into_iter().map(|compared| task(compared, tolerance, warm_up));
     let mut tally = Tally::new(tasks.collect(), enabled.map(|task| task.id).collect());
 
     let begun = Instant::now();
@@ -102,6 +103,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
             break;
         }
     }
+
     let result = report::print(session, &tally);
     failure.map_or(result, |error| Err(Failure::Failed(format!("the comparison is incomplete: {error}"))))
 }
@@ -121,13 +123,13 @@ fn task(task: ComparedTask, tolerance: Duration, warm_up: Duration) -> Task {
 fn observe(tally: &mut Tally, [old, new]: [&Client; 2], now: Duration) -> Result<(), ClientError> {
     let mut on_old = Firing::new();
     for (topic, events) in predecessor::firing(old, |topic| tally.has_topic(topic))? {
-        on_old.extend(events.iter().map(|event| (key(&topic, event), seen(&event["state"]))));
+        on_old.extend(events.iter().map(|event| (key(&topic, event), observation(&event["state"]))));
     }
 
     let [mut of_old, mut of_new] = [old, new].map(predecessor::LastEvents::new);
     let last_event = |side, key: &Key| {
         let events = if side == Side::Old { &mut of_old } else { &mut of_new };
-        Some(seen(&events.get(&key.topic, &key.id)?["state"]).time)
+        Some(observation(&events.get(&key.topic, &key.id)?["state"]).time)
     };
     tally.observe(now, [&on_old, &firing(new)?], last_event);
     Ok(())
@@ -141,7 +143,7 @@ fn firing(client: &Client) -> Result<Firing, ClientError> {
         let alerts = client.array(&format!("{BASE}/alerts"), "alerts", &query)?;
         for alert in &alerts {
             let topics = alert["topics"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            found.extend(topics.map(|topic| (key(topic, alert), seen(alert))));
+            found.extend(topics.map(|topic| (key(topic, alert), observation(alert))));
         }
         if alerts.len() < PAGE {
             break;
@@ -154,9 +156,9 @@ fn key(topic: &str, alert: &Value) -> Key {
     Key { topic: topic.to_owned(), id: alert["id"].as_str().unwrap_or_default().to_owned() }
 }
 
-fn seen(state: &Value) -> Seen {
+fn observation(state: &Value) -> Observation {
     let text = |name: &str| state[name].as_str().unwrap_or_default();
-    Seen {
+    Observation {
         level: Level::parse(text("level")).unwrap_or_default(),
         time: text("time").parse::<Timestamp>().unwrap_or_default(),
         task: Some(text("task").to_owned()).filter(|task| !task.is_empty()),

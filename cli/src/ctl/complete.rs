@@ -5,7 +5,7 @@ use super::{COMMANDS, JSON, MAIN_FLAGS, named};
 use crate::complete::Line;
 use std::io::{self, Write};
 
-/// Prints what the line may go on with.
+/// Prints the possible completions of the line.
 pub(super) fn complete(line: &str, out: &mut dyn Write) -> io::Result<()> {
     let Some(line) = Line::read(line, MAIN_FLAGS) else { return Ok(()) };
     let given = &line.main.rest;

@@ -1,7 +1,7 @@
 //! `kapacitorctl help`
 
 use super::session::{Failure, Session};
-use super::{Command, Given, family, named, no_command, usage};
+use super::{Arguments, Command, family, named, no_command, usage};
 
 pub(super) const HELP: Command = Command {
     name: "help",
@@ -12,7 +12,7 @@ pub(super) const HELP: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let text = match named(&given.rest) {
         Some((command, _)) => command.usage(),
         None if given.rest.is_empty() => usage(),

@@ -1,8 +1,8 @@
-//! `kapacitorctl import`: takes over what a Kapacitor has defined.
+//! `kapacitorctl import`: imports the contents of a Kapacitor database.
 
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use crate::client::ClientError;
 use crate::printable::{Lines, escape};
 use gofmt::flags::{Flag, Kind};
@@ -32,33 +32,33 @@ pub(super) const IMPORT: Command = Command {
 
 enum Outcome {
     /// With warnings.
-    Taken(Vec<String>),
-    Known,
+    Imported(Vec<String>),
+    AlreadyExists,
     /// No request can define it.
-    Left(String),
+    Skipped(String),
     Refused(String),
 }
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let file = given.only("the path of kapacitor.db")?;
     let failed = |error: kapacitor_db::Error| Failure::Failed(format!("cannot import {file}: {error}"));
     let bolt = Bolt::open(Path::new(file)).map_err(failed)?;
     let client = &session.client;
     let tasks: HashSet<String> = client.tasks("", &["id"])?.into_iter().map(|task| task.id).collect();
     let templates = client.templates("", &["id"])?.into_iter().map(|template| template.id).collect();
-    let known = Known { tasks, templates };
+    let known = ExistingIds { tasks, templates };
     let mut done = Vec::new();
 
-    let taken = objects::each::<Stopped>(&bolt, &mut |object| {
-        let (kind, id, outcome) = take(session, &known, object, given.flags.on("disabled"))?;
+    let imported = objects::each::<ImportError>(&bolt, &mut |object| {
+        let (kind, id, outcome) = import_object(session, &known, object, given.flags.on("disabled"))?;
         done.push((kind, id, outcome));
         Ok(())
     });
 
     report(session, &done)?;
-    taken.map_err(|stopped| match stopped {
-        Stopped::Database(error) => failed(error),
-        Stopped::Client(error) => error.into(),
+    imported.map_err(|error| match error {
+        ImportError::Database(error) => failed(error),
+        ImportError::Client(error) => error.into(),
     })?;
 
     match done.iter().filter(|(.., outcome)| matches!(outcome, Outcome::Refused(_))).count() {
@@ -71,41 +71,47 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 }
 
 /// The objects that the server had before.
-struct Known {
+struct ExistingIds {
     tasks: HashSet<String>,
     templates: HashSet<String>,
 }
 
-enum Stopped {
+enum ImportError {
     Database(kapacitor_db::Error),
     Client(ClientError),
 }
 
-impl From<kapacitor_db::Error> for Stopped {
+impl From<kapacitor_db::Error> for ImportError {
     fn from(error: kapacitor_db::Error) -> Self {
-        Stopped::Database(error)
+        ImportError::Database(error)
     }
 }
 
 /// Defines an object. Returns its kind and its name too.
-fn take(
+fn import_object(
     session: &Session<'_>,
-    known: &Known,
+    known: &ExistingIds,
     object: Object,
     disabled: bool,
-) -> Result<(&'static str, String, Outcome), Stopped> {
+) -> Result<(&'static str, String, Outcome), ImportError> {
     let client = &session.client;
-    let (kind, id, taken) = match object {
+    let (kind, id, imported) = match object {
         Object::Left { kind, id, why } => {
-            // Whoever has copied the file of a recording has it already.
+            // The server already has the recording if the user has copied its file.
             let is_known = kind == "recording"
-                && client.recordings(&id, &["id"]).map_err(Stopped::Client)?.iter().any(|job| job.id == id);
-            return Ok((kind, id, if is_known { Outcome::Known } else { Outcome::Left(why) }));
+                && client
+                    .recordings(&id, &["id"])
+                    .map_err(ImportError::Client)?
+                    .iter()
+                    .any(|job| job.id == id);
+            return Ok((kind, id, if is_known { Outcome::AlreadyExists } else { Outcome::Skipped(why) }));
         }
         Object::Template { id, .. } if known.templates.contains(&id) => {
-            return Ok(("template", id, Outcome::Known));
+            return Ok(("template", id, Outcome::AlreadyExists));
         }
-        Object::Task { id, .. } if known.tasks.contains(&id) => return Ok(("task", id, Outcome::Known)),
+        Object::Task { id, .. } if known.tasks.contains(&id) => {
+            return Ok(("task", id, Outcome::AlreadyExists));
+        }
         Object::Template { id, request } => {
             ("template", id, client.create_template(&request).map(|()| Some(Vec::new())))
         }
@@ -116,8 +122,8 @@ fn take(
             ("task", id, client.create_task(&request).map(Some))
         }
         Object::Handler { topic, id, request } => {
-            let taken = client.add_topic_handler(&topic, &id, &request);
-            ("handler", format!("{topic}/{id}"), taken)
+            let imported = client.add_topic_handler(&topic, &id, &request);
+            ("handler", format!("{topic}/{id}"), imported)
         }
         Object::FluxTask { name, mut request } => {
             if disabled {
@@ -127,9 +133,9 @@ fn take(
             match client.add_flux_task(&name, &request) {
                 Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
                     let why = "set enabled = true in [fluxtask] of the server, and import again";
-                    return Ok(("flux task", name, Outcome::Left(why.to_owned())));
+                    return Ok(("flux task", name, Outcome::Skipped(why.to_owned())));
                 }
-                taken => ("flux task", name, taken.map(without_warnings)),
+                imported => ("flux task", name, imported.map(without_warnings)),
             }
         }
         Object::Setting { id, path, request } => {
@@ -142,25 +148,25 @@ fn take(
         }
     };
 
-    let outcome = match taken {
-        Ok(Some(warnings)) => Outcome::Taken(warnings),
-        Ok(None) => Outcome::Known,
+    let outcome = match imported {
+        Ok(Some(warnings)) => Outcome::Imported(warnings),
+        Ok(None) => Outcome::AlreadyExists,
         Err(ClientError::Refused { message, .. }) => Outcome::Refused(message),
-        Err(error) => return Err(Stopped::Client(error)),
+        Err(error) => return Err(ImportError::Client(error)),
     };
     Ok((kind, id, outcome))
 }
 
-/// Returns no warnings for a definition that was taken, and `None` for one that was there already.
-fn without_warnings(taken: bool) -> Option<Vec<String>> {
-    taken.then(Vec::new)
+/// Returns no warnings for a definition that was imported, and `None` for one that was there already.
+fn without_warnings(imported: bool) -> Option<Vec<String>> {
+    imported.then(Vec::new)
 }
 
 fn report(session: &mut Session<'_>, done: &[(&str, String, Outcome)]) -> Result<(), Failure> {
     let word = |outcome: &Outcome| match outcome {
-        Outcome::Taken(warnings) => ("taken", warnings.join("; ")),
-        Outcome::Known => ("known", "it already exists and was left unchanged".to_owned()),
-        Outcome::Left(why) => ("left out", why.clone()),
+        Outcome::Imported(warnings) => ("taken", warnings.join("; ")),
+        Outcome::AlreadyExists => ("known", "it already exists and was left unchanged".to_owned()),
+        Outcome::Skipped(why) => ("left out", why.clone()),
         Outcome::Refused(why) => ("refused", why.clone()),
     };
 

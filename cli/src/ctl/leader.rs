@@ -3,7 +3,7 @@
 use super::session::{BASE, Failure, Session};
 use super::shapes::Cluster;
 use super::text::count;
-use super::{Command, Given};
+use super::{Arguments, Command};
 use api_types::Transfer;
 use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ pub(super) const TRANSFER: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let from = given.flags.text("from");
     let to = given.flags.text("to");
     let group = match given.rest.as_slice() {
@@ -47,7 +47,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let request = Transfer { group: group.to_owned(), from: from.to_owned(), to: to.to_owned() };
 
     session.progress(&format!("Transferring leadership of {}...", described(group)));
-    session.client.order(&format!("{BASE}/leader"), &request)?;
+    session.client.post(&format!("{BASE}/leader"), &request)?;
     let (value, cluster) = session.cluster()?;
     if session.json {
         let shards = value["shards"].as_array().into_iter().flatten();

@@ -3,8 +3,8 @@
 use super::session::{BASE, Failure, Session};
 use super::shapes::{Cluster, Member};
 use super::text::{columns, count, row, span};
-use super::{Command, Given};
-use crate::client::{ClientError, decode, escape};
+use super::{Arguments, Command};
+use crate::client::{Cause, ClientError, decode, escape};
 use api_types::NewMember;
 use gofmt::flags::{Flag, Kind};
 use reqwest::StatusCode;
@@ -74,7 +74,7 @@ pub(super) const CAN_STOP: Command = Command {
     run: can_stop,
 };
 
-fn can_stop(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn can_stop(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let id = given.only("the id or name of the member")?;
     let value: Value = session.client.get(&format!("{BASE}/members/{}/can-stop", escape(id)), &[])?;
     let check: status::StopCheck = decode(value.clone())?;
@@ -84,13 +84,15 @@ fn can_stop(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         writeln!(session.out, "Yes: {} can be stopped.", check.member)?;
     } else {
         writeln!(session.out, "No: {} cannot be stopped now.", check.member)?;
-        check.reasons.iter().try_for_each(|reason| writeln!(session.out, "  {reason}"))?;
+        for reason in &check.reasons {
+            writeln!(session.out, "  {reason}")?;
+        }
     }
 
     if check.can_stop { Ok(()) } else { Err(Failure::Unhealthy) }
 }
 
-fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn list(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let (value, cluster) = session.cluster()?;
     if session.json {
@@ -132,7 +134,7 @@ pub(super) fn head(cluster: &Cluster) -> String {
     )
 }
 
-fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn add(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let address = given.only("the address of the new member's RPC, like kapacitor-4:9091,")?;
     if !address.contains(':') {
         return Err(Failure::Failed(format!("the port is missing in {address}: write {address}:9091")));
@@ -142,8 +144,8 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     let server = session.client.server();
     session.progress(&format!("Asking {server} to add {address}..."));
 
-    let mut answer = request_join(session, address)?;
-    let mut member: Member = decode(answer.clone())?;
+    let mut response = request_join(session, address)?;
+    let mut member: Member = decode(response.clone())?;
     session.progress(&format!(
         "{} is member {}. It is catching up with the cluster; then shards move to it in the background.",
         shown(&member),
@@ -151,10 +153,10 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     ));
 
     if !given.flags.on("no-wait") && member.status != "alive" {
-        (answer, member) = wait(session, member, begun)?;
+        (response, member) = wait(session, member, begun)?;
     }
     if session.json {
-        return session.print(&answer);
+        return session.print(&response);
     }
 
     writeln!(session.out, "Added member {} ({}): {}", member.id, shown(&member), member.status)?;
@@ -168,19 +170,23 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
 fn request_join(session: &mut Session<'_>, address: &str) -> Result<Value, Failure> {
     let mut restarted: Option<Instant> = None;
     loop {
-        match session.client.order(&format!("{BASE}/members"), &NewMember { address: address.to_owned() }) {
-            Err(ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, message })
-                if restarted
-                    .map_or(message.ends_with("add it again"), |at| at.elapsed() < session.timeout) =>
-            {
-                if restarted.is_none() {
-                    session.progress(&format!("{address} restarts in order to join; waiting..."));
-                    restarted = Some(Instant::now());
-                }
-                sleep(POLL_INTERVAL_MAX);
+        let request = NewMember { address: address.to_owned() };
+        let response = session.client.post(&format!("{BASE}/members"), &request);
+        let Err(ClientError::Refused { status: StatusCode::SERVICE_UNAVAILABLE, cause, .. }) = &response
+        else {
+            return Ok(response?);
+        };
+
+        match restarted {
+            None if *cause == Cause::MemberRestarting => {
+                session.progress(&format!("{address} restarts in order to join; waiting..."));
+                restarted = Some(Instant::now());
             }
-            response => return Ok(response?),
+            // The new member is unreachable while it restarts, so any 503 is retried until the timeout.
+            Some(since) if since.elapsed() < session.timeout => {}
+            _ => return Ok(response?),
         }
+        sleep(POLL_INTERVAL_MAX);
     }
 }
 
@@ -218,7 +224,7 @@ fn shown(member: &Member) -> &str {
     [&member.name, &member.rpc_address].into_iter().find(|text| !text.is_empty()).unwrap_or(&member.id)
 }
 
-fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn remove(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let id = given.only("the id or name of the member")?;
     let (_, cluster) = session.cluster()?;
     let known = cluster.members.iter().find(|known| known.id == id || known.name == id);

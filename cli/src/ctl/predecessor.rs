@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub type Topics = Vec<(String, Vec<Value>)>;
 
 pub fn connect(session: &Session<'_>, url: &str) -> Result<Client, Failure> {
-    Ok(Client::with_limit(&server_url(url), &session.tls, session.timeout)?)
+    Ok(Client::with_timeout(&server_url(url), &session.tls, session.timeout)?)
 }
 
 /// The `wanted` topics, each with its firing events as the API shows them.

@@ -1,7 +1,7 @@
 //! `kapacitorctl recover` and `shard recover`: continue after the cluster or a shard has lost its quorum permanently.
 
 use super::session::{BASE, Failure, Session};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use api_types::LostShard;
 use gofmt::flags::{Flag, Kind};
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ pub(super) const SHARD: Command = Command {
     run: recover_shards,
 };
 
-fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn recover_shards(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let number = |text: &String| {
         text.parse::<u32>().map_err(|_| Failure::Usage(format!("{text} is not a shard number")))
     };
@@ -59,7 +59,7 @@ fn recover_shards(session: &mut Session<'_>, given: &Given) -> Result<(), Failur
     let mut responses = Vec::new();
     for shard in shards {
         let request = LostShard { shard: Some(shard), confirm };
-        let response = session.client.order(&format!("{BASE}/shards/recover"), &request)?;
+        let response = session.client.post(&format!("{BASE}/shards/recover"), &request)?;
         if !session.json {
             session.out.write_all(describe(&crate::client::decode(response.clone())?).as_bytes())?;
         }
@@ -91,7 +91,7 @@ fn describe(plan: &ShardRecovery) -> String {
     text
 }
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     if !given.flags.on("yes") {
         let (_, cluster) = session.cluster()?;
@@ -104,7 +104,7 @@ fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     }
 
     session.progress("Bootstrapping a new cluster...");
-    session.client.order(&format!("{BASE}/recover"), &json!({}))?;
+    session.client.post(&format!("{BASE}/recover"), &json!({}))?;
     Ok(session.out.write_all(
         b"The member is restarting as the first member of a new cluster. Check with: kapacitorctl status\n",
     )?)

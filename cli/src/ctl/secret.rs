@@ -1,7 +1,7 @@
 //! `kapacitorctl secret`
 
 use super::session::{Failure, Session};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use serde_json::json;
 
 pub(super) const SECRET: Command = Command {
@@ -16,7 +16,7 @@ pub(super) const SECRET: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let mut bytes = [0; 32];
     let random = rustls::crypto::ring::default_provider().secure_random.fill(&mut bytes);

@@ -2,9 +2,9 @@
 
 use super::Command;
 use super::shapes::Cluster;
-use crate::client::{Client, ClientError};
+use crate::client::{Cause, Client, ClientError};
 use crate::surroundings::Surroundings;
-use reqwest::Url;
+use reqwest::{StatusCode, Url};
 use serde_json::Value;
 use std::io::Write;
 use std::time::Duration;
@@ -33,9 +33,9 @@ pub enum Failure {
     Help(Option<&'static Command>),
     /// The command could not do its work. Exit code 1.
     Failed(String),
-    /// The output has said that the cluster is not healthy, or differs from another server. Exit code 2.
+    /// The cluster is not healthy, or differs from another server. Exit code 2.
     Unhealthy,
-    /// The output has said that a comparison is not conclusive. Exit code 3.
+    /// A comparison is not conclusive. Exit code 3.
     Undecided,
     /// Nobody reads the output any more.
     Closed,
@@ -45,7 +45,7 @@ impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         match &error {
             // An older server, or Kapacitor, has no such routes.
-            ClientError::Refused { status, message } if status.as_u16() == 404 && message == "Not Found" => {
+            ClientError::Refused { status: StatusCode::NOT_FOUND, cause: Cause::UnknownRoute, .. } => {
                 Failure::Failed(
                     "the server has no cluster API: it is not Farad, or is an old version".to_owned(),
                 )
@@ -68,7 +68,7 @@ impl Session<'_> {
         Ok(writeln!(self.out)?)
     }
 
-    /// Writes a line to standard error. That nobody can read it is no reason to stop.
+    /// Writes a line to standard error. A write error does not stop the command.
     pub fn progress(&mut self, line: &str) {
         let _ = writeln!(self.err, "{line}");
     }
@@ -82,9 +82,10 @@ pub fn server_url(list: &str) -> String {
 
 fn with_user_part(text: &str) -> String {
     let Ok(mut url) = Url::parse(text) else { return text.to_owned() };
-    let of = |name: &str| url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned());
-    let user = of("u");
-    let password = of("p");
+    let parameter =
+        |name: &str| url.query_pairs().find(|(key, _)| key == name).map(|(_, value)| value.into_owned());
+    let user = parameter("u");
+    let password = parameter("p");
 
     if let Some(user) = user {
         let _ = url.set_username(&user);

@@ -3,7 +3,7 @@
 use super::session::{Failure, Session};
 use super::shapes::{Cluster, moves};
 use super::text::{bytes, columns, row, span};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use serde_json::json;
 use status::ShardView;
 
@@ -21,7 +21,7 @@ pub(super) const SHARDS: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let (value, cluster) = session.cluster()?;
     if session.json {

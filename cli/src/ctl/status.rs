@@ -1,10 +1,10 @@
-//! `kapacitorctl status`: one screen that says whether all is well, and if not, what to do.
+//! `kapacitorctl status`: the cluster's health on one screen, with advice for each problem.
 
 use super::member::head;
 use super::session::{Failure, Session};
 use super::shapes::{Cluster, ClusterVersion, Member, MemberVersion, moves};
 use super::text::{bytes, columns, count, row, span};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use std::fmt::Write;
 
 pub(super) const STATUS: Command = Command {
@@ -21,7 +21,7 @@ pub(super) const STATUS: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let (value, cluster) = session.cluster()?;
     if session.json {

@@ -1,11 +1,11 @@
-//! Texts that several commands print: columns, sizes, time spans.
+//! Formatting that several commands share: columns, sizes, time spans.
 
 pub use status::problems::format::{count, span};
 
 /// Space between columns.
 const GAP: usize = 2;
 
-/// Rows in columns as wide as their widest cell; the first row is the head. No line ends in spaces.
+/// Rows in columns as wide as their widest cell; the first row is the header. No line ends in spaces.
 pub fn columns(rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = Vec::new();
     for row in rows {

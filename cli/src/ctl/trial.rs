@@ -3,7 +3,7 @@
 use super::predecessor;
 use super::session::{Failure, Session};
 use super::text::{columns, count, row};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use crate::client::{BASE, decode};
 use crate::printable::{self, Lines};
 use api_types::{Cutover, ForeignTopic, ForeignTopics, NewEvent, NewEventState, Trial};
@@ -65,7 +65,7 @@ pub(super) const UNSUBSCRIBE: Command = Command {
 
 const LISTED_PER_KIND: usize = 10;
 
-fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn show(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let value = session.client.json(&format!("{BASE}/trial"), &[])?;
     if session.json {
@@ -97,13 +97,11 @@ fn show(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     Ok(())
 }
 
-fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
-    match (given.flags.on("notify-all"), given.rest.is_empty()) {
-        (true, _) => given.nothing()?,
-        (false, true) => {
-            return Err(Failure::Usage("give Kapacitor's kapacitor.db or URL, or -notify-all".to_owned()));
-        }
-        (false, false) => {}
+fn end(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
+    if given.flags.on("notify-all") {
+        given.nothing()?;
+    } else if given.rest.is_empty() {
+        return Err(Failure::Usage("give Kapacitor's kapacitor.db or URL, or -notify-all".to_owned()));
     }
 
     let is_url = |source: &String| source.contains("://");
@@ -119,7 +117,7 @@ fn end(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
         }
     }
 
-    let response = session.client.order(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
+    let response = session.client.post(&format!("{BASE}/trial/end"), &ForeignTopics { topics })?;
     let Cutover { same, different, foreign, unknown_topics, unconfirmed } = decode(response.clone())?;
     if session.json {
         session.print(&response)?;
@@ -191,7 +189,7 @@ fn firing_event(event: &Value) -> Option<NewEvent> {
     Some(NewEvent { id: text(&event["id"]), state })
 }
 
-fn unsubscribe(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn unsubscribe(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     session.client.delete(&format!("{BASE}/subscriptions"))?;
     if session.json {

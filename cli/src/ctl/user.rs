@@ -1,11 +1,12 @@
-//! `kapacitorctl user`: who may use the API.
+//! `kapacitorctl user`: manages the users of the API.
 
 use super::session::{Failure, Session};
 use super::text::{columns, row};
-use super::{Command, Given};
-use crate::client::ClientError;
+use super::{Arguments, Command};
+use crate::client::{Cause, ClientError};
 use api_types::{NewUser, UserChange};
 use gofmt::flags::{Flag, Kind};
+use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 const TYPE: Flag = Flag { name: "type", kind: Kind::Text, doc: "normal, or admin for full access." };
@@ -74,7 +75,7 @@ pub(super) const REMOVE: Command = Command {
     run: remove,
 };
 
-fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn list(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     let users = session.client.users().map_err(explained)?;
     if session.json {
@@ -92,7 +93,7 @@ fn list(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     Ok(session.out.write_all(columns(&rows).as_bytes())?)
 }
 
-fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn add(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let name = given.only("the name of the user")?;
     let UserChange { r#type, permissions, .. } = changes(given);
     let user =
@@ -101,7 +102,7 @@ fn add(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     done(session, "Added", name)
 }
 
-fn set(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn set(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let name = given.only("the name of the user")?;
     let mut user = changes(given);
     if given.flags.on("password") || !given.flags.text("password-file").is_empty() {
@@ -115,7 +116,7 @@ fn set(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
     done(session, "Changed", name)
 }
 
-fn remove(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn remove(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     let name = given.only("the name of the user")?;
     session.client.delete_user(name).map_err(explained)?;
     done(session, "Removed", name)
@@ -129,7 +130,7 @@ fn done(session: &mut Session<'_>, verb: &str, name: &str) -> Result<(), Failure
 }
 
 /// What `-type` and `-permissions` change.
-fn changes(given: &Given) -> UserChange {
+fn changes(given: &Arguments) -> UserChange {
     let permissions = match given.flags.text("permissions") {
         "" => None,
         names => Some(names.split(',').map(|name| name.trim().to_owned()).collect()),
@@ -137,8 +138,8 @@ fn changes(given: &Given) -> UserChange {
     UserChange { r#type: given.flags.text("type").to_owned(), permissions, ..UserChange::default() }
 }
 
-/// Passwords are no arguments: all users of the machine can read those.
-fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, Failure> {
+/// Reads a password. It is never an argument, because other users of the machine can see those.
+fn password(session: &Session<'_>, given: &Arguments, name: &str) -> Result<String, Failure> {
     let file = given.flags.text("password-file");
     let surroundings = session.surroundings;
     let failed = |error| Failure::Failed(format!("cannot read the password: {error}"));
@@ -163,7 +164,7 @@ fn password(session: &Session<'_>, given: &Given, name: &str) -> Result<String, 
 
 fn explained(error: ClientError) -> Failure {
     match &error {
-        ClientError::Refused { status, message } if status.as_u16() == 404 && message == "Not Found" => {
+        ClientError::Refused { status: StatusCode::NOT_FOUND, cause: Cause::UnknownRoute, .. } => {
             Failure::Failed(
                 "authentication is disabled on the server: enable it with [http] auth-enabled = true"
                     .to_owned(),

@@ -1,7 +1,7 @@
 //! `kapacitorctl version`
 
 use super::session::{Failure, Session};
-use super::{Command, Given};
+use super::{Arguments, Command};
 use crate::commands::version::line;
 use crate::version;
 use serde_json::json;
@@ -15,7 +15,7 @@ pub(super) const VERSION: Command = Command {
     run,
 };
 
-fn run(session: &mut Session<'_>, given: &Given) -> Result<(), Failure> {
+fn run(session: &mut Session<'_>, given: &Arguments) -> Result<(), Failure> {
     given.nothing()?;
     if session.json {
         return session.print(&json!({"version": version()}));

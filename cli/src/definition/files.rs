@@ -6,7 +6,7 @@ use config::load_dir::{self, File};
 use serde_json::Value;
 use std::path::{self, Path};
 
-/// Reads a folder with the layout of the load directory, one file of such a folder, or a text that `export` has printed.
+/// Reads a directory with the layout of the load directory, one file of such a directory, or the output of `export`.
 /// A lone dash stands for standard input. Adds the files that are skipped to `ignored`, each with the reason.
 pub fn read(
     given: &str,
@@ -41,7 +41,7 @@ pub fn read(
     }
 }
 
-/// A file whose directory says what it defines. `None` if a load directory has no such file.
+/// A file whose directory determines what it defines. `None` if a load directory has no such file.
 pub fn by_directory(path: &str, text: &str) -> Option<File> {
     let whole = path::absolute(path).ok()?;
     let directory = whole.parent()?.file_name()?;
@@ -53,7 +53,7 @@ pub fn by_directory(path: &str, text: &str) -> Option<File> {
 /// Reads an object with the text of each file under its path.
 fn printed(text: &str) -> Result<Vec<File>, String> {
     let files = vars::read_document(text, Format::Yaml)?.values.into_iter().map(|(path, content)| {
-        // The content of a YAML file may stand there as it is, because JSON is YAML as well.
+        // The content of a YAML file may be inlined as a mapping, because JSON is YAML as well.
         let text = if let Value::String(text) = content { text } else { content.to_string() };
         File::new(&path, text).ok_or_else(|| {
             format!("{path:?} is not a valid path in a load directory, such as tasks/cpu.tick or handlers/chat.yaml")

@@ -1,7 +1,7 @@
 //! Flux tasks of a server. Files know them by the names in their scripts, the API by IDs.
 
 use super::Definition;
-use crate::client::{BASE, Client, ClientError, FLUX_PAGE, FLUX_TASKS};
+use crate::client::{BASE, Cause, Client, ClientError, FLUX_PAGE, FLUX_TASKS};
 use crate::printable::{Lines, escape};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ const NONE: &str = "Flux tasks are disabled on this server: set enabled = true i
 
 /// The task with a name, as the server shows it. Fails if there are several.
 pub fn shown(client: &Client, name: &str) -> Result<Option<Value>, ClientError> {
-    let refused = |status, message: String| ClientError::Refused { status, message };
+    let refused = |status, message: String| ClientError::Refused { status, message, cause: Cause::Other };
     let mut found = match client.flux_tasks(&[("name", name), ("consistency", "linearizable")]) {
         Err(ClientError::Refused { status: StatusCode::NOT_FOUND, .. }) => {
             return Err(refused(StatusCode::NOT_IMPLEMENTED, NONE.to_owned()));
@@ -18,8 +18,8 @@ pub fn shown(client: &Client, name: &str) -> Result<Option<Value>, ClientError> 
         found => found?,
     };
 
-    if let [one, other, ..] = &found[..] {
-        let text = format!("{} and {} are both called {name}: delete one of them", one["id"], other["id"]);
+    if let [first, other, ..] = &found[..] {
+        let text = format!("{} and {} are both called {name}: delete one of them", first["id"], other["id"]);
         let text = escape(&text, Lines::One);
         return Err(refused(StatusCode::CONFLICT, format!("the Flux tasks {text}")));
     }
@@ -59,7 +59,7 @@ pub fn put(client: &Client, new: &Definition) -> Result<(), ClientError> {
         Some(task) => (Method::PATCH, path(&task)),
         None => (Method::POST, format!("{BASE}{FLUX_TASKS}")),
     };
-    client.ask(method, &path, &json!(new.request)).map(drop)
+    client.request(method, &path, &json!(new.request)).map(drop)
 }
 
 pub fn delete(client: &Client, name: &str) -> Result<(), ClientError> {

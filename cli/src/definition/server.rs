@@ -62,7 +62,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
     let is_stopped = text("status") == "enabled" && shown.get("executing") == Some(&json!(false));
 
     if tick::parse(&script).is_ok_and(|program| !tick::dbrps(&program).is_empty()) {
-        // The script says them itself.
+        // The script declares them, so they would otherwise appear twice in the text.
         shown.remove("dbrps");
     }
 
@@ -106,7 +106,7 @@ fn definition(kind: Kind, id: &str, mut shown: Map<String, Value>) -> Definition
 /// `tables/PATTERN` or `silences/PATTERN`. For `routes/*` it is the routing tree, whether there is one or not.
 pub fn list(client: &Client, pattern: &str) -> Result<Vec<(Kind, String)>, Failure> {
     let parts: Vec<&str> = pattern.split('/').collect();
-    // The server takes an empty pattern for all.
+    // The server treats an empty pattern as matching everything.
     let parts = if parts.contains(&"") { Vec::new() } else { parts };
     let glob = |names: &str| {
         Pattern::new(names)

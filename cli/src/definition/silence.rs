@@ -18,7 +18,7 @@ pub fn of_file(id: &str, mut file: Map<String, Value>) -> Result<Map<String, Val
     Ok(file)
 }
 
-/// `None` for a silence that is over or does not recur: no file manages it.
+/// `None` for a silence that has expired or does not recur: no file manages it.
 pub fn of_server(id: &str, mut shown: Map<String, Value>) -> Option<Map<String, Value>> {
     if !shown.contains_key("every") || shown.get("state")? == "expired" {
         return None;
@@ -37,7 +37,7 @@ pub fn of_server(id: &str, mut shown: Map<String, Value>) -> Option<Map<String, 
 }
 
 /// Whether a request is for a silence without a window from now on.
-pub fn is_over(id: &str, request: &Map<String, Value>) -> bool {
+pub fn is_expired(id: &str, request: &Map<String, Value>) -> bool {
     let now = Time::try_from(Timestamp::now().as_nanosecond()).unwrap_or_default();
     spec(id, request).is_ok_and(|spec| spec.state(now) == SilenceState::Expired)
 }

@@ -7,11 +7,11 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Bytes of a message. That of the longest script has less.
+/// Large enough for a message with the longest script.
 const MESSAGE_BYTES_MAX: u64 = 16 << 20;
 
 /// Bytes of the lines before a message.
-const HEAD_BYTES_MAX: u64 = 4 << 10;
+const HEADER_BYTES_MAX: u64 = 4 << 10;
 
 /// Messages that are read ahead.
 const AHEAD_MAX: usize = 16;
@@ -27,14 +27,14 @@ pub mod codes {
 }
 
 /// The result of a request, or an error code with its reason.
-pub type Answer = Result<Value, (i32, String)>;
+pub type Response = Result<Value, (i32, String)>;
 
 #[derive(Debug, Deserialize)]
 pub struct Message {
     /// `None` for a notification.
     #[serde(default)]
     pub id: Option<Value>,
-    /// Empty for the answer to a request.
+    /// Empty for the response to a request.
     #[serde(default)]
     pub method: String,
     #[serde(default)]
@@ -43,7 +43,7 @@ pub struct Message {
 
 pub struct Connection<'o> {
     messages: Receiver<io::Result<Vec<u8>>>,
-    waiting: VecDeque<Message>,
+    queue: VecDeque<Message>,
     output: &'o mut dyn Write,
 }
 
@@ -59,55 +59,55 @@ impl<'o> Connection<'o> {
                 }
             }
         });
-        Connection { messages, waiting: VecDeque::new(), output }
+        Connection { messages, queue: VecDeque::new(), output }
     }
 
-    /// Takes the messages that are there. Returns true if there are any.
+    /// Queues the messages that have arrived, without blocking. Returns true if there are any.
     pub fn read_ahead(&mut self) -> io::Result<bool> {
-        while self.waiting.len() < AHEAD_MAX
+        while self.queue.len() < AHEAD_MAX
             && let Ok(content) = self.messages.try_recv()
         {
-            self.take(&content?)?;
+            self.enqueue(&content?)?;
         }
-        Ok(!self.waiting.is_empty())
+        Ok(!self.queue.is_empty())
     }
 
     /// Waits for the next message. Returns `None` if the client has closed the connection.
     pub fn next(&mut self) -> io::Result<Option<Message>> {
-        while self.waiting.is_empty() {
+        while self.queue.is_empty() {
             let Ok(content) = self.messages.recv() else { return Ok(None) };
-            self.take(&content?)?;
+            self.enqueue(&content?)?;
         }
-        Ok(self.waiting.pop_front())
+        Ok(self.queue.pop_front())
     }
 
-    /// Answers what is no message, and requests that are cancelled. Others wait for their turn.
-    fn take(&mut self, content: &[u8]) -> io::Result<()> {
-        // A file that is no UTF-8 has such bytes in the editor, too.
+    /// Queues a message. Malformed messages and cancelled requests get an error response immediately.
+    fn enqueue(&mut self, content: &[u8]) -> io::Result<()> {
+        // Decode lossily, because an editor may pass on the bytes of a file that is not UTF-8.
         let message: Message = match serde_json::from_str(&String::from_utf8_lossy(content)) {
             Ok(message) => message,
             Err(error) => {
                 let code = if error.is_data() { codes::INVALID_REQUEST } else { codes::PARSE_ERROR };
-                return self.answer(&Value::Null, Err((code, error.to_string())));
+                return self.respond(&Value::Null, Err((code, error.to_string())));
             }
         };
 
         if message.method != "$/cancelRequest" {
-            self.waiting.push_back(message);
+            self.queue.push_back(message);
             return Ok(());
         }
 
         let id = message.params.get("id").filter(|id| !id.is_null());
-        let cancelled = self.waiting.iter().position(|request| id.is_some() && request.id.as_ref() == id);
-        match cancelled.and_then(|at| self.waiting.remove(at)?.id) {
-            Some(id) => self.answer(&id, Err((codes::CANCELLED, "cancelled by the client".to_owned()))),
-            // It was answered before.
+        let cancelled = self.queue.iter().position(|request| id.is_some() && request.id.as_ref() == id);
+        match cancelled.and_then(|at| self.queue.remove(at)?.id) {
+            Some(id) => self.respond(&id, Err((codes::CANCELLED, "cancelled by the client".to_owned()))),
+            // The request has already been handled.
             None => Ok(()),
         }
     }
 
-    pub fn answer(&mut self, id: &Value, answer: Answer) -> io::Result<()> {
-        self.write(match answer {
+    pub fn respond(&mut self, id: &Value, response: Response) -> io::Result<()> {
+        self.write(match response {
             Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
             Err((code, why)) => {
                 json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": why}})
@@ -131,12 +131,12 @@ fn read(input: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
     let wrong = |why: String| Error::new(ErrorKind::InvalidData, why);
     let mut length = None;
     let mut line = String::new();
-    let mut head = input.by_ref().take(HEAD_BYTES_MAX);
+    let mut headers = input.by_ref().take(HEADER_BYTES_MAX);
     loop {
         line.clear();
-        if head.read_line(&mut line)? == 0 {
-            return match head.limit() {
-                HEAD_BYTES_MAX => Ok(None),
+        if headers.read_line(&mut line)? == 0 {
+            return match headers.limit() {
+                HEADER_BYTES_MAX => Ok(None),
                 _ => Err(wrong("the message headers are not terminated".to_owned())),
             };
         }
@@ -184,10 +184,10 @@ mod tests {
             json!({"method": "$/cancelRequest", "params": {"id": 7}}),
             json!({"method": "$/cancelRequest"}),
         ] {
-            connection.take(content.to_string().as_bytes()).unwrap();
+            connection.enqueue(content.to_string().as_bytes()).unwrap();
         }
 
-        let left: Vec<String> = connection.waiting.iter().map(|message| message.method.clone()).collect();
+        let left: Vec<String> = connection.queue.iter().map(|message| message.method.clone()).collect();
         assert_eq!(left, ["a", "c"]);
 
         let written = String::from_utf8(output).unwrap();

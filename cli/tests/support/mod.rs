@@ -5,16 +5,16 @@ pub mod runner;
 use std::sync::Mutex;
 use test_support::http::{Request, Response, Server};
 
-/// A server that gives its answers in order, whatever the requests are, and records the requests.
+/// A server that gives its responses in order, whatever the requests are, and records the requests.
 pub struct Fake(Server);
 
 impl Fake {
-    /// Each answer has a status and a body.
-    pub fn start(answers: Vec<(u16, String)>) -> Self {
-        let answers = Mutex::new(answers.into_iter());
-        Self(Server::start(move |_| match answers.lock().unwrap().next() {
+    /// Each response has a status and a body.
+    pub fn start(responses: Vec<(u16, String)>) -> Self {
+        let responses = Mutex::new(responses.into_iter());
+        Self(Server::start(move |_| match responses.lock().unwrap().next() {
             Some((status, body)) => Response::closing(status, body),
-            None => Response::closing(500, r#"{"error": "the case has no answer for this"}"#),
+            None => Response::closing(500, r#"{"error": "the case has no response for this"}"#),
         }))
     }
 
@@ -57,7 +57,7 @@ impl Case {
     }
 
     /// The body of the one block of that kind; empty if there is none.
-    pub fn one(&self, kind: &str) -> String {
+    pub fn single(&self, kind: &str) -> String {
         self.all(kind).next().map_or(String::new(), |(_, body)| body.to_owned())
     }
 }

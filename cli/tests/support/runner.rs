@@ -59,16 +59,17 @@ impl Program {
         (code, String::from_utf8(out).unwrap(), String::from_utf8(err).unwrap())
     }
 
-    fn folder(&self) -> PathBuf {
+    fn directory(&self) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.cases)
     }
 
-    /// Status and body of an answer: as it stands, or a file with changes.
-    fn answer(&self, tag: &str, body: &str) -> (u16, String) {
+    /// Status and body of a response: as it stands, or a file with changes.
+    fn response(&self, tag: &str, body: &str) -> (u16, String) {
         let Some((status, file)) = tag.split_once(' ') else {
             return (tag.parse().unwrap(), body.to_owned());
         };
-        let mut value: Value = serde_json::from_slice(&fs::read(self.folder().join(file)).unwrap()).unwrap();
+        let mut value: Value =
+            serde_json::from_slice(&fs::read(self.directory().join(file)).unwrap()).unwrap();
         for line in body.lines() {
             let (pointer, changed) = line.split_once(" = ").expect("a pointer and a value");
             *value.pointer_mut(pointer).unwrap_or_else(|| panic!("nothing at {pointer}")) =
@@ -87,17 +88,17 @@ impl Program {
         }
 
         let stdin = tempfile::NamedTempFile::new().unwrap();
-        fs::write(stdin.path(), case.one("stdin")).unwrap();
+        fs::write(stdin.path(), case.single("stdin")).unwrap();
         let stdin = Some(Arc::new(File::open(stdin.path()).unwrap()));
-        let fake = Fake::start(case.all("answer ").map(|(tag, body)| self.answer(tag, body)).collect());
+        let fake = Fake::start(case.all("answer ").map(|(tag, body)| self.response(tag, body)).collect());
         let url = fake.url();
-        let folder = dir.path().to_str().unwrap();
-        let line = case.one("run").replace("$DIR", folder);
+        let directory = dir.path().to_str().unwrap();
+        let line = case.single("run").replace("$DIR", directory);
         let args: Vec<&str> = line.split_whitespace().collect();
 
         let surroundings = Surroundings { url: Some(url.clone()), stdin, ..surroundings() };
         let (exit, stdout, stderr) = self.run(&args, &surroundings);
-        let hide = |text: String| text.replace(&url, "$URL").replace(folder, "$DIR");
+        let hide = |text: String| text.replace(&url, "$URL").replace(directory, "$DIR");
         Outcome {
             requests: fake.requests().into_iter().map(|request| format!("{request}\n")).collect(),
             stdout: visible(&hide(stdout)),
@@ -108,7 +109,7 @@ impl Program {
 
     /// Runs the cases of a file. `UPDATE=1` rewrites what they expect.
     pub fn check(&self, name: &str) {
-        let path = self.folder().join(name);
+        let path = self.directory().join(name);
         let text = fs::read_to_string(&path).unwrap();
         let cases = read_cases(&text);
         assert!(!cases.is_empty(), "{name} has no cases");
@@ -125,9 +126,9 @@ impl Program {
         for (case, outcome) in cases.iter().zip(&outcomes) {
             let requests: Vec<&str> = case.all("request").map(|(_, body)| body).collect();
             assert_eq!(outcome.requests, requests, "requests of {}", case.name);
-            assert_eq!(outcome.stdout, case.one("stdout"), "stdout of {}", case.name);
-            assert_eq!(outcome.stderr, case.one("stderr"), "stderr of {}", case.name);
-            assert_eq!(format!("{}\n", outcome.exit), case.one("exit"), "exit code of {}", case.name);
+            assert_eq!(outcome.stdout, case.single("stdout"), "stdout of {}", case.name);
+            assert_eq!(outcome.stderr, case.single("stderr"), "stderr of {}", case.name);
+            assert_eq!(format!("{}\n", outcome.exit), case.single("exit"), "exit code of {}", case.name);
         }
     }
 }

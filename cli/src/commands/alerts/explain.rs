@@ -19,8 +19,8 @@ pub(super) fn run(session: &mut Session<'_>, id: &str) -> Result<(), Failure> {
     let names: Vec<String> = handlers().map(full_name).collect();
     let name = 1 + widest(7, names.iter().map(String::as_str));
     let kind = 1 + widest(4, handlers().map(|handler| handler.kind.as_str()));
-    let out = &mut session.out;
 
+    let out = &mut session.out;
     let zone = &session.surroundings.zone;
     for topic in &explanation.topics {
         let held = topic.hold.as_ref().map(|hold| format!(", {}", describe_hold(hold, zone)));

@@ -32,7 +32,8 @@ pub(super) fn run(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failu
         writeln!(session.err, "{} of {total} are listed; see -limit", alerts.len())?;
     }
 
-    missing
-        .iter()
-        .try_for_each(|member| Ok(writeln!(session.err, "warning: member {member} did not respond")?))
+    for member in &missing {
+        writeln!(session.err, "warning: member {member} did not respond")?;
+    }
+    Ok(())
 }

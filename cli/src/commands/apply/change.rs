@@ -1,4 +1,4 @@
-//! One difference between a server and the files: shown, and made.
+//! Displays and applies one difference between a server and the files.
 
 use std::collections::BTreeMap;
 
@@ -18,11 +18,11 @@ pub enum Change {
     Delete(Definition),
 }
 
-/// Tasks that were reloaded, with their nodes that begin anew.
+/// Tasks that were reloaded, with their nodes whose state was reset.
 type Reloaded = BTreeMap<String, Vec<String>>;
 
 impl Change {
-    /// The definition that decides, for messages.
+    /// The new definition, or the deleted one.
     pub fn definition(&self) -> &Definition {
         match self {
             Change::Create(definition) | Change::Update(_, definition) | Change::Delete(definition) => {
@@ -152,7 +152,7 @@ pub fn name(kind: Kind) -> &'static str {
     }
 }
 
-/// The request that creates a template, a task or a silence. A task without a status is new, and runs at once.
+/// The request that creates a template, a task or a silence. A task without a status is new, and runs immediately.
 fn creation(definition: &Definition) -> Value {
     let mut request = definition.request.clone();
     request.insert("id".to_owned(), json!(definition.id));
@@ -162,7 +162,7 @@ fn creation(definition: &Definition) -> Value {
     Value::Object(request)
 }
 
-/// Changes a task that exists, and reloads it if it is enabled. Returns the nodes that begin anew.
+/// Changes a task that exists, and reloads it if it is enabled. Returns the nodes whose state was reset.
 fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Vec<String>, ClientError> {
     let path = task_path(&new.id);
     let status = old.request.get("status");
@@ -170,7 +170,7 @@ fn change_task(client: &Client, old: &Definition, new: &Definition) -> Result<Ve
 
     let of_template = new.request.contains_key("template-id");
     if loses("template-id") || loses("vars") || (of_template && loses("dbrps")) {
-        // The API can change these, but not take them away.
+        // The API can change these, but not remove them, so the task is recreated.
         let mut request = creation(new);
         request["status"] = json!(status);
         client.delete(&path)?;

@@ -1,4 +1,4 @@
-//! Runs of Flux tasks: lists, logs, and runs that are made again.
+//! Runs of Flux tasks: lists, logs, and retries.
 
 use super::table::{print_table, text};
 use super::{first, limit, path, task_id};
@@ -31,16 +31,16 @@ pub fn list(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
         return session.print(&Value::Array(runs));
     }
 
-    let heads = ["ID", "TaskID", "Status", "ScheduledFor", "StartedAt", "FinishedAt", "RequestedAt"];
+    let headers = ["ID", "TaskID", "Status", "ScheduledFor", "StartedAt", "FinishedAt", "RequestedAt"];
     let members = ["id", "taskID", "status", "scheduledFor", "startedAt", "finishedAt", "requestedAt"];
-    print_table(session, heads, runs.iter().map(|run| members.map(|member| text(run, member))))
+    print_table(session, headers, runs.iter().map(|run| members.map(|member| text(run, member))))
 }
 
 pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     let task = task_id(given)?;
     let run = first(given, &["run-id", "r"]);
-    let of = if run.is_empty() { path(task) } else { run_path(task, run) };
-    let events = session.client.array(&format!("{of}/logs"), "events", &[])?;
+    let base = if run.is_empty() { path(task) } else { run_path(task, run) };
+    let events = session.client.array(&format!("{base}/logs"), "events", &[])?;
     if session.json {
         return session.print(&Value::Array(events));
     }
@@ -53,12 +53,12 @@ pub fn logs(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
 pub fn retry(session: &mut Session<'_>, given: &Parsed) -> Result<(), Failure> {
     match first(given, &["run-id", "r"]) {
         "" => Err(Failure::Arguments("Must specify a run with -run-id".to_owned())),
-        run => again(session, task_id(given)?, run),
+        run => retry_run(session, task_id(given)?, run),
     }
 }
 
-fn again(session: &mut Session<'_>, task: &str, run: &str) -> Result<(), Failure> {
-    let new = session.client.order(&format!("{}/retry", run_path(task, run)), &json!({}))?;
+fn retry_run(session: &mut Session<'_>, task: &str, run: &str) -> Result<(), Failure> {
+    let new = session.client.post(&format!("{}/retry", run_path(task, run)), &json!({}))?;
     Ok(writeln!(session.out, "Retry for task {task}'s run {run} queued as run {}.", text(&new, "id"))?)
 }
 
@@ -85,7 +85,7 @@ pub fn retry_failed(session: &mut Session<'_>, given: &Parsed) -> Result<(), Fai
         if is_dry {
             writeln!(session.out, "Would retry for {run} run for Task {task}.")?;
         } else {
-            again(session, task, run)?;
+            retry_run(session, task, run)?;
         }
     }
 

@@ -13,10 +13,10 @@ pub fn text(object: &Value, member: &str) -> String {
 
 pub fn print_table<const N: usize>(
     session: &mut Session<'_>,
-    heads: [&str; N],
+    headers: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
 ) -> Result<(), Failure> {
-    let rows: Vec<[String; N]> = [heads.map(str::to_owned)].into_iter().chain(rows).collect();
+    let rows: Vec<[String; N]> = [headers.map(str::to_owned)].into_iter().chain(rows).collect();
     Ok(session.out.write_all(with_tabs(&rows).as_bytes())?)
 }
 

@@ -21,10 +21,12 @@ pub(super) struct Finding {
 pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let finding = |severity, message| Finding { severity, message, is_strict: is_named };
     let is_csv = Format::of(path).is_none();
-    let file = match if is_csv { Ok(Document::default()) } else { Document::from_yaml(text) } {
+    let document = if is_csv { Ok(Document::default()) } else { Document::from_yaml(text) };
+    let file = match document {
         Ok(file) => file,
         Err(error) => return Vec::from_iter(is_named.then(|| finding(Severity::Error, error.to_string()))),
     };
+
     let has = |name: &str| file.values.keys().any(|key| key.eq_ignore_ascii_case(name));
     let is_handler = has("topic") && has("kind");
     let table_or_silence = crate::definition::files::by_directory(path, text)
@@ -38,7 +40,13 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     let checked = if has("template-id") {
         let script = Script::of_task(path, text, |file| files::read_given(file));
         of_template = script.map(|script| script.var_warnings()).unwrap_or_else(|why| vec![why]);
-        vars::read_task_file(text, Format::Yaml).map(|task| warnings = task.warnings)
+        match vars::read_task_file(text, Format::Yaml) {
+            Ok(task) => {
+                warnings = task.warnings;
+                Ok(())
+            }
+            Err(error) => Err(error),
+        }
     } else if has("route") && has("receivers") && !is_handler {
         is_certain = is_named;
         handler::receivers::read_with(text, Path::new(path), Secrets::Hidden, &mut warnings).map(drop)
@@ -46,7 +54,7 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
         is_certain = is_named;
         Definition::read(&file, &mut warnings).map(drop)
     } else if is_named || is_handler {
-        check_handler(handler::definition::read(file)).map(|found| warnings = found)
+        check_handler(handler::definition::read(file), &mut warnings)
     } else {
         Ok(())
     };
@@ -62,9 +70,12 @@ pub(super) fn findings(path: &str, text: &str, is_named: bool) -> Vec<Finding> {
     errors.chain(warnings).chain(of_template).collect()
 }
 
-fn check_handler(mut file: Document) -> Result<Vec<String>, String> {
+fn check_handler(mut file: Document, warnings: &mut Vec<String>) -> Result<(), String> {
     handler::definition::resolve_secrets(&mut file, Secrets::Hidden)?;
     let (_, spec) = handler::definition::spec(&file)?;
     spec.check().map_err(|error| error.to_string())?;
-    Ok([file.warnings, handler::definition::warnings(&spec)].concat())
+    let spec_warnings = handler::definition::warnings(&spec);
+    warnings.extend(file.warnings);
+    warnings.extend(spec_warnings);
+    Ok(())
 }

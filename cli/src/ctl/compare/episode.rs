@@ -12,10 +12,10 @@ pub enum Side {
 
 /// A firing alert on one server.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct Observation {
     pub level: Level,
     pub time: Timestamp,
-    /// Only the new server tells, and for an imported alert only once its task has got a point of it.
+    /// Only the new server reports this, and for an imported alert only after its task has received a point for it.
     pub task: Option<String>,
 }
 
@@ -69,10 +69,10 @@ impl Episode {
         }
     }
 
-    pub fn observe(&mut self, now: Duration, seen: [Option<&Seen>; 2]) {
-        self.current = seen.map(|seen| seen.map_or(Level::Ok, |seen| seen.level));
+    pub fn observe(&mut self, now: Duration, sides: [Option<&Observation>; 2]) {
+        self.current = sides.map(|side| side.map_or(Level::Ok, |observation| observation.level));
         self.highest = [0, 1].map(|side| self.highest[side].max(self.current[side]));
-        self.task = seen[1].and_then(|seen| seen.task.clone()).or(self.task.take());
+        self.task = sides[1].and_then(|observation| observation.task.clone()).or(self.task.take());
         self.is_warm = now >= self.allowance.warm_at;
 
         if self.current[0] == self.current[1] {
@@ -83,12 +83,12 @@ impl Episode {
         }
     }
 
-    /// Time that nobody has observed is no lag.
+    /// Restarts the lag measurement after a failed reading, because the levels may have agreed in between.
     pub fn interrupt(&mut self) {
         self.differs_since = None;
     }
 
-    pub fn is_over(&self) -> bool {
+    pub fn is_resolved(&self) -> bool {
         self.current == [Level::Ok; 2]
     }
 
@@ -110,7 +110,7 @@ impl Episode {
         let is_tolerated = self.lag <= self.allowance.tolerance;
         let [old, new] = self.current;
         if let Some(side) = self.missing_on() {
-            let is_decided = !is_tolerated || self.is_over() && self.has_differed_when_warm;
+            let is_decided = !is_tolerated || self.is_resolved() && self.has_differed_when_warm;
             let other = if side == Side::Old { Side::New } else { Side::Old };
             return if is_decided { Outcome::OnlyOn(other) } else { Outcome::Undecided };
         }
@@ -125,7 +125,7 @@ impl Episode {
         }
 
         // Until its task is warm, an imported alert only keeps its level.
-        let is_evaluated = self.task.is_some() && self.is_warm || self.is_over();
+        let is_evaluated = self.task.is_some() && self.is_warm || self.is_resolved();
         if old == new && is_evaluated { Outcome::Same } else { Outcome::Undecided }
     }
 }
@@ -140,20 +140,20 @@ mod tests {
             Allowance { tolerance: Duration::from_secs(15), warm_at: Duration::from_secs(warm_at) };
         let mut episode = Episode::new(allowance, Timestamp::UNIX_EPOCH);
         for (at, reading) in (0..).zip(readings.split(' ')) {
-            let seen = |letter| {
+            let observation = |letter| {
                 let level = match letter {
                     b'-' => return None,
                     b'W' => Level::Warning,
                     _ => Level::Critical,
                 };
 
-                Some(Seen {
+                Some(Observation {
                     level,
                     time: Timestamp::UNIX_EPOCH,
                     task: (letter != b'i').then(|| "t".to_owned()),
                 })
             };
-            let [old, new] = [0, 1].map(|side| seen(reading.as_bytes()[side]));
+            let [old, new] = [0, 1].map(|side| observation(reading.as_bytes()[side]));
             episode.observe(Duration::from_secs(at * 10), [old.as_ref(), new.as_ref()]);
         }
         episode.outcome()

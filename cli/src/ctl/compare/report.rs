@@ -31,7 +31,7 @@ fn seconds(duration: Duration) -> String {
 fn summary(results: &Results) -> String {
     let counts = VERDICTS
         .iter()
-        .map(|(verdict, name)| (results.values().filter(|one| one.verdict == *verdict).count(), name));
+        .map(|(verdict, name)| (results.values().filter(|result| result.verdict == *verdict).count(), name));
     let counts: Vec<String> =
         counts.filter(|(count, _)| *count > 0).map(|(count, name)| format!("{name}: {count}")).collect();
     if counts.is_empty() { "no tasks".to_owned() } else { counts.join(", ") }

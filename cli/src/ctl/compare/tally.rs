@@ -1,6 +1,6 @@
 //! Follows the alerts of both servers, and sums their outcomes for each task.
 
-use super::episode::{Allowance, Episode, Outcome, Seen, Side};
+use super::episode::{Allowance, Episode, Observation, Outcome, Side};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +14,7 @@ pub struct Key {
     pub id: String,
 }
 
-pub type Firing = BTreeMap<Key, Seen>;
+pub type Firing = BTreeMap<Key, Observation>;
 
 /// A task that runs on the new server.
 pub struct Task {
@@ -65,14 +65,15 @@ pub struct Tally {
 impl TaskResult {
     fn add(&mut self, key: &Key, episode: &Episode) {
         let outcome = episode.outcome();
-        *match outcome {
+        let counter = match outcome {
             Outcome::Same => &mut self.same,
             Outcome::Undecided => &mut self.undecided,
             Outcome::OnlyOn(Side::Old) => &mut self.only_old,
             Outcome::OnlyOn(Side::New) => &mut self.only_new,
             Outcome::Level => &mut self.level,
             Outcome::Timing => &mut self.timing,
-        } += 1;
+        };
+        *counter += 1;
 
         if episode.missing_on().is_none() {
             self.lag = self.lag.max(episode.lag);
@@ -123,19 +124,21 @@ impl Tally {
         mut last_event: impl FnMut(Side, &Key) -> Option<Timestamp>,
     ) {
         self.watched = now;
-        for (key, seen) in firing.into_iter().flatten() {
-            let Some(allowance) = self.allowance(&key.topic, seen.task.as_ref()) else { continue };
-            let episode = self.open.entry(key.clone()).or_insert_with(|| Episode::new(allowance, seen.time));
-            if seen.task.is_some() {
+        for (key, observation) in firing.into_iter().flatten() {
+            let Some(allowance) = self.allowance(&key.topic, observation.task.as_ref()) else { continue };
+            let episode =
+                self.open.entry(key.clone()).or_insert_with(|| Episode::new(allowance, observation.time));
+            if observation.task.is_some() {
                 episode.allowance = allowance;
             }
         }
 
-        self.open
-            .iter_mut()
-            .for_each(|(key, episode)| episode.observe(now, firing.map(|side| side.get(key))));
-        for (key, mut episode) in self.open.extract_if(.., |_, episode| episode.is_over()).collect::<Vec<_>>()
-        {
+        for (key, episode) in &mut self.open {
+            episode.observe(now, firing.map(|side| side.get(key)));
+        }
+
+        let resolved: Vec<_> = self.open.extract_if(.., |_, episode| episode.is_resolved()).collect();
+        for (key, mut episode) in resolved {
             let recovered = episode.missing_on().and_then(|side| last_event(side, &key));
             if recovered.is_some_and(|recovered| recovered >= episode.time) {
                 episode.assume_on_both();
@@ -157,15 +160,17 @@ impl Tally {
 
     /// The longest among the candidates.
     fn allowance(&self, topic: &str, task: Option<&String>) -> Option<Allowance> {
-        self.candidates(topic, task).map(|(_, allowance)| *allowance).reduce(|one, other| Allowance {
-            tolerance: one.tolerance.max(other.tolerance),
-            warm_at: one.warm_at.max(other.warm_at),
+        self.candidates(topic, task).map(|(_, allowance)| *allowance).reduce(|longest, other| Allowance {
+            tolerance: longest.tolerance.max(other.tolerance),
+            warm_at: longest.warm_at.max(other.warm_at),
         })
     }
 
     /// Notes that a reading has failed.
     pub fn skip(&mut self) {
-        self.open.values_mut().for_each(Episode::interrupt);
+        for episode in self.open.values_mut() {
+            episode.interrupt();
+        }
     }
 
     /// An alert of an unknown task in a shared topic proves none of them, and casts doubt on all.
@@ -198,9 +203,12 @@ mod tests {
 
     fn firing(alerts: &[(&str, &str, Option<&str>)]) -> Firing {
         let alert = |&(topic, id, task): &(&str, &str, Option<&str>)| {
-            let seen =
-                Seen { level: Level::Critical, time: Timestamp::UNIX_EPOCH, task: task.map(str::to_owned) };
-            (Key { topic: topic.to_owned(), id: id.to_owned() }, seen)
+            let observation = Observation {
+                level: Level::Critical,
+                time: Timestamp::UNIX_EPOCH,
+                task: task.map(str::to_owned),
+            };
+            (Key { topic: topic.to_owned(), id: id.to_owned() }, observation)
         };
         alerts.iter().map(alert).collect()
     }
