@@ -9,7 +9,7 @@ struct Command {
     name: &'static str,
     summary: &'static str,
     flags: &'static [Flag],
-    /// The only argument that is no flag, if it takes one.
+    /// The only argument that is not a flag, if it takes one.
     argument: Option<&'static str>,
     main: fn(&Parsed) -> Result<(), String>,
 }

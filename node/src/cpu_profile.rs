@@ -42,10 +42,10 @@ impl ProfileFile {
         Ok(ProfileFile { running, writer })
     }
 
-    /// Writes what is not written yet.
+    /// Stops profiling, and waits until the file is written.
     pub fn finish(self) {
         drop(self.running);
-        // Fails only if the thread has panicked, which the log says.
+        // Fails only if the thread has panicked, which is already reported.
         let _ = self.writer.join();
     }
 }

@@ -42,7 +42,7 @@ impl api::Log for Handle {
 
 pub fn start(config: &Logging) -> Result<Handle, String> {
     let level = filter(&config.level).unwrap_or(LevelFilter::INFO);
-    let (of_level, level) = reload::Layer::new(level);
+    let (level_filter, level) = reload::Layer::new(level);
     let writer = match config.file.as_str() {
         "STDERR" | "" => BoxMakeWriter::new(std::io::stderr),
         "STDOUT" => BoxMakeWriter::new(std::io::stdout),
@@ -54,16 +54,18 @@ pub fn start(config: &Logging) -> Result<Handle, String> {
     };
     let lines = tracing_subscriber::fmt::layer().with_writer(writer).event_format(Logfmt::default());
 
-    let of_target = filter_fn(is_of_use).with_max_level_hint(LevelFilter::DEBUG);
+    let target_filter = filter_fn(is_relevant).with_max_level_hint(LevelFilter::DEBUG);
     let streams = Arc::new(LogStreams::default());
     let followed = streams.clone();
-    let of_followed = dynamic_filter_fn(move |line, _| followed.is_followed() && is_of_use(line))
-        .with_callsite_filter(|line| if is_of_use(line) { Interest::sometimes() } else { Interest::never() })
+    let follower_filter = dynamic_filter_fn(move |line, _| followed.is_followed() && is_relevant(line))
+        .with_callsite_filter(
+            |line| if is_relevant(line) { Interest::sometimes() } else { Interest::never() },
+        )
         .with_max_level_hint(LevelFilter::DEBUG);
 
     tracing_subscriber::registry()
-        .with(lines.with_filter(of_level.and(of_target)))
-        .with(Publisher(streams.clone()).with_filter(of_followed))
+        .with(lines.with_filter(level_filter.and(target_filter)))
+        .with(Publisher(streams.clone()).with_filter(follower_filter))
         .try_init()
         .map_err(|error| format!("cannot start the log: {error}"))?;
     Ok(Handle { level, streams })
@@ -77,13 +79,13 @@ fn open(path: &Path) -> std::io::Result<File> {
 
 /// At INFO, libraries log what only their authors want to know. openraft warns many times a second while a
 /// member is down, which the server itself logs once.
-fn is_of_use(line: &Metadata<'_>) -> bool {
+fn is_relevant(line: &Metadata<'_>) -> bool {
     let library = line.target().split(':').next().unwrap_or_default();
     let level_max = match library {
         // Its API also returns these errors. They are routine while replicas move, and the callers retry.
         "openraft" if line.target().starts_with("openraft::raft::") => return false,
         "openraft" | "openraft_rt" => Level::ERROR,
-        // Who uses them says what went wrong.
+        // Its callers log the errors themselves.
         "rskafka" => return false,
         "foca"
         | "h2"

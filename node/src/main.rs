@@ -22,11 +22,15 @@ fn main() -> ! {
     // Fails only when a provider is installed already.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let args: Vec<String> = std::env::args().skip(1).collect();
-    let failed = commands::main(&args).inspect_err(|error| eprintln(error)).is_err();
+    let result = commands::main(&args);
+    if let Err(error) = &result {
+        eprintln(error);
+    }
+
     let _ = std::io::stdout().flush();
     // SAFETY: nothing is left to clean up. C++'s destructors would pull RocksDB's mutexes from under threads that are
     // still at work.
-    unsafe { libc::_exit(i32::from(failed)) }
+    unsafe { libc::_exit(i32::from(result.is_err())) }
 }
 
 /// Unlike the macro, this does not panic when standard error is closed.

@@ -21,7 +21,7 @@ type Counters = (*const u64, *const u64);
 thread_local!(static COUNTERS: Cell<Option<Counters>> = const { Cell::new(None) });
 
 /// Bytes that the calling thread has allocated, less those that it has freed.
-pub fn taken() -> i64 {
+pub fn net_allocated() -> i64 {
     let (allocated, freed) = COUNTERS.get().unwrap_or_else(|| {
         let counters = (counter(c"thread.allocatedp"), counter(c"thread.deallocatedp"));
         COUNTERS.set(Some(counters));
@@ -31,9 +31,9 @@ pub fn taken() -> i64 {
     unsafe { (*allocated).wrapping_sub(*freed).cast_signed() }
 }
 
-/// Returns freed memory of all threads to the system at once. By itself the allocator takes a second.
+/// Returns the freed memory of all threads to the system immediately, instead of within a second.
 pub fn release() {
-    // SAFETY: the name stands for all arenas, and the call takes and gives nothing.
+    // SAFETY: the name stands for all arenas, and the call has no input or output.
     unsafe {
         tikv_jemalloc_sys::mallctl(c"arena.4096.purge".as_ptr(), null_mut(), null_mut(), null_mut(), 0);
     }
@@ -43,8 +43,7 @@ fn counter(name: &CStr) -> *const u64 {
     static ZERO: u64 = 0;
     let mut found: *const u64 = &raw const ZERO;
     let mut size = size_of::<*const u64>();
-    // SAFETY: the allocator writes a pointer, for which there is room, or nothing when it does not know
-    // the name.
+    // SAFETY: `found` has the size of the pointer that the allocator writes. It writes nothing for an unknown name.
     unsafe {
         tikv_jemalloc_sys::mallctl(name.as_ptr(), (&raw mut found).cast(), &raw mut size, null_mut(), 0)
     };
@@ -55,12 +54,12 @@ fn counter(name: &CStr) -> *const u64 {
 mod tests {
     #[test]
     fn the_allocator_counts_by_thread() {
-        let before = super::taken();
+        let before = super::net_allocated();
         let held = vec![1u8; 10 << 20];
-        let with = super::taken() - before;
+        let with = super::net_allocated() - before;
         drop(std::thread::spawn(|| vec![1u8; 50 << 20]).join());
         drop(held);
-        let after = super::taken() - before;
+        let after = super::net_allocated() - before;
         assert!((10 << 20..11 << 20).contains(&with), "{with}");
         // This thread freed what the other one had allocated.
         assert!((-(51 << 20)..-(49 << 20)).contains(&after), "{after}");

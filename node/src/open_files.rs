@@ -1,9 +1,9 @@
 //! Raises the limit of open files, as programs in Go do. Shells often begin with 1024, and each connection takes one.
 
-/// Takes as many as the system allows this process.
+/// Raises the soft limit to the hard limit.
 pub fn raise_limit() {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the call writes a limit, for which there is room.
+    // SAFETY: the pointer is valid for writing one `rlimit`.
     if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } == 0 {
         limit.rlim_cur = limit.rlim_max;
         // SAFETY: the call reads a limit. If it fails, the old one stays.

@@ -47,7 +47,7 @@ pub fn engine(
 
     #[cfg(feature = "jemalloc")]
     {
-        options.memory_meter = Some(crate::memory::taken);
+        options.memory_meter = Some(crate::memory::net_allocated);
         options.memory_budget = engine::options::memory_budget(crate::memory::release);
     }
 
@@ -55,7 +55,7 @@ pub fn engine(
     options.default_retention_policy.clone_from(&config.default_retention_policy);
     options.deadman = deadman(config);
     options.cluster = cluster(config)?;
-    options.alone = alone(config, &server, disabled);
+    options.alone = isolation(config, &server, disabled);
 
     let disabled = Services::parse_disabled(disabled)?;
     if !config.http.auth_enabled {
@@ -121,14 +121,14 @@ fn configured(
     Ok(Configured { server, services, influx: influx(config)?, scalers: crate::scalers::all(config)? })
 }
 
-/// Memory for the answers of scraped targets: a part of that for what comes in. Scrapers may be added while the server runs.
+/// The share of the input budget for scrape responses. It is never zero, because scrapers may be added at run time.
 pub fn scraped_bytes_max(config: &Config) -> u64 {
     MemoryPlan::of_process().max(Share::Input)
-        / if config.scraper.iter().any(|table| table.enabled) { 4 } else { 16 }
+        / if config.scraper.iter().any(|section| section.enabled) { 4 } else { 16 }
 }
 
-/// How a member of a cluster goes on without a majority; `None` if it cannot.
-fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<Alone> {
+/// The options for continuing without quorum. `None` for a standalone server or a witness.
+fn isolation(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<Alone> {
     let cluster = &config.cluster;
     let is_witness = cluster.roles.iter().any(|role| role == engine::WITNESS);
     if !cluster.enabled || is_witness {
@@ -148,9 +148,9 @@ fn alone(config: &Config, server: &pipeline::Server, disabled: &str) -> Option<A
 
         options.configure = Configure::new(move |config, server| {
             let mut config = config.clone();
-            // What this member receives comes through the member itself.
-            for table in config.influxdb.iter_mut() {
-                table.disable_subscriptions = true;
+            // The isolated engine gets its points through this member, so it must not subscribe as well.
+            for section in &mut config.influxdb {
+                section.disable_subscriptions = true;
             }
             let scalers = Scalers::refusing("this member has no quorum: others may scale at the same time");
             Ok(Configured { scalers, ..configure.call(&config, server)? })
@@ -197,18 +197,18 @@ pub fn tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
 }
 
 pub fn opentsdb_tls(config: &Config) -> Result<Option<Arc<api::Tls>>, String> {
-    let table = &config.opentsdb;
+    let section = &config.opentsdb;
     let tls = &config.tls;
     let settings = api::TlsSettings {
         port: "the port of OpenTSDB",
         names: ["[opentsdb] certificate"; 2],
-        certificate: table.certificate.clone().into(),
+        certificate: section.certificate.clone().into(),
         key: PathBuf::new(),
         ciphers: tls.ciphers.clone(),
         min_version: tls.min_version.clone(),
         max_version: tls.max_version.clone(),
     };
-    table.tls_enabled.then(|| settings.load().map(Arc::new)).transpose()
+    section.tls_enabled.then(|| settings.load().map(Arc::new)).transpose()
 }
 
 pub fn auth(config: &Config) -> Result<auth::AuthSettings, String> {
@@ -294,28 +294,28 @@ fn enterprise(auth: &Auth) -> Result<Option<Arc<auth::Enterprise>>, String> {
 }
 
 fn deadman(config: &Config) -> pipeline::nodes::deadman::Settings {
-    let table = &config.deadman;
+    let section = &config.deadman;
     pipeline::nodes::deadman::Settings {
-        global: table.global,
-        interval: i64::try_from(table.interval.as_nanos()).unwrap_or(i64::MAX),
-        threshold: table.threshold,
-        id: table.id.clone(),
-        message: table.message.clone(),
+        global: section.global,
+        interval: i64::try_from(section.interval.as_nanos()).unwrap_or(i64::MAX),
+        threshold: section.threshold,
+        id: section.id.clone(),
+        message: section.message.clone(),
     }
 }
 
 /// `None` for a standalone server.
 fn cluster(config: &Config) -> Result<Option<ClusterOptions>, String> {
-    let table = &config.cluster;
+    let section = &config.cluster;
     let rpc = &config.rpc;
-    if !table.enabled {
+    if !section.enabled {
         return Ok(None);
     }
 
     let advertised = |given: &str, bind: &str| advertise(given, bind, &config.hostname);
     let within = |name: &str, value: i64, allowed: RangeInclusive<u32>| {
-        let fits = u32::try_from(value).ok().filter(|value| allowed.contains(value));
-        fits.ok_or_else(|| {
+        let valid = u32::try_from(value).ok().filter(|value| allowed.contains(value));
+        valid.ok_or_else(|| {
             format!("cluster.{name} must be {} to {}, it is {value}", allowed.start(), allowed.end())
         })
     };
@@ -326,22 +326,22 @@ fn cluster(config: &Config) -> Result<Option<ClusterOptions>, String> {
         key: rpc.ssl_key.clone().into(),
     });
 
-    let roles = if table.roles.is_empty() { vec!["worker".to_owned()] } else { table.roles.clone() };
+    let roles = if section.roles.is_empty() { vec!["worker".to_owned()] } else { section.roles.clone() };
     Ok(Some(ClusterOptions {
         name: config.hostname.clone(),
         version: crate::run::VERSION.to_owned(),
-        gossip_bind: table.bind_address.clone(),
-        gossip_advertise: advertised(&table.advertise_address, &table.bind_address),
-        peers: table.peers.clone(),
-        bootstrap_expect: within("bootstrap-expect", table.bootstrap_expect, 0..=99)? as usize,
-        secret: table.shared_secret.clone(),
-        replication: within("replication-factor", table.replication_factor, 1..=9)?,
+        gossip_bind: section.bind_address.clone(),
+        gossip_advertise: advertised(&section.advertise_address, &section.bind_address),
+        peers: section.peers.clone(),
+        bootstrap_expect: within("bootstrap-expect", section.bootstrap_expect, 0..=99)? as usize,
+        secret: section.shared_secret.clone(),
+        replication: within("replication-factor", section.replication_factor, 1..=9)?,
         rpc_bind: rpc.bind_address.clone(),
         rpc_advertise: advertised(&rpc.advertise_address, &rpc.bind_address),
         tls,
         api_advertise: advertised("", &config.http.bind_address),
         roles,
-        replace_after: table.replace_after,
+        replace_after: section.replace_after,
         raft: cluster::raft::Timing::default(),
         network: None,
     }))
@@ -361,89 +361,89 @@ fn advertise(given: &str, bind: &str, hostname: &str) -> String {
     }
 }
 
-/// The InfluxDBs that are switched on.
+/// The InfluxDBs that are enabled.
 fn influx(config: &Config) -> Result<engine::InfluxClusters, String> {
-    let enabled = || config.influxdb.iter().filter(|table| table.enabled);
-    let default = enabled().find(|table| table.default).or(enabled().next());
+    let enabled = || config.influxdb.iter().filter(|section| section.enabled);
+    let default = enabled().find(|section| section.default).or(enabled().next());
     let mut clusters =
-        engine::InfluxClusters::new(default.map(|table| table.name.clone()).unwrap_or_default());
+        engine::InfluxClusters::new(default.map(|section| section.name.clone()).unwrap_or_default());
 
-    for table in enabled() {
-        let credentials = match (table.token.as_str(), table.username.as_str()) {
-            ("", _) if table.http_shared_secret => Credentials::SharedSecret {
-                username: table.username.clone(),
+    for section in enabled() {
+        let credentials = match (section.token.as_str(), section.username.as_str()) {
+            ("", _) if section.http_shared_secret => Credentials::SharedSecret {
+                username: section.username.clone(),
                 secret: config.http.shared_secret.clone(),
             },
             ("", "") => Credentials::None,
             ("", username) => {
-                Credentials::Password { username: username.to_owned(), password: table.password.clone() }
+                Credentials::Password { username: username.to_owned(), password: section.password.clone() }
             }
             (token, _) => Credentials::Token(token.to_owned()),
         };
 
         let settings = influx::Settings {
-            urls: table.urls.clone(),
+            urls: section.urls.clone(),
             credentials,
             tls: influx::Tls {
-                ca: table.ssl_ca.clone(),
-                cert: table.ssl_cert.clone(),
-                key: table.ssl_key.clone(),
-                insecure_skip_verify: table.insecure_skip_verify,
+                ca: section.ssl_ca.clone(),
+                cert: section.ssl_cert.clone(),
+                key: section.ssl_key.clone(),
+                insecure_skip_verify: section.insecure_skip_verify,
                 ..influx::Tls::default()
             },
-            timeout: table.timeout,
-            gzip: table.compression == "gzip",
+            timeout: section.timeout,
+            gzip: section.compression == "gzip",
         };
 
         let cluster = influx::Cluster::new(settings).map_err(|error| {
-            format!("cannot use the InfluxDB {:?} of the configuration: {error}", table.name)
+            format!("cannot use the InfluxDB {:?} of the configuration: {error}", section.name)
         })?;
-        clusters.add(table.name.clone(), cluster, subscriptions(config, table));
+        clusters.add(section.name.clone(), cluster, subscriptions(config, section));
     }
     Ok(clusters)
 }
 
-fn subscriptions(config: &Config, table: &Influxdb) -> Option<engine::Subscriptions> {
-    if table.disable_subscriptions {
+fn subscriptions(config: &Config, section: &Influxdb) -> Option<engine::Subscriptions> {
+    if section.disable_subscriptions {
         return None;
     }
 
-    let advertised = advertise(&table.kapacitor_hostname, &config.http.bind_address, &config.hostname);
+    let advertised = advertise(&section.kapacitor_hostname, &config.http.bind_address, &config.hostname);
     let (host, port) = advertised.rsplit_once(':').unwrap_or((&advertised, ""));
-    let port = if table.http_port == 0 { port.to_owned() } else { table.http_port.to_string() };
+    let port = if section.http_port == 0 { port.to_owned() } else { section.http_port.to_string() };
     Some(engine::Subscriptions {
-        included: table.subscriptions.clone(),
-        excluded: table.excluded_subscriptions.clone(),
+        included: section.subscriptions.clone(),
+        excluded: section.excluded_subscriptions.clone(),
         // To a port that speaks HTTPS, InfluxDB cannot send anything else.
-        protocol: match table.subscription_protocol.as_str() {
+        protocol: match section.subscription_protocol.as_str() {
             "http" if config.http.https_enabled => "https".to_owned(),
             protocol => protocol.to_owned(),
         },
         udp: engine::UdpSettings {
-            bind: table.udp_bind.clone(),
-            datagrams_max: usize::try_from(table.udp_buffer).unwrap_or_default(),
-            read_buffer: usize::try_from(table.udp_read_buffer).unwrap_or_default(),
+            bind: section.udp_bind.clone(),
+            datagrams_max: usize::try_from(section.udp_buffer).unwrap_or_default(),
+            read_buffer: usize::try_from(section.udp_read_buffer).unwrap_or_default(),
         },
         address: format!("{host}:{port}"),
         with_tokens: config.http.auth_enabled,
-        path: table.subscription_path.clone(),
-        of_each_member: table.subscription_mode == SubscriptionMode::Server,
-        interval: table.subscriptions_sync_interval,
+        path: section.subscription_path.clone(),
+        of_each_member: section.subscription_mode == SubscriptionMode::Server,
+        interval: section.subscriptions_sync_interval,
     })
 }
 
 /// For the alert handler `post`.
 fn endpoints(config: &Config) -> Result<BTreeMap<String, Endpoint>, String> {
     let mut endpoints = BTreeMap::new();
-    for table in &config.httppost {
+    for section in &config.httppost {
         let endpoint = Endpoint {
-            url: table.url.clone(),
-            headers: table.headers.clone(),
-            username: table.basic_auth.username.clone(),
-            password: table.basic_auth.password.clone(),
-            alert_template: template("alert", &table.alert_template, &table.alert_template_file)?,
+            url: section.url.clone(),
+            headers: section.headers.clone(),
+            username: section.basic_auth.username.clone(),
+            password: section.basic_auth.password.clone(),
+            alert_template: template("alert", &section.alert_template, &section.alert_template_file)?,
         };
-        endpoints.insert(table.endpoint.clone(), endpoint);
+        endpoints.insert(section.endpoint.clone(), endpoint);
     }
     Ok(endpoints)
 }
@@ -451,15 +451,15 @@ fn endpoints(config: &Config) -> Result<BTreeMap<String, Endpoint>, String> {
 /// For the node `httpPost`.
 fn node_endpoints(config: &Config) -> Result<BTreeMap<String, NodeEndpoint>, String> {
     let mut endpoints = BTreeMap::new();
-    for table in &config.httppost {
+    for section in &config.httppost {
         let endpoint = NodeEndpoint {
-            url: table.url.clone(),
-            headers: table.headers.clone(),
-            username: table.basic_auth.username.clone(),
-            password: table.basic_auth.password.clone(),
-            row_template: template("row", &table.row_template, &table.row_template_file)?,
+            url: section.url.clone(),
+            headers: section.headers.clone(),
+            username: section.basic_auth.username.clone(),
+            password: section.basic_auth.password.clone(),
+            row_template: template("row", &section.row_template, &section.row_template_file)?,
         };
-        endpoints.insert(table.endpoint.clone(), endpoint);
+        endpoints.insert(section.endpoint.clone(), endpoint);
     }
     Ok(endpoints)
 }
@@ -480,7 +480,7 @@ mod tests {
     use handler::Services;
 
     #[test]
-    fn who_reaches_the_api() {
+    fn handlers_are_exposed_unless_the_api_is_on_loopback() {
         for (bind, disabled, expected) in [
             (":9092", "", "exec log sideload"),
             ("0.0.0.0:9092", "exec, log", "sideload"),

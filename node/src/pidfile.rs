@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 pub struct Pidfile(PathBuf);
 
 impl Pidfile {
-    /// Writes the process id, making the folder if it is missing.
+    /// Writes the process id, making the directory if it is missing.
     pub fn write(path: &Path) -> Result<Pidfile, String> {
         let fail = |error: std::io::Error| format!("cannot write the pidfile {}: {error}", path.display());
-        if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-            std::fs::create_dir_all(folder).map_err(fail)?;
+        if let Some(directory) = path.parent().filter(|directory| !directory.as_os_str().is_empty()) {
+            std::fs::create_dir_all(directory).map_err(fail)?;
         }
         std::fs::write(path, std::process::id().to_string()).map_err(fail)?;
         Ok(Pidfile(path.to_owned()))

@@ -17,7 +17,7 @@ const CONNECTIONS_WAITING_MAX: usize = 64;
 /// Longest line protocol that a datagram or a line may become.
 const LINES_BYTES_MAX: usize = 16 << 20;
 
-/// Opens all ports that are switched on. The API must answer the connections that come out: HTTP on the port of OpenTSDB.
+/// Opens all enabled ports. Returns the HTTP connections that arrive on the OpenTSDB port, which the API must serve.
 pub fn open(config: &Config, listeners: &Listeners) -> Result<mpsc::Receiver<HttpConnection>, String> {
     let (http, connections) = mpsc::channel(CONNECTIONS_WAITING_MAX);
     udp::open(config, listeners)?;
@@ -29,8 +29,8 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<mpsc::Receiver<Htt
 
 /// Returns the errors of [`open`] that do not depend on a port being free.
 pub fn check(config: &Config) -> Result<(), String> {
-    for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
-        graphite::templates(index, table)?;
+    for (index, section) in config.graphite.iter().enumerate().filter(|(_, section)| section.enabled) {
+        graphite::templates(index, section)?;
     }
 
     if config.collectd.enabled {

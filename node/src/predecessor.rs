@@ -13,8 +13,8 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// See [`api::bind`].
-pub async fn bind(address: &str, table: &str) -> Result<Listener, String> {
-    once_released(async || api::bind(address, table).await, |error| error.kind() == ErrorKind::AddrInUse)
+pub async fn bind(address: &str, section: &str) -> Result<Listener, String> {
+    once_released(async || api::bind(address, section).await, |error| error.kind() == ErrorKind::AddrInUse)
         .await
 }
 

@@ -1,4 +1,4 @@
-//! Thins out warnings and errors that repeat word for word, because something is tried again and again.
+//! Throttles identical warnings and errors, such as those of a retry loop.
 
 use limits::LogThrottle;
 use std::collections::HashMap;

@@ -2,7 +2,7 @@
 
 use crate::cpu_profile::ProfileFile;
 use crate::pidfile::Pidfile;
-use crate::signals::Stops;
+use crate::signals::StopSignals;
 use crate::{logging, options, ports, predecessor};
 use api::load_dir::LoadDir;
 use config::{Config, Loaded};
@@ -62,14 +62,14 @@ pub fn run(
     let result = runtime.block_on(serve(&config, disabled, log, pidfile));
 
     runtime.shutdown_timeout(Duration::from_secs(1));
-    // Its timer would outlast the program, and end the next one.
+    // The profiler's timer would survive the `exec` of a restart, and kill the new program.
     if let Some(profile) = cpu_profile {
         profile.finish();
     }
 
     match result {
         Ok(End::Stop) => Ok(()),
-        Ok(End::Again) => Err(start_again()),
+        Ok(End::Restart) => Err(restart_process()),
         Err(error) => {
             tracing::error!("{error}");
             Err(error)
@@ -91,15 +91,15 @@ pub fn check(config: &Config) -> Result<(), String> {
     ports::check(config)
 }
 
-/// What comes after the server has ended in order.
+/// What follows a graceful shutdown.
 enum End {
     Stop,
     /// It starts again with other data.
-    Again,
+    Restart,
 }
 
 /// Replaces this process by a new one. Returns only if that fails, with the reason.
-fn start_again() -> String {
+fn restart_process() -> String {
     let mut arguments = std::env::args_os();
     let mut command = std::process::Command::new("/proc/self/exe");
     if let Some(name) = arguments.next() {
@@ -121,12 +121,12 @@ async fn serve(
     let has_certificates = config.cluster.enabled && config.rpc.tls_enabled;
     let tls = options::tls(config)?;
     let auth = options::auth(config)?;
-    let of_api = tls.clone();
+    let api_tls = tls.clone();
 
     let reload = move || match reloaded.get().and_then(Weak::upgrade) {
         Some(jobs) => {
-            if let Some(tls) = &of_api {
-                reloaded_certificates("the API", tls.reload());
+            if let Some(tls) = &api_tls {
+                log_certificate_reload("the API", tls.reload());
             }
             reload(jobs, loaded.clone(), has_certificates);
         }
@@ -134,16 +134,17 @@ async fn serve(
     };
 
     let data_dir = PathBuf::from(&config.data_dir);
-    // From now on the process ends on purpose, even if somebody kills it because it stops slowly. The next one
-    // must not blame an entry. The error when there are no marks does not matter.
+    // Record that the shutdown is deliberate. If the process is then killed for stopping slowly, the next one must not
+    // blame a log entry for a crash. It is harmless if no marks exist yet.
     let stopping = move || {
         let _ = store::Marks::end(&data_dir);
     };
-    let stops = Stops::new(reload, stopping);
-    let mut stops = stops.map_err(|error| format!("cannot install signal handlers: {error}"))?;
+    let stop_signals = StopSignals::new(reload, stopping);
+    let mut stop_signals =
+        stop_signals.map_err(|error| format!("cannot install signal handlers: {error}"))?;
 
     let mut listener = predecessor::bind(&config.http.bind_address, "http").await?.with_tls(tls);
-    // Whoever gets here is the only server: the file of another one that runs stays.
+    // Bind first, so that a second server fails before it overwrites the pidfile of the running one.
     let _pidfile = pidfile.as_deref().map(Pidfile::write).transpose()?;
     if config.opentelemetry.enabled {
         let address = &config.opentelemetry.bind_address;
@@ -168,7 +169,7 @@ async fn serve(
     if let Some(load_dir) = load_dir.clone() {
         let loading = backend.jobs.clone();
         let loaded = tokio::spawn(async move { load_dir.load(&loading, false).await });
-        // A member of a cluster may have to wait for others, which may want to see it answer.
+        // Limit the wait: loading may need other members, which may in turn wait for this member's API.
         let _ = tokio::time::timeout(LOAD_WAIT, loaded).await;
     }
 
@@ -232,18 +233,17 @@ async fn serve(
         tracing::warn!(advice = problem.advice, "{}", problem.what);
     }
 
-    let signal = tokio::select! {
-        signal = stops.next() => Ok((signal, End::Stop)),
-        () = engine.restart() => Ok(("none", End::Again)),
-        why = engine.ended() => Err(why),
+    let (signal, end) = tokio::select! {
+        signal = stop_signals.next() => (signal, Ok(End::Stop)),
+        () = engine.restart() => ("none", Ok(End::Restart)),
+        why = engine.ended() => ("none", Err(why)),
     };
 
     // A member that was removed stops without a signal.
     let _ = store::Marks::end(Path::new(&config.data_dir));
-    let (signal, end) = signal.map_or_else(|why| ("none", Err(why)), |(signal, end)| (signal, Ok(end)));
     tracing::info!(signal, "stopping; a second signal stops immediately");
 
-    let in_order = async {
+    let graceful_shutdown = async {
         // Other members take over from this one before anything else ends.
         engine.leave(LEAVE_LIMIT).await;
         // The API stops first, so that nothing new comes in while the engine finishes.
@@ -255,8 +255,8 @@ async fn serve(
     };
 
     tokio::select! {
-        () = in_order => tracing::info!("stopped"),
-        signal = stops.next() => {
+        () = graceful_shutdown => tracing::info!("stopped"),
+        signal = stop_signals.next() => {
             tracing::warn!(signal, "stopping immediately");
             // SAFETY: no cleanup is needed, because unfinished work is in the log.
             unsafe { libc::_exit(1) }
@@ -265,7 +265,7 @@ async fn serve(
     end
 }
 
-fn reloaded_certificates(port: &str, result: Result<(), impl Display>) {
+fn log_certificate_reload(port: &str, result: Result<(), impl Display>) {
     match result {
         Ok(()) => tracing::info!("received SIGHUP: reloaded the certificates of {port}"),
         Err(error) => {
@@ -276,7 +276,7 @@ fn reloaded_certificates(port: &str, result: Result<(), impl Display>) {
 
 fn reload(jobs: Arc<Jobs>, load_dir: Option<Arc<LoadDir>>, has_certificates: bool) {
     if has_certificates {
-        reloaded_certificates("the peer port", jobs.engine.reload());
+        log_certificate_reload("the peer port", jobs.engine.reload());
     }
 
     tokio::spawn(async move {

@@ -12,51 +12,51 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// Everything that is switched on.
+/// The scalers of all enabled sections.
 pub fn all(config: &Config) -> Result<Scalers, String> {
     let mut scalers = Scalers::default();
-    for table in config.kubernetes.iter().filter(|table| table.enabled) {
-        let kubernetes = if table.in_cluster {
+    for section in config.kubernetes.iter().filter(|section| section.enabled) {
+        let kubernetes = if section.in_cluster {
             Kubernetes::in_cluster(Path::new(SERVICE_ACCOUNT), &variable)
         } else {
-            Kubernetes::new(&table.api_servers, table.token.clone(), table.ca_path.clone())
+            Kubernetes::new(&section.api_servers, section.token.clone(), section.ca_path.clone())
         };
-        scalers.add(Platform::Kubernetes, table.id.clone(), Scaler::Kubernetes(kubernetes));
+        scalers.add(Platform::Kubernetes, section.id.clone(), Scaler::Kubernetes(kubernetes));
     }
 
-    for table in config.swarm.iter().filter(|table| table.enabled) {
+    for section in config.swarm.iter().filter(|section| section.enabled) {
         let tls = Tls {
-            ca: table.ssl_ca.clone(),
-            cert: table.ssl_cert.clone(),
-            key: table.ssl_key.clone(),
-            insecure_skip_verify: table.insecure_skip_verify,
+            ca: section.ssl_ca.clone(),
+            cert: section.ssl_cert.clone(),
+            key: section.ssl_key.clone(),
+            insecure_skip_verify: section.insecure_skip_verify,
             ..Tls::default()
         };
 
-        let swarm = Swarm::new(&table.servers, &tls)
-            .map_err(|why| format!("cannot use the [[swarm]] section {:?}: {why}", table.id))?;
-        scalers.add(Platform::Swarm, table.id.clone(), Scaler::Swarm(swarm));
+        let swarm = Swarm::new(&section.servers, &tls)
+            .map_err(|why| format!("cannot use the [[swarm]] section {:?}: {why}", section.id))?;
+        scalers.add(Platform::Swarm, section.id.clone(), Scaler::Swarm(swarm));
     }
 
-    for table in config.ec2.iter().filter(|table| table.enabled) {
+    for section in config.ec2.iter().filter(|section| section.enabled) {
         let settings = aws::Settings {
-            region: table.region.clone(),
-            access_key: table.access_key.clone(),
-            secret_key: table.secret_key.clone(),
-            profile: table.profile.clone(),
+            region: section.region.clone(),
+            access_key: section.access_key.clone(),
+            secret_key: section.secret_key.clone(),
+            profile: section.profile.clone(),
         };
         let group = Ec2::new(settings, Box::new(variable))
-            .map_err(|why| format!("cannot use the [[ec2]] section {:?}: {why}", table.id))?;
-        scalers.add(Platform::Ec2, table.id.clone(), Scaler::Ec2(Box::new(group)));
+            .map_err(|why| format!("cannot use the [[ec2]] section {:?}: {why}", section.id))?;
+        scalers.add(Platform::Ec2, section.id.clone(), Scaler::Ec2(Box::new(group)));
     }
     Ok(scalers)
 }
 
-/// The namespaces for scripts that name none, by the id of the table. A script need not name the only table.
+/// The namespaces for scripts that name none, by section ID. A script may omit the ID if there is one section.
 pub fn namespaces(config: &Config) -> BTreeMap<String, String> {
-    let tables = config.kubernetes.iter().filter(|table| table.enabled);
+    let sections = config.kubernetes.iter().filter(|section| section.enabled);
     let all: Vec<(String, String)> =
-        tables.map(|table| (table.id.clone(), table.namespace.clone())).collect();
+        sections.map(|section| (section.id.clone(), section.namespace.clone())).collect();
     let only = match &all[..] {
         [(_, namespace)] => Some((String::new(), namespace.clone())),
         _ => None,

@@ -1,22 +1,22 @@
-//! Signals: the first SIGINT or SIGTERM shuts the server down gracefully, the second at once.
+//! Signals: the first SIGINT or SIGTERM shuts the server down gracefully, the second immediately.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The signals that stop the server. Created before the API answers, so that none is missed.
-pub struct Stops {
+/// The signals that stop the server. Created before the API responds, so that none is missed.
+pub struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Stops {
-    /// Takes the signals over from the system. Each SIGHUP calls `reload`. The first SIGINT or SIGTERM calls
+impl StopSignals {
+    /// Installs the signal handlers. Each SIGHUP calls `reload`. The first SIGINT or SIGTERM calls
     /// `stopping`, even while the server still starts and nothing waits for [`Self::next`].
     pub fn new(
         reload: impl Fn() + Send + 'static,
         stopping: impl FnOnce() + Send + 'static,
-    ) -> std::io::Result<Stops> {
-        let stops = Stops::take()?;
-        let mut first = Stops::take()?;
+    ) -> std::io::Result<StopSignals> {
+        let stop_signals = StopSignals::register()?;
+        let mut first = StopSignals::register()?;
         let mut hangup = signal(SignalKind::hangup())?;
         tokio::spawn(async move {
             while hangup.recv().await.is_some() {
@@ -28,13 +28,13 @@ impl Stops {
             first.next().await;
             stopping();
         });
-        Ok(stops)
+        Ok(stop_signals)
     }
 
-    fn take() -> std::io::Result<Stops> {
+    fn register() -> std::io::Result<StopSignals> {
         let interrupt = signal(SignalKind::interrupt())?;
         let terminate = signal(SignalKind::terminate())?;
-        Ok(Stops { interrupt, terminate })
+        Ok(StopSignals { interrupt, terminate })
     }
 
     pub async fn next(&mut self) -> &'static str {

@@ -1,5 +1,5 @@
 //! Requests of all kinds, made by schemathesis from the description of the API. None may fail in the server, hang, or be
-//! answered otherwise than described, and the server must not grow.
+//! given an undocumented response, and the server must not grow.
 //!
 //! It runs for 15 seconds, for a minute with `FARAD_TEST_ALL=1`, or for `FARAD_FUZZ_SECONDS`.
 

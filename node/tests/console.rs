@@ -1,5 +1,5 @@
 //! The main ways through the console in a real browser: Debian's `chromium` and `chromium-driver`. With
-//! `FARAD_PICTURES=1`, the pictures of the manual are taken again.
+//! `FARAD_PICTURES=1`, the manual's screenshots are taken again.
 
 mod alerts;
 mod first_run;
@@ -23,9 +23,9 @@ const LAPTOP: (u32, u32) = (1366, 768);
 /// Calls the API, which must accept the request.
 fn call(server: &Server, method: &str, path: &str, body: Value) -> Value {
     let body = if body.is_null() { String::new() } else { body.to_string() };
-    let answer = server.request(method, &format!("/kapacitor/v1/{path}"), &body);
-    assert!(answer.status < 300, "{method} {path}: {}", answer.body);
-    serde_json::from_str(&answer.body).unwrap_or_default()
+    let response = server.request(method, &format!("/kapacitor/v1/{path}"), &body);
+    assert!(response.status < 300, "{method} {path}: {}", response.body);
+    serde_json::from_str(&response.body).unwrap_or_default()
 }
 
 /// A command of the Chrome DevTools Protocol.
@@ -150,14 +150,14 @@ impl Browser {
         Ok(self.evaluate(&format!("{boxes}.filter({is_visible}).length")).await?.as_u64().unwrap_or_default())
     }
 
-    /// Takes a picture for the manual, if it is wanted.
+    /// Takes a screenshot for the manual, if it is wanted.
     async fn picture(&self, name: &str) -> Result {
         if std::env::var("FARAD_PICTURES").as_deref() != Ok("1") {
             return Ok(());
         }
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/manual/pictures");
-        std::fs::create_dir_all(&folder).expect("a folder");
-        let path: PathBuf = folder.join(format!("{name}.png"));
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/manual/pictures");
+        std::fs::create_dir_all(&directory).expect("a directory");
+        let path: PathBuf = directory.join(format!("{name}.png"));
         self.driver.find(By::Css("body")).await?.screenshot(&path).await
     }
 }

@@ -1,4 +1,4 @@
-//! A rule says when it cannot work, and a rule that works says nothing.
+//! A rule that cannot work has a warning, and a working rule has none.
 
 use crate::support::{Server, Site, until};
 use serde_json::{Value, json};
@@ -84,7 +84,7 @@ fn only_rules_that_cannot_work_have_a_warning() {
         let is_right = if expected.is_empty() {
             warnings.is_empty()
         } else {
-            matches!(warnings[..], [one] if one.contains(expected))
+            matches!(warnings[..], [warning] if warning.contains(expected))
         };
         assert!(is_right, "{script}: {warnings:?}");
     }

@@ -55,7 +55,7 @@ fn compare(site: &Site, server: &Server) {
 }
 
 #[test]
-fn the_guides_examples_say_what_kapacitor_says() {
+fn the_guides_examples_produce_kapacitors_events() {
     let site = Site::new();
     let server = site.start();
     define(&site);
@@ -66,7 +66,11 @@ fn the_guides_examples_say_what_kapacitor_says() {
     compare(&site, &server);
     for (name, _) in CASES {
         let recorded = case(&format!("{name}.alerts")).lines().count();
-        assert_eq!(lines(&site.path(&format!("{name}.alerts"))).len(), recorded, "nothing is told twice");
+        assert_eq!(
+            lines(&site.path(&format!("{name}.alerts"))).len(),
+            recorded,
+            "no alert is delivered twice"
+        );
     }
     server.terminate();
 }
@@ -153,7 +157,7 @@ fn stopping_delivers_what_was_written_just_before() {
 }
 
 #[test]
-fn a_second_server_is_told_what_is_in_its_way() {
+fn a_second_server_reports_the_conflict() {
     let site = Site::new();
     let server = site.start();
 
@@ -202,7 +206,7 @@ fn a_server_waits_for_the_port_and_the_data_of_one_that_is_being_killed() {
 }
 
 #[test]
-fn what_is_wrong_with_the_configuration_is_said() {
+fn configuration_errors_are_reported() {
     let site = Site::new();
     type Case<'a> = (&'a str, &'a [&'a str], &'a [(&'a str, &'a str)], &'a [&'a str]);
 
@@ -225,11 +229,11 @@ fn what_is_wrong_with_the_configuration_is_said() {
         ),
     ];
 
-    for (more, arguments, environment, said) in cases {
+    for (more, arguments, environment, messages) in cases {
         site.configure(more);
         let refused = site.fails(arguments, environment);
         assert!(!refused.success, "{more:?} {arguments:?} {environment:?}");
-        for text in said {
+        for text in messages {
             assert!(refused.stderr.contains(text), "{text:?} is missing in {:?}", refused.stderr);
         }
     }
@@ -307,10 +311,10 @@ fn programs_do_not_see_the_settings_of_the_server() {
     let server = site.start_in(&given, &[]);
 
     let tick = site.path("exec.tick");
-    let told = site.path("environment");
+    let dump = site.path("environment");
     let script = format!(
         "stream|from().measurement('cpu')|alert().crit(lambda: TRUE).exec('/bin/sh', '-c', '/usr/bin/env > {}')",
-        told.display()
+        dump.display()
     );
     std::fs::write(&tick, script).expect("written");
 
@@ -319,10 +323,10 @@ fn programs_do_not_see_the_settings_of_the_server() {
     site.kapacitor(&["enable", "exec"]);
     server.write("telegraf", "autogen", "cpu usage_idle=1 1\n");
     until("the program to run", || {
-        lines(&told).iter().any(|line| line.starts_with("FARAD_IDEMPOTENCY_KEY="))
+        lines(&dump).iter().any(|line| line.starts_with("FARAD_IDEMPOTENCY_KEY="))
     });
 
-    let mut seen = lines(&told);
+    let mut seen = lines(&dump);
     seen.retain(|line| line.starts_with("KAPACITOR_") || line.starts_with("TOKEN_"));
     seen.sort_unstable();
     assert_eq!(seen, ["KAPACITOR_URL=http://client:9092", "TOKEN_OF_THE_SCRIPT=kept"]);
@@ -330,7 +334,7 @@ fn programs_do_not_see_the_settings_of_the_server() {
 }
 
 #[test]
-fn sideload_can_be_switched_off() {
+fn sideload_can_be_disabled() {
     let site = Site::new();
     let server = site.start_with(&["-disable-handlers", "sideload"]);
     let tick = site.path("sideload.tick");
@@ -345,7 +349,7 @@ fn sideload_can_be_switched_off() {
 }
 
 #[test]
-fn handlers_can_be_switched_off() {
+fn handlers_can_be_disabled() {
     let site = Site::new();
     let server = site.start_with(&["-disable-handlers", "exec,log"]);
     let (tick, _) = site.script("cpu_alert");
@@ -354,19 +358,19 @@ fn handlers_can_be_switched_off() {
     assert!(!refused.success && refused.stderr.contains("disabled"), "{refused:?}");
     server.terminate();
 
-    // A task from before the switch goes on without that handler.
+    // A task that was defined before the handler was disabled continues without it.
     let server = site.start();
     assert_eq!(site.kapacitor(&["enable", "cpu"]), "");
     server.write("telegraf", "autogen", "cpu usage_idle=1 1\n");
     server.terminate();
-    let told = |site: &Site| lines(Path::new(&site.path("cpu_alert.alerts"))).len();
-    assert_eq!(told(&site), 1);
+    let alert_count = |site: &Site| lines(Path::new(&site.path("cpu_alert.alerts"))).len();
+    assert_eq!(alert_count(&site), 1);
     let server = site.start_with(&["-disable-handlers", "log"]);
     server.write("telegraf", "autogen", "cpu usage_idle=2 2\n");
     server.terminate();
-    assert_eq!(told(&site), 1);
+    assert_eq!(alert_count(&site), 1);
     let server = site.start();
     server.write("telegraf", "autogen", "cpu usage_idle=3 3\n");
     server.terminate();
-    assert_eq!(told(&site), 2);
+    assert_eq!(alert_count(&site), 2);
 }

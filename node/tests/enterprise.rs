@@ -1,4 +1,4 @@
-//! What the documentation of Kapacitor Enterprise tells its users to do.
+//! The procedures in the documentation of Kapacitor Enterprise.
 
 use crate::moving::kapacitorctl;
 use crate::support::{Server, Site, free_port, until};

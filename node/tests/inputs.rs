@@ -1,6 +1,6 @@
 //! Data that comes in beside `/write`: over sockets, and from the programs that people use.
 
-use crate::support::{Running, Server, Site, free_port, start, until};
+use crate::support::{ChildGuard, Server, Site, free_port, start, until};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
@@ -99,9 +99,9 @@ retention-policy = "autogen"
     connection.write_all(b"version\nput a 1 NaN\nput by.telnet 1356998400 6 host=a").expect("sent");
     connection.shutdown(Shutdown::Write).expect("the end is sent");
 
-    let mut answer = [0; 19];
-    connection.read_exact(&mut answer).expect("an answer");
-    assert_eq!(&answer, b"InfluxDB TSDB proxy");
+    let mut response = [0; 19];
+    connection.read_exact(&mut response).expect("a response");
+    assert_eq!(&response, b"InfluxDB TSDB proxy");
 
     let post = |path: &str, body: &str| {
         let mut connection = TcpStream::connect(("127.0.0.1", opentsdb)).expect("a connection");
@@ -112,10 +112,10 @@ retention-policy = "autogen"
         )
         .expect("sent");
 
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).expect("an answer");
-        let status = answer.split(' ').nth(1).expect("a status").to_owned();
-        (status, answer.split_once("\r\n\r\n").expect("a body").1.to_owned())
+        let mut response = String::new();
+        connection.read_to_string(&mut response).expect("a response");
+        let status = response.split(' ').nth(1).expect("a status").to_owned();
+        (status, response.split_once("\r\n\r\n").expect("a body").1.to_owned())
     };
 
     assert_eq!(
@@ -123,21 +123,21 @@ retention-policy = "autogen"
         "204"
     );
 
-    // The good points of a request are taken.
+    // The good points of a request are accepted.
     let mixed = r#"[{"metric":"mixed","timestamp":1356998400,"value":8},{"metric":"b"}]"#;
-    let (status, answer) = post("/api/put", mixed);
-    assert!(status == "400" && answer.contains("1 of 2 points were rejected: missing field"), "{answer}");
+    let (status, response) = post("/api/put", mixed);
+    assert!(status == "400" && response.contains("1 of 2 points were rejected: missing field"), "{response}");
 
-    let (status, answer) = post("/api/put?details", mixed);
-    let answer: Value = serde_json::from_str(&answer).expect("JSON");
+    let (status, response) = post("/api/put?details", mixed);
+    let response: Value = serde_json::from_str(&response).expect("JSON");
     let error = "missing field `timestamp` at line 1 column 14";
     let expected =
         json!({"success": 1, "failed": 1, "errors": [{"datapoint": {"metric": "b"}, "error": error}]});
-    assert_eq!((&*status, answer), ("400", expected));
+    assert_eq!((&*status, response), ("400", expected));
 
-    let (status, answer) = post("/api/put?summary", "[]");
+    let (status, response) = post("/api/put?summary", "[]");
     assert_eq!(
-        (&*status, serde_json::from_str(&answer).ok()),
+        (&*status, serde_json::from_str(&response).ok()),
         ("200", Some(json!({"success": 0, "failed": 0})))
     );
 
@@ -202,15 +202,15 @@ fn what_cannot_be_opened_stops_the_start() {
 }
 
 #[test]
-fn folders_of_types_may_hold_other_things() {
+fn a_typesdb_directory_may_contain_other_files() {
     let site = Site::new();
-    let folder = site.path("collectd");
+    let directory = site.path("collectd");
     let port = free_port();
-    std::fs::create_dir_all(folder.join("java")).expect("a folder");
-    std::fs::write(folder.join("java/api.jar"), b"PK\x03\x04\xff").expect("written");
-    std::fs::write(folder.join("README"), "All about types\n").expect("written");
+    std::fs::create_dir_all(directory.join("java")).expect("a directory");
+    std::fs::write(directory.join("java/api.jar"), b"PK\x03\x04\xff").expect("written");
+    std::fs::write(directory.join("README"), "All about types\n").expect("written");
     site.configure(&format!(
-        "[collectd]\nenabled = true\nbind-address = \"127.0.0.1:{port}\"\ntypesdb = {folder:?}\n"
+        "[collectd]\nenabled = true\nbind-address = \"127.0.0.1:{port}\"\ntypesdb = {directory:?}\n"
     ));
     drop(site.start());
 
@@ -223,7 +223,7 @@ fn folders_of_types_may_hold_other_things() {
         assert!(log.contains(part), "{part} is missing in\n{log}");
     }
 
-    std::fs::write(folder.join("types.db"), "load shortterm:GAUGE:0:5000\n").expect("written");
+    std::fs::write(directory.join("types.db"), "load shortterm:GAUGE:0:5000\n").expect("written");
     drop(site.start());
     assert_eq!(site.log().matches("typesdb has no types").count(), 1, "{}", site.log());
 }
@@ -309,14 +309,14 @@ fn opentsdb_over_tls() {
     client.args(["s_client", "-quiet", "-connect", &address]).stdin(Stdio::piped());
 
     let client = client.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-    let mut client = Running(client.expect("openssl"));
+    let mut client = ChildGuard(client.expect("openssl"));
     let input = client.0.stdin.as_mut();
     let output = client.0.stdout.as_mut();
     input.expect("its input").write_all(b"version\nput by.telnet 1356998400 6 host=a\n").expect("sent");
 
-    let mut answer = [0; 19];
-    output.expect("its output").read_exact(&mut answer).expect("an answer");
-    assert_eq!(&answer, b"InfluxDB TSDB proxy");
+    let mut response = [0; 19];
+    output.expect("its output").read_exact(&mut response).expect("a response");
+    assert_eq!(&response, b"InfluxDB TSDB proxy");
 
     let point = r#"[{"metric":"by.http","timestamp":1356998400,"value":7,"tags":{"host":"a"}}]"#;
     let url = format!("https://{address}/api/put");
@@ -346,7 +346,7 @@ fn opentelemetry_itself() {
 
     let ended = python.arg(format!("127.0.0.1:{port}")).env("PYTHONPATH", packages).output();
     let ended = ended.expect("python3");
-    let answers = String::from_utf8_lossy(&ended.stdout);
+    let responses = String::from_utf8_lossy(&ended.stdout);
 
     let errors = String::from_utf8_lossy(&ended.stderr);
     if errors.contains("ModuleNotFoundError") {
@@ -363,7 +363,7 @@ RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: s
 RESOURCE_EXHAUSTED the input takes more than 200000 bytes when it is unpacked: send smaller batches
 UNIMPLEMENTED
 ";
-    assert_eq!(answers, expected, "{errors}");
+    assert_eq!(responses, expected, "{errors}");
 
     let expected = [
         "orders compression=Deflate otel.library.name=test service.name=shop counter=3",
@@ -422,7 +422,7 @@ fn the_servers_own_statistics() {
     });
 }
 
-/// Answers all requests with the same metrics.
+/// Responds to all requests with the same metrics.
 fn serve_metrics(metrics: String) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let port = listener.local_addr().expect("an address").port();

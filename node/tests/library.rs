@@ -140,9 +140,9 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
     // The root of a container is an overlay.
     set_var(&site, &server, "node-disk", "ignored_types", json!({"type": "regex", "value": "^$"}));
     let tasks = ["node-cpu", "node-disk", "node-memory", "target-down"];
-    tasks
-        .iter()
-        .for_each(|id| set_var(&site, &server, id, "pending", json!({"type": "duration", "value": "0s"})));
+    for id in tasks {
+        set_var(&site, &server, id, "pending", json!({"type": "duration", "value": "0s"}));
+    }
 
     let has_message =
         |part: &str| std::fs::read_to_string(site.path("alerts.log")).unwrap_or_default().contains(part);
@@ -154,7 +154,7 @@ fn the_node_exporter_set_works_on_the_real_exporter() {
         let shown = task(&server, id);
         let problems = [&shown["error"], &shown["warnings"], &shown["node-errors"]];
         assert!(
-            problems.iter().all(|one| [json!(null), json!(""), json!([]), json!({})].contains(one)),
+            problems.iter().all(|problem| [json!(null), json!(""), json!([]), json!({})].contains(problem)),
             "{id}: {problems:?}"
         );
     }

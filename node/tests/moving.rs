@@ -18,7 +18,7 @@ pub fn kapacitorctl(site: &Site, arguments: &[&str]) -> (i32, String) {
 }
 
 #[test]
-fn alerts_of_kapacitor_go_on() {
+fn imported_alerts_keep_their_state() {
     for new in [false, true] {
         let site = Site::new();
         let server = site.start();
@@ -45,7 +45,7 @@ fn alerts_of_kapacitor_go_on() {
     }
 }
 
-/// Runs `kapacitord restore`. The error is what it says.
+/// Runs `kapacitord restore`. The error is its message.
 fn restore(site: &Site, backup: &Path) -> Result<String, String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kapacitord"));
     command.args(["restore", "-config"]).arg(site.path("kapacitor.conf")).arg(backup);

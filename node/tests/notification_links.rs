@@ -56,7 +56,11 @@ fn a_notification_has_a_working_link_and_a_chart() {
 
     let received = |target: &str| {
         until(target, || {
-            receiver.requests().into_iter().find(|one| one.target() == target).ok_or_else(|| site.log())
+            receiver
+                .requests()
+                .into_iter()
+                .find(|request| request.target() == target)
+                .ok_or_else(|| site.log())
         })
     };
     let photo = received("/botkey/sendPhoto");

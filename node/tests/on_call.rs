@@ -5,8 +5,8 @@ use crate::support::{Server, Site, until};
 const SILENCES: &str = "/kapacitor/v1/alerts/silences";
 
 fn request(server: &Server, user: &str, method: &str, path: &str, body: &str) -> (u16, String) {
-    let answer = server.request(method, &format!("{path}?u={user}&p=long-enough"), body);
-    (answer.status, answer.body)
+    let response = server.request(method, &format!("{path}?u={user}&p=long-enough"), body);
+    (response.status, response.body)
 }
 
 #[test]

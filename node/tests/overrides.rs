@@ -1,6 +1,6 @@
 //! Overrides of the configuration, with the real server: what they reach while tasks run, and how to do without them.
 
-use crate::guides::receiver::{self, Received};
+use crate::guides::receiver::{self, Inbox};
 use crate::support::{Server, Site, until};
 use serde_json::{Value, json};
 
@@ -11,12 +11,12 @@ points|alert().id('a').crit(lambda: TRUE).post().endpoint('handler')
 points|influxDBOut().database('out').buffer(1)";
 
 fn change(server: &Server, path: &str, change: &Value) {
-    let answer = server.request("POST", &format!("/kapacitor/v1/config/{path}"), &change.to_string());
-    assert_eq!(answer.status, 204, "{path} {change}: {}", answer.body);
+    let response = server.request("POST", &format!("/kapacitor/v1/config/{path}"), &change.to_string());
+    assert_eq!(response.status, 204, "{path} {change}: {}", response.body);
 }
 
 /// Waits until something was sent to a path that begins like this.
-fn came(received: &Received, path: &str) {
+fn came(received: &Inbox, path: &str) {
     let is_it = |value: &Value| value["path"].as_str().is_some_and(|found| found.starts_with(path));
     until(path, || received.all().iter().any(is_it));
 }
@@ -44,7 +44,7 @@ fn running_tasks_use_what_is_set() {
     }
     server.terminate();
 
-    // The files and the environment say what they said.
+    // The settings from the files and the environment are unchanged.
     let printed =
         String::from_utf8(site.command(&["config"]).output().expect("it runs").stdout).expect("a text");
     assert!(printed.contains(&before) && !printed.contains(&now), "{printed}");
@@ -63,8 +63,8 @@ fn a_server_can_start_without_overrides() {
     let site = Site::new();
     site.configure("[[influxdb]]\nenabled = false\n");
     let channel = |server: &Server| {
-        let answer = server.request("GET", "/kapacitor/v1/service-tests/slack", "");
-        let test: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let response = server.request("GET", "/kapacitor/v1/service-tests/slack", "");
+        let test: Value = serde_json::from_str(&response.body).expect("JSON");
         test["options"]["channel"].clone()
     };
 

@@ -9,10 +9,11 @@ const HEADERS: &str = "usr/lib/llvm-14/lib/clang/14.0.6/include/stddef.h";
 
 /// The packages that the script reports on a machine with these files.
 fn missing(files: &[&str], environment: &[(&str, &str)]) -> String {
-    let machine = tempfile::tempdir().expect("a temporary folder");
+    let machine = tempfile::tempdir().expect("a temporary directory");
     for file in files {
         let path = machine.path().join(file);
-        fs::create_dir_all(path.parent().expect("it lies in a folder")).expect("the folder can be made");
+        fs::create_dir_all(path.parent().expect("it has a parent directory"))
+            .expect("the directory can be made");
         fs::write(path, "").expect("the file can be written");
     }
 

@@ -25,7 +25,7 @@ const OWNED: [(&str, &str); 9] = [
 /// Dependencies that the order above would allow, but that would make an edit rebuild far more.
 const FORBIDDEN: [(&str, &str); 2] = [("cluster", "farad-catalog"), ("shard", "farad-cluster")];
 
-/// Crates whose answers depend on nothing but what they are given.
+/// Crates whose results depend only on their input.
 const PURE: &str = "gofmt status model line inputs tick lambda influxql template pipeline flux alert-types routing alerting timeline catalog frozen ide console-pages";
 
 /// Names that a pure crate must not use, in code without white space. Callers pass the current time and the
@@ -42,11 +42,11 @@ pub(crate) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()))
 }
 
-/// Every file below `dir` with that ending, except in build and hidden folders.
+/// Every file below `dir` with that ending, except in build and hidden directories.
 fn files(dir: &Path, ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let entries = fs::read_dir(dir).unwrap_or_else(|error| panic!("cannot list {}: {error}", dir.display()));
-    for path in entries.map(|entry| entry.expect("a readable folder").path()) {
+    for path in entries.map(|entry| entry.expect("a readable directory").path()) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && name != "target" && !name.starts_with('.') {
             found.extend(files(&path, ending));
@@ -237,14 +237,14 @@ fn every_node_has_a_case_file() {
 
     // A page may cover a family, as state.md and influxql-*.md do, and a node may have several pages, such as
     // alert-levels.md.
-    let tells_of = |stem: &str, name: &str| {
+    let covers = |stem: &str, name: &str| {
         name.starts_with(stem) || stem.starts_with(name) || stem.starts_with("influxql")
     };
 
     let missing = pipeline::nodes::all().filter(|kind| {
         let name = kind.name.to_lowercase();
         let call = format!("|{}(", kind.name);
-        !cases.iter().any(|(stem, text)| tells_of(stem, &name) && text.contains(&call))
+        !cases.iter().any(|(stem, text)| covers(stem, &name) && text.contains(&call))
     });
 
     let missing: Vec<String> = missing
@@ -253,7 +253,7 @@ fn every_node_has_a_case_file() {
     none(&missing);
 }
 
-/// The manual's pictures. `node/tests/console.rs` takes them.
+/// The manual's screenshots. `node/tests/console.rs` takes them.
 const PICTURES: &str = "docs/manual/pictures/";
 
 /// Data directories that released builds wrote.

@@ -8,7 +8,12 @@ use serde_json::{Value, json};
 use test_support::http::{Response, Server};
 
 fn bodies(receiver: &Server, target: &str) -> Vec<Value> {
-    receiver.requests().iter().filter(|one| one.target() == target).map(|one| one.json()).collect()
+    receiver
+        .requests()
+        .iter()
+        .filter(|request| request.target() == target)
+        .map(|request| request.json())
+        .collect()
 }
 
 const TREE: &str = "

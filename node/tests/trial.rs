@@ -126,7 +126,11 @@ fn nothing_leaves_a_trial_and_everything_does_after_its_end() {
     until("each kind of side effect", || {
         server.write("db", "rp", "m v=9");
         let made = changes(&mock);
-        expected.iter().all(|name| made.iter().any(|one| one.contains(name))).then_some(()).ok_or(made)
+        expected
+            .iter()
+            .all(|name| made.iter().any(|request| request.contains(name)))
+            .then_some(())
+            .ok_or(made)
     });
     assert!(kapacitorctl(&site, &["status"]).1.contains("has no effect: this cluster is live"));
     assert_eq!(kapacitorctl(&site, &["trial", "end", "-notify-all"]).0, 1);

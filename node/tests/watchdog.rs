@@ -49,8 +49,8 @@ impl Receiver {
 }
 
 fn post(server: &Server, path: &str, body: &Value) {
-    let answer = server.request("POST", &format!("/kapacitor/v1/{path}"), &body.to_string());
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.request("POST", &format!("/kapacitor/v1/{path}"), &body.to_string());
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 fn enable_task(server: &Server, id: &str, script: &str) {
@@ -155,7 +155,9 @@ fn a_cluster_reports_a_dead_member_once_and_an_isolated_member_reports_itself() 
     let wait_until_ready =
         |server: &Server| until("readiness", || server.request("GET", "/ready", "").status == 200);
     let [survivor, second, third] = [0, 1, 2].map(start);
-    [&survivor, &second, &third].into_iter().for_each(wait_until_ready);
+    for member in [&survivor, &second, &third] {
+        wait_until_ready(member);
+    }
     let operator = Receiver::start(200);
     operator.attach(&survivor, "farad", "operator");
 

@@ -15,20 +15,20 @@ use std::sync::Arc;
 /// Longest list of types, and most of all lists together. That of collectd has 20 KB.
 const TYPES_BYTES_MAX: u64 = 1 << 20;
 
-/// Most files in a folder of lists.
+/// Most files in a directory of lists.
 const FILES_MAX: usize = 1000;
 
 pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
-    let table = &config.collectd;
-    if !table.enabled {
+    let section = &config.collectd;
+    if !section.enabled {
         return Ok(());
     }
 
-    let reader = reader(table)?;
+    let reader = reader(section)?;
     let source = Source {
         kind: "collectd",
-        address: table.bind_address.clone(),
-        place: (table.database.clone(), table.retention_policy.clone()),
+        address: section.bind_address.clone(),
+        place: (section.database.clone(), section.retention_policy.clone()),
         decode: Arc::new(move |packet, lines| {
             let mut dropped = None;
             append(lines, |lines| {
@@ -40,34 +40,34 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
     };
 
     let settings = UdpSettings {
-        datagrams_max: size(table.batch_size),
-        read_buffer: size(table.read_buffer),
+        datagrams_max: size(section.batch_size),
+        read_buffer: size(section.read_buffer),
         ..UdpSettings::default()
     };
     Ok(listeners.listen_udp(&source, &settings)?)
 }
 
-pub fn reader(table: &Collectd) -> Result<Reader, String> {
-    let types = types(Path::new(&table.typesdb)).map_err(|error| {
-        format!("collectd.typesdb: cannot read {}: {error}; it comes with collectd", table.typesdb)
+pub fn reader(section: &Collectd) -> Result<Reader, String> {
+    let types = types(Path::new(&section.typesdb)).map_err(|error| {
+        format!("collectd.typesdb: cannot read {}: {error}; it comes with collectd", section.typesdb)
     })?;
     if types.is_empty() {
-        let path = &table.typesdb;
+        let path = &section.typesdb;
         tracing::warn!(path, "collectd.typesdb has no types: all values of collectd will be dropped");
     }
 
-    let security = Security::parse(&table.security_level.to_lowercase()).unwrap_or_default();
-    let users = match files::read_text(&table.auth_file, files::BYTES_MAX) {
+    let security = Security::parse(&section.security_level.to_lowercase()).unwrap_or_default();
+    let users = match files::read_text(&section.auth_file, files::BYTES_MAX) {
         Ok(text) => Users::parse(&text),
         Err(_) if security == Security::None => Users::default(),
-        Err(error) => return Err(format!("collectd.auth-file: cannot read {}: {error}", table.auth_file)),
+        Err(error) => return Err(format!("collectd.auth-file: cannot read {}: {error}", section.auth_file)),
     };
 
-    let join = table.parse_multivalue_plugin.eq_ignore_ascii_case("join");
+    let join = section.parse_multivalue_plugin.eq_ignore_ascii_case("join");
     Ok(Reader { types, users, security, join })
 }
 
-/// Reads a list of types, or all lists below a folder. Other things may lie there too, as in collectd's own folder.
+/// Reads a list of types, or all lists below a directory. Skips other files, which collectd's own directory has.
 fn types(path: &Path) -> io::Result<Types> {
     let mut types = Types::default();
     if !path.is_dir() {
@@ -76,18 +76,18 @@ fn types(path: &Path) -> io::Result<Types> {
     }
 
     let mut paths = Vec::new();
-    let mut room = TYPES_BYTES_MAX;
+    let mut bytes_left = TYPES_BYTES_MAX;
     add_files(std::fs::read_dir(path)?, &mut paths)?;
     paths.sort();
 
     for path in paths {
-        let read = files::read_text(&path, room).and_then(|text| match types.add(&text) {
+        let read = files::read_text(&path, bytes_left).and_then(|text| match types.add(&text) {
             0 => Err(io::Error::other("it has no types")),
             _ => Ok(text.len() as u64),
         });
 
         match read {
-            Ok(bytes) => room -= bytes,
+            Ok(bytes) => bytes_left -= bytes,
             Err(error) => {
                 tracing::info!(path = %path.display(), %error, "skipped a file in the directory collectd.typesdb");
             }
@@ -96,11 +96,11 @@ fn types(path: &Path) -> io::Result<Types> {
     Ok(types)
 }
 
-/// Adds the paths of all files below a folder, and of folders that cannot be read.
+/// Adds the paths of all files below a directory, and of directories that cannot be read.
 fn add_files(entries: ReadDir, paths: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in entries {
         let path = entry?.path();
-        // A link to a folder may lead back.
+        // Links to directories are not followed, because they may form a cycle.
         let below = if path.is_symlink() { None } else { std::fs::read_dir(&path).ok() };
         match below {
             Some(entries) => add_files(entries, paths)?,

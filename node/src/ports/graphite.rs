@@ -10,16 +10,16 @@ use listeners::Source;
 use std::sync::Arc;
 
 pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
-    for (index, table) in config.graphite.iter().enumerate().filter(|(_, table)| table.enabled) {
-        let templates = templates(index, table)?;
+    for (index, section) in config.graphite.iter().enumerate().filter(|(_, section)| section.enabled) {
+        let templates = templates(index, section)?;
         let source = Source {
             kind: "graphite",
-            address: table.bind_address.clone(),
-            place: (table.database.clone(), table.retention_policy.clone()),
+            address: section.bind_address.clone(),
+            place: (section.database.clone(), section.retention_policy.clone()),
             decode: Arc::new(move |input, lines| {
                 let text = String::from_utf8_lossy(input);
                 let mut read = Ok(None);
-                // A datagram has several lines. One that cannot be read must not take the others along.
+                // A datagram has several lines. One that cannot be read must not drop the others.
                 for line in text.lines().filter(|line| !line.trim().is_empty()) {
                     if let Err(error) = append(lines, |lines| templates.line(line, lines)) {
                         read = Err(error);
@@ -29,10 +29,10 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
             }),
         };
 
-        if table.protocol.eq_ignore_ascii_case("udp") {
+        if section.protocol.eq_ignore_ascii_case("udp") {
             let settings = UdpSettings {
-                datagrams_max: size(table.batch_size),
-                read_buffer: size(table.udp_read_buffer),
+                datagrams_max: size(section.batch_size),
+                read_buffer: size(section.udp_read_buffer),
                 ..UdpSettings::default()
             };
             listeners.listen_udp(&source, &settings)?;
@@ -43,7 +43,7 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
     Ok(())
 }
 
-pub fn templates(index: usize, table: &Graphite) -> Result<Templates, String> {
-    let templates = Templates::new(&table.templates, &table.separator, &table.tags);
+pub fn templates(index: usize, section: &Graphite) -> Result<Templates, String> {
+    let templates = Templates::new(&section.templates, &section.separator, &section.tags);
     templates.map_err(|error| format!("graphite[{index}]: {error}"))
 }

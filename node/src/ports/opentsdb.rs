@@ -8,7 +8,7 @@ use listeners::{HttpConnection, OpenTls, Source};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// What InfluxDB answers. Collectors ask before they send.
+/// InfluxDB's response to `version`, which collectors request before they send data.
 const VERSION: &str = "InfluxDB TSDB proxy";
 
 pub fn open(
@@ -16,15 +16,15 @@ pub fn open(
     listeners: &Listeners,
     http: mpsc::Sender<HttpConnection>,
 ) -> Result<(), String> {
-    let table = &config.opentsdb;
-    if !table.enabled {
+    let section = &config.opentsdb;
+    if !section.enabled {
         return Ok(());
     }
 
     let source = Source {
         kind: "opentsdb",
-        address: table.bind_address.clone(),
-        place: (table.database.clone(), table.retention_policy.clone()),
+        address: section.bind_address.clone(),
+        place: (section.database.clone(), section.retention_policy.clone()),
         decode: Arc::new(|line, lines| {
             if line == b"version" {
                 return Ok(Some(VERSION));

@@ -8,11 +8,11 @@ use listeners::Source;
 use std::sync::Arc;
 
 pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
-    for table in config.udp.iter().filter(|table| table.enabled) {
+    for section in config.udp.iter().filter(|section| section.enabled) {
         let source = Source {
             kind: "udp",
-            address: table.bind_address.clone(),
-            place: (table.database.clone(), table.retention_policy.clone()),
+            address: section.bind_address.clone(),
+            place: (section.database.clone(), section.retention_policy.clone()),
             decode: Arc::new(|datagram, lines| {
                 lines.extend_from_slice(datagram);
                 Ok(None)
@@ -20,8 +20,8 @@ pub fn open(config: &Config, listeners: &Listeners) -> Result<(), String> {
         };
 
         let settings = UdpSettings {
-            datagrams_max: size(table.buffer),
-            read_buffer: size(table.read_buffer),
+            datagrams_max: size(section.buffer),
+            read_buffer: size(section.read_buffer),
             ..UdpSettings::default()
         };
         listeners.listen_udp(&source, &settings)?;

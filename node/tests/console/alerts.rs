@@ -82,7 +82,7 @@ async fn a_notification_leads_to_an_acknowledgement_in_a_cluster() -> Result {
             let text = slack
                 .requests()
                 .into_iter()
-                .map(|one| one.text().to_owned())
+                .map(|request| request.text().to_owned())
                 .find(|text| text.contains(host))?;
             let path = text.split_once("https://farad.example")?.1.split(['"', '|', '>']).next()?;
             Some(path.replace("\\u0026", "&").replace("&amp;", "&"))

@@ -68,8 +68,10 @@ async fn three_actions_lead_from_an_empty_server_to_a_notification() -> Result {
 
     browser.sees(".notice", "The rules are set up").await;
     write_fleet(&server, 60);
-    until("the notification", || slack.requests().iter().any(|one| one.text().contains("/var on db1 is")))
-        .await;
+    until("the notification", || {
+        slack.requests().iter().any(|request| request.text().contains("/var on db1 is"))
+    })
+    .await;
 
     browser.open("/console").await?;
     browser.sees(".shared", "env=prod").await;

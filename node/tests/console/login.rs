@@ -1,7 +1,7 @@
 //! Logins and single sign-on.
 
 use super::{Browser, Result, start_driver};
-use crate::support::{Running, Server, Site, free_port, start, until};
+use crate::support::{ChildGuard, Server, Site, free_port, start, until};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -11,7 +11,7 @@ use thirtyfour::By;
 const PROVIDER: &str = ".cache/farad/oidc-provider-8.8.1/node_modules/oidc-provider";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_not_logged_in_is_asked_first() -> Result {
+async fn an_anonymous_visitor_must_log_in_first() -> Result {
     let Some(driver) = start_driver() else { return Ok(()) };
     let site = Site::new();
     site.configure(
@@ -46,7 +46,7 @@ async fn who_is_not_logged_in_is_asked_first() -> Result {
 }
 
 /// `None` if the provider is not installed and this machine may do without.
-fn start_provider(port: u16, console: &Site) -> Option<Running> {
+fn start_provider(port: u16, console: &Site) -> Option<ChildGuard> {
     let package = Path::new(&std::env::var_os("HOME").unwrap_or_default()).join(PROVIDER);
     if !package.exists() {
         test_support::skip("npm's oidc-provider is not installed: run tools/ci/prerequisites.sh test");

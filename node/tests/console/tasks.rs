@@ -157,7 +157,7 @@ async fn a_task_is_watched_and_changed() -> Result {
     })
     .await;
 
-    // A mistake is marked while somebody types. What is typed stays when the rest of the page changes.
+    // An error is marked while somebody types. What is typed stays when the rest of the page changes.
     browser.open("/console/tasks/cpu").await?;
     assert!(!asks_before_leaving(&browser).await?);
     browser.sees(".graph text", "eval2").await;

@@ -33,8 +33,8 @@ fn a_batch_task_is_recorded_and_replayed() {
 
     let tick = site.path("batch.tick");
     let log = site.path("batch_alerts.log");
-    let folder = log.parent().expect("a folder").display().to_string();
-    std::fs::write(&tick, SCRIPT.replace("$DIR", &folder)).expect("written");
+    let directory = log.parent().expect("a directory").display().to_string();
+    std::fs::write(&tick, SCRIPT.replace("$DIR", &directory)).expect("written");
     let tick = tick.display().to_string();
     site.kapacitor(&["define", "batch_cpu", "-type", "batch", "-tick", &tick, "-dbrp", "telegraf.autogen"]);
     let id = site.kapacitor(&["record", "batch", "-task", "batch_cpu", "-past", "20m"]);

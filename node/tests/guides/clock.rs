@@ -6,11 +6,11 @@ use crate::support::{Server, Site, lines, until};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
-/// Defines and enables a task; `$DIR` is the folder of the site.
+/// Defines and enables a task; `$DIR` is the directory of the site.
 fn define(site: &Site, task: &str, script: &str) {
     let tick = site.path(&format!("{task}.tick"));
     let data = site.data();
-    let dir = data.parent().expect("a folder").display().to_string();
+    let dir = data.parent().expect("a directory").display().to_string();
     std::fs::write(&tick, script.replace("$DIR", &dir)).expect("written");
     site.kapacitor(&["define", task, "-tick", &tick.display().to_string(), "-dbrp", "telegraf.autogen"]);
     site.kapacitor(&["enable", task]);
@@ -65,10 +65,10 @@ fn a_dead_host_is_not_busy() {
 
     let alive = || levels(&events(&site, "host.log", "host=a")).last() == Some(&"OK");
     write_until(&server, "uptime,host=a up=1i\n", "a to live again", alive);
-    let told = events(&site, "host.log", "host=a");
-    let says = |event: &Value| event["message"].as_str().unwrap_or_default().to_owned();
-    assert_eq!(says(&told[0]), "host=a:from1 for task 'host_alert' is dead: 0.000 points/1s.");
-    let last = says(told.last().expect("an event"));
+    let logged = events(&site, "host.log", "host=a");
+    let message_of = |event: &Value| event["message"].as_str().unwrap_or_default().to_owned();
+    assert_eq!(message_of(&logged[0]), "host=a:from1 for task 'host_alert' is dead: 0.000 points/1s.");
+    let last = message_of(logged.last().expect("an event"));
     assert!(last.starts_with("host=a:from1 for task 'host_alert' is alive: "), "{last}");
     let busy = "uptime,host=a up=1i\ncpu,host=a usage_idle=5\n";
     write_until(&server, busy, "a to be busy", || !events(&site, "cpu.log", "host=a").is_empty());
@@ -89,11 +89,11 @@ fn alerts_are_collected() {
     let aggregate = serde_json::json!({"id": "aggr_cpu_alerts", "kind": "aggregate", "options": {
         "interval": 700_000_000, "topic": "aggr_cpu", "message": "{{.Count}} CPU alerts in the last {{.Interval}}"}});
 
-    let told = serde_json::json!({"id": "log", "kind": "log", "options": {"path": log}});
-    for (topic, handler) in [("cpu", aggregate), ("aggr_cpu", told)] {
+    let log_handler = serde_json::json!({"id": "log", "kind": "log", "options": {"path": log}});
+    for (topic, handler) in [("cpu", aggregate), ("aggr_cpu", log_handler)] {
         let path = format!("/kapacitor/v1/alerts/topics/{topic}/handlers");
-        let answer = server.request("POST", &path, &handler.to_string());
-        assert_eq!(answer.status, 200, "{answer:?}");
+        let response = server.request("POST", &path, &handler.to_string());
+        assert_eq!(response.status, 200, "{response:?}");
     }
 
     let points = "cpu,host=a usage_idle=5 1\ncpu,host=b usage_idle=4 2\ncpu,host=c usage_idle=50 3\ncpu,host=a usage_idle=3 4\n";
@@ -101,21 +101,21 @@ fn alerts_are_collected() {
 
     // The interval may end between two alerts.
     let counts = || -> Vec<u32> {
-        let told = events(&site, "aggregated.log", "");
-        let messages = told.iter().filter_map(|event| event["message"].as_str());
+        let logged = events(&site, "aggregated.log", "");
+        let messages = logged.iter().filter_map(|event| event["message"].as_str());
         let counts = messages.map(|message| message.strip_suffix(" CPU alerts in the last 700ms"));
         counts.map(|count| count.and_then(|count| count.parse().ok()).expect("a count")).collect()
     };
     until("three alerts", || counts().iter().sum::<u32>() >= 3);
     assert_eq!(counts().iter().sum::<u32>(), 3);
 
-    let told = events(&site, "aggregated.log", "");
-    assert!(levels(&told).iter().all(|level| *level == "CRITICAL"), "{told:?}");
+    let logged = events(&site, "aggregated.log", "");
+    assert!(levels(&logged).iter().all(|level| *level == "CRITICAL"), "{logged:?}");
 
     let series: usize =
-        told.iter().filter_map(|event| event["data"]["series"].as_array()).map(Vec::len).sum();
-    assert_eq!(series, 3, "{told:?}");
-    assert_eq!(told.last().expect("an event")["time"], "1970-01-01T00:00:04Z");
+        logged.iter().filter_map(|event| event["data"]["series"].as_array()).map(Vec::len).sum();
+    assert_eq!(series, 3, "{logged:?}");
+    assert_eq!(logged.last().expect("an event")["time"], "1970-01-01T00:00:04Z");
     server.terminate();
 }
 
@@ -162,9 +162,9 @@ fn a_barrier_ends_a_window() {
         shown["series"].as_array().is_none_or(Vec::is_empty)
     });
 
-    let told = events(&site, "top.log", "");
-    let values = told[0]["data"]["series"][0]["values"].as_array().expect("values");
-    assert_eq!(values.iter().map(|row| &row[1]).collect::<Vec<_>>(), [7, 1], "{told:?}");
-    assert_eq!(told.len(), 1, "{told:?}");
+    let logged = events(&site, "top.log", "");
+    let values = logged[0]["data"]["series"][0]["values"].as_array().expect("values");
+    assert_eq!(values.iter().map(|row| &row[1]).collect::<Vec<_>>(), [7, 1], "{logged:?}");
+    assert_eq!(logged.len(), 1, "{logged:?}");
     server.terminate();
 }

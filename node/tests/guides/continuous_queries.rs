@@ -67,7 +67,7 @@ fn means(influxd: &Influxd, query: &str) -> Vec<(String, i64, f64)> {
         .into_iter()
         .filter_map(|(tags, row)| Some((tags.to_string(), row[0].as_i64()?, row[1].as_f64()?)))
         .collect();
-    means.sort_by(|one, other| one.partial_cmp(other).expect("numbers"));
+    means.sort_by(|left, right| left.partial_cmp(right).expect("numbers"));
     means
 }
 
@@ -85,14 +85,14 @@ fn compare(influxd: &Influxd, (begin, end): (i64, i64), every: &str, shift: i64)
     let own = range(begin + shift, end + shift);
     until(&format!("{expected:?}"), || {
         let found = means(influxd, &format!("SELECT usage_idle FROM telegraf.autogen.mean_cpu_idle {own} *"));
-        let same = |(one, other): (&(String, i64, f64), &(String, i64, f64))| {
-            (&one.0, one.1) == (&other.0, other.1) && (one.2 - other.2).abs() < 1e-9
+        let same = |(left, right): (&(String, i64, f64), &(String, i64, f64))| {
+            (&left.0, left.1) == (&right.0, right.1) && (left.2 - right.2).abs() < 1e-9
         };
         (found.len() == expected.len() && found.iter().zip(&expected).all(same)).then_some(()).ok_or(found)
     });
 }
 
-/// The points of a measurement that the server has taken.
+/// The points of a measurement that the server has accepted.
 fn taken(fixture: &Fixture, measurement: &str) -> i64 {
     let vars = fixture.server.request("GET", "/kapacitor/v1/debug/vars", "").body;
     let vars: Value = serde_json::from_str(&vars).expect("JSON");

@@ -41,7 +41,7 @@ fn write(site: &Site, task: &str, script: &str) {
 }
 
 /// `guides/anomaly_detection`: a function watches the temperatures of a printer. They are recorded, and a replay finds
-/// the same with an agent of its own.
+/// the same with its own agent.
 #[test]
 fn a_printer_gets_too_hot() {
     let Some(conf) = conf() else { return };
@@ -91,13 +91,13 @@ fn a_printer_gets_too_hot() {
         .iter()
         .map(|line| serde_json::from_str(line).expect("an event"))
         .collect();
-    let told = |event: &Value| format!("{} {} {}", event["id"], event["level"], event["time"]);
+    let summarize = |event: &Value| format!("{} {} {}", event["id"], event["level"], event["time"]);
 
     // The means are 200, 209.75, 216.7, 224, 211 and 201.
-    let told: Vec<String> = events.iter().map(told).collect();
+    let summaries: Vec<String> = events.iter().map(summarize).collect();
     let expected = ["\"a\" \"CRITICAL\" \"1970-01-01T00:00:03Z\"", "\"a\" \"OK\" \"1970-01-01T00:00:04Z\""];
     assert_eq!(
-        (&told[..2], &told[2..]),
+        (&summaries[..2], &summaries[2..]),
         (&expected.map(str::to_owned)[..], &expected.map(str::to_owned)[..])
     );
 }

@@ -30,7 +30,7 @@ fn files_are_loaded_at_the_start_and_on_a_signal() {
     let dir = site.path("load");
     let put = |path: &str, text: &str| {
         let path = dir.join(path);
-        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, text).expect("written");
     };
     site.configure(&format!("[load]\nenabled = true\ndir = {dir:?}\n"));
@@ -44,7 +44,7 @@ fn files_are_loaded_at_the_start_and_on_a_signal() {
     put("tasks/wrong.tick", "dbrp \"telegraf\".\"autogen\"\n\nstream\n    |frm()\n");
     put("handlers/log.yaml", &format!("id: log\ntopic: cpu\nkind: log\noptions:\n  path: {log}\n"));
     let server = site.start();
-    // All is there when the server answers for the first time.
+    // All is there when the server responds for the first time.
     let tasks = site.kapacitor(&["list", "tasks"]);
     let row = |id: &str| tasks.lines().find(|line| line.starts_with(id)).unwrap_or_default().to_owned();
     assert!(row("cpu_alert").contains("enabled   true") && row("mem").contains("enabled   true"), "{tasks}");

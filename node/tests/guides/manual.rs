@@ -1,4 +1,4 @@
-//! Follows pages of the manual as a reader does: in one shell, in a folder of its own, with the real binaries.
+//! Follows pages of the manual as a reader does: in one shell, in its own directory, with the real binaries.
 //!
 //! | Block | |
 //! |---|---|
@@ -57,7 +57,7 @@ pages! {
     why_no_alert: "on-call/why-an-alert-did-not-fire"
 }
 
-pub const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
+pub const MANUAL_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/manual");
 
 /// The Markdown files in a directory and its subdirectories.
 pub fn pages_in(directory: &Path) -> Vec<PathBuf> {
@@ -73,13 +73,13 @@ pub fn pages_in(directory: &Path) -> Vec<PathBuf> {
     pages
 }
 
-/// The paths of the pages within the manual, without their extension, and their texts.
+/// The paths of the pages within the manual, without their extension, and their contents.
 fn manual() -> BTreeMap<String, String> {
     let page = |path: PathBuf| {
-        let name = path.strip_prefix(FOLDER).expect("a page of the manual").with_extension("");
+        let name = path.strip_prefix(MANUAL_DIR).expect("a page of the manual").with_extension("");
         (name.display().to_string(), std::fs::read_to_string(&path).expect("a text"))
     };
-    pages_in(Path::new(FOLDER)).into_iter().map(page).collect()
+    pages_in(Path::new(MANUAL_DIR)).into_iter().map(page).collect()
 }
 
 fn with_commands() -> BTreeSet<String> {
@@ -108,7 +108,7 @@ fn cross_references_are_links() {
 }
 
 fn follow(name: &str) {
-    follow_blocks(&blocks_of(&Path::new(FOLDER).join(format!("{name}.md"))));
+    follow_blocks(&blocks_of(&Path::new(MANUAL_DIR).join(format!("{name}.md"))));
 }
 
 pub fn follow_blocks(blocks: &[Block]) {
@@ -119,10 +119,11 @@ pub fn follow_blocks(blocks: &[Block]) {
 
     let mut reader = Reader::new();
     if !blocks.iter().any(|block| block.text.contains("$ kapacitord")) {
-        blocks
-            .iter()
-            .filter(|block| block.words.last().is_some_and(|word| word == "+kapacitor.conf"))
-            .for_each(|block| reader.save(block));
+        for block in blocks {
+            if block.words.last().is_some_and(|word| word == "+kapacitor.conf") {
+                reader.save(block);
+            }
+        }
 
         reader.must_print(
             "start",
@@ -148,7 +149,7 @@ pub fn follow_blocks(blocks: &[Block]) {
 pub struct Reader {
     shell: Child,
     printed: Receiver<String>,
-    pub folder: tempfile::TempDir,
+    pub directory: tempfile::TempDir,
     /// What a page says, and what stands for it here.
     here: BTreeMap<&'static str, String>,
 }
@@ -158,7 +159,7 @@ const END: &str = "the command has ended";
 
 impl Reader {
     pub fn new() -> Reader {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         // A network of this page alone, so that a port that is free stays free.
         static PAGES: AtomicU32 = AtomicU32::new(0);
 
@@ -169,7 +170,7 @@ impl Reader {
             ("localhost", format!("{net}1")),
             ("127.0.0.", net.clone()),
             ("https://", receiver.clone()),
-            ("/tmp/", format!("{}/", folder.path().display())),
+            ("/tmp/", format!("{}/", directory.path().display())),
         ]);
 
         for port in ["8080", "9090", "9091", "9092"] {
@@ -177,15 +178,15 @@ impl Reader {
         }
 
         let url = format!("{net}1:{}", here["9092"]);
-        std::fs::write(folder.path().join(".curlrc"), "silent\nshow-error\n").expect("written");
-        let programs = client().parent().expect("a folder").display().to_string();
+        std::fs::write(directory.path().join(".curlrc"), "silent\nshow-error\n").expect("written");
+        let programs = client().parent().expect("a directory").display().to_string();
         let (host, port) = receiver::mail();
 
         let mut shell = Command::new("bash")
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .env_clear()
             .env("PATH", format!("{programs}:/usr/local/bin:/usr/bin:/bin"))
-            .env("HOME", folder.path())
+            .env("HOME", directory.path())
             .envs([("USER", "ann"), ("KAPACITOR_DATA_DIR", "data")])
             .envs([("KAPACITOR_URL", format!("http://{url}")), ("KAPACITOR_HTTP_BIND_ADDRESS", url)])
             .envs([
@@ -205,7 +206,7 @@ impl Reader {
             output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
         });
 
-        let mut reader = Reader { shell, printed, folder, here };
+        let mut reader = Reader { shell, printed, directory, here };
         reader.run("exec 2>&1");
         reader
     }
@@ -219,7 +220,7 @@ impl Reader {
 
     fn save(&self, block: &Block) {
         let name = block.words.last().expect("a name");
-        let path = self.folder.path().join(name.trim_start_matches('+'));
+        let path = self.directory.path().join(name.trim_start_matches('+'));
         let before = if name.starts_with('+') {
             std::fs::read_to_string(&path).unwrap_or_default()
         } else {
@@ -251,7 +252,7 @@ impl Reader {
                 return;
             }
 
-            let log = std::fs::read_to_string(self.folder.path().join("server.log")).unwrap_or_default();
+            let log = std::fs::read_to_string(self.directory.path().join("server.log")).unwrap_or_default();
             let log = &log[log.floor_char_boundary(log.len().saturating_sub(4000))..];
             assert!(
                 begun.elapsed() < 3 * LIMIT,
@@ -264,13 +265,13 @@ impl Reader {
     /// Returns what the command prints, and whether it succeeds.
     pub fn run(&mut self, command: &str) -> (String, bool) {
         let stdin = self.shell.stdin.as_mut().expect("a pipe");
-        // Otherwise the shell tells of its end among the output of a later command.
+        // Otherwise the shell reports its exit among the output of a later command.
         let disown = if command.ends_with('&') { "\ndisown" } else { "" };
         writeln!(stdin, "{command}{disown}\nprintf '\\n%s %s\\n' '{END}' $?").expect("the shell reads");
 
         let mut printed = Vec::new();
         loop {
-            // With all tests at once, a cluster takes long to do without a member.
+            // A failover is slow while all tests run concurrently.
             let line = self.printed.recv_timeout(4 * LIMIT);
             let line =
                 line.unwrap_or_else(|_| panic!("{command}\ndoes not end, and has printed {printed:#?}"));

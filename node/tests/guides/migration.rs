@@ -1,6 +1,6 @@
 //! Follows the migration guide, with a real InfluxDB. A second Farad stands in for Kapacitor, except for its database file.
 
-use super::manual::{FOLDER, Reader, timeless};
+use super::manual::{MANUAL_DIR, Reader, timeless};
 use super::script::fits;
 use crate::support::{Server, Site, until};
 use serde_json::{Map, Value, json};
@@ -22,7 +22,7 @@ struct Guide {
 impl Guide {
     fn open() -> Guide {
         let page =
-            std::fs::read_to_string(format!("{FOLDER}/start/migrate-from-kapacitor.md")).expect("a page");
+            std::fs::read_to_string(format!("{MANUAL_DIR}/start/migrate-from-kapacitor.md")).expect("a page");
         let step = |rest: &str| {
             let lines = rest
                 .lines()
@@ -64,7 +64,7 @@ impl Guide {
     }
 
     fn save(&self, name: &str, contents: impl AsRef<[u8]>) {
-        std::fs::write(self.reader.folder.path().join(name), contents).expect("written");
+        std::fs::write(self.reader.directory.path().join(name), contents).expect("written");
     }
 }
 

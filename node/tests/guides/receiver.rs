@@ -20,9 +20,9 @@ const IGNORED: [&str; 8] = [
 
 /// For HTTP, objects of `path`, `headers` and `body`; for TCP, the bodies.
 #[derive(Clone, Default)]
-pub struct Received(Arc<Mutex<Vec<Value>>>);
+pub struct Inbox(Arc<Mutex<Vec<Value>>>);
 
-impl Received {
+impl Inbox {
     pub fn all(&self) -> Vec<Value> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -33,17 +33,21 @@ impl Received {
 }
 
 /// Listens on a free port until the test ends. Returns `127.0.0.1:PORT` and the received alerts.
-fn listen(take: fn(TcpStream, Received)) -> (String, Received) {
+fn listen(take: fn(TcpStream, Inbox)) -> (String, Inbox) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address").to_string();
-    let received = Received::default();
+    let received = Inbox::default();
     let keeper = received.clone();
-    std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| take(stream, keeper.clone())));
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            take(stream, keeper.clone());
+        }
+    });
     (address, received)
 }
 
 /// Takes one connection after the other, so that the alerts stay in order.
-pub fn tcp() -> (String, Received) {
+pub fn tcp() -> (String, Inbox) {
     listen(|mut stream, received| {
         let mut bytes = Vec::new();
         if stream.read_to_end(&mut bytes).is_ok() {
@@ -52,9 +56,9 @@ pub fn tcp() -> (String, Received) {
     })
 }
 
-/// Answers each request with 200 and closes the connection.
-pub fn http() -> (String, Received) {
-    let received = Received::default();
+/// Responds to each request with 200 and closes the connection.
+pub fn http() -> (String, Inbox) {
+    let received = Inbox::default();
     let keeper = received.clone();
     let server = Server::start(move |request| {
         let headers = request.headers().map(|(name, value)| (name.to_ascii_lowercase(), value.into()));
@@ -79,16 +83,16 @@ fn take_mail(mut stream: &TcpStream) -> Option<()> {
     stream.write_all(b"220 ready\r\n").ok()?;
     let mut in_mail = false;
     for line in BufReader::new(stream).lines() {
-        let answer: &[u8] = match line.ok()?.as_str() {
-            "DATA" => b"354 go on\r\n",
+        let response: &[u8] = match line.ok()?.as_str() {
+            "DATA" => b"354 continue\r\n",
             "." => b"250 taken\r\n",
             _ if in_mail => continue,
             line if line.starts_with("EHLO") => b"250-here\r\n250 AUTH PLAIN\r\n",
             line if line.starts_with("AUTH") => b"235 welcome\r\n",
             _ => b"250 good\r\n",
         };
-        in_mail = answer.starts_with(b"354");
-        stream.write_all(answer).ok()?;
+        in_mail = response.starts_with(b"354");
+        stream.write_all(response).ok()?;
     }
     Some(())
 }

@@ -13,21 +13,21 @@
 //! | `log NAME` | the events in a file, one a line, without `details` |
 //! | `received http`, `received tcp` | what was sent to `$HTTP`, `$TCP` |
 //!
-//! `$DIR` is the folder of the guide. Events with the same id are compared in order, others in any order.
+//! `$DIR` is the directory of the guide. Events with the same id are compared in order, others in any order.
 //! Everything is compared again after the server has stopped, when nothing is in flight.
 
-use super::receiver::{self, Received};
+use super::receiver::{self, Inbox};
 use super::script::{Block, blocks, fits};
 use crate::support::{Server, Site, lines, until};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// A running server in its own folder, and receivers for its alerts.
+/// A running server in its own directory, and receivers for its alerts.
 pub struct Fixture {
     pub site: Site,
     pub server: Server,
-    http: (String, Received),
-    tcp: (String, Received),
+    http: (String, Inbox),
+    tcp: (String, Inbox),
 }
 
 /// Runs the steps of a guide.
@@ -66,8 +66,8 @@ impl Fixture {
         let http = receiver::http();
         let tcp = receiver::tcp();
         let site = Site::new();
-        let folder = site.path("").display().to_string();
-        site.configure(&more.replace("$HTTP", &format!("http://{}", http.0)).replace("$DIR", &folder));
+        let directory = site.path("").display().to_string();
+        site.configure(&more.replace("$HTTP", &format!("http://{}", http.0)).replace("$DIR", &directory));
         let server = site.start();
         Fixture { site, server, http, tcp }
     }
@@ -94,12 +94,12 @@ impl Fixture {
                 let ran = self.site.try_kapacitor(arguments);
                 assert!(!ran.success, "{place}: kapacitor {arguments:?} did not fail: {ran:?}");
                 // Farad adds help below the first line.
-                let said = ran.stderr.lines().next().unwrap_or_default();
-                assert!(fits(&text, said.trim_start_matches("Error: ")), "{place}: {}", ran.stderr);
+                let first_line = ran.stderr.lines().next().unwrap_or_default();
+                assert!(fits(&text, first_line.trim_start_matches("Error: ")), "{place}: {}", ran.stderr);
             }
             ("request", [method, path]) => {
-                let answer = self.server.request(method, path, &text);
-                assert!((200..300).contains(&answer.status), "{place}: {answer:?}");
+                let response = self.server.request(method, path, &text);
+                assert!((200..300).contains(&response.status), "{place}: {response:?}");
             }
             ("httpOut", [path]) => {
                 let (task, endpoint) = path.split_once('/').expect("TASK/ENDPOINT");
@@ -117,14 +117,14 @@ impl Fixture {
 
     fn filled(&self, text: &str) -> String {
         let data = self.site.data();
-        let folder = data.parent().expect("a folder").display().to_string();
+        let directory = data.parent().expect("a directory").display().to_string();
         let http = format!("http://{}", self.http.0);
-        text.replace("$DIR", &folder).replace("$HTTP", &http).replace("$TCP", &self.tcp.0)
+        text.replace("$DIR", &directory).replace("$HTTP", &http).replace("$TCP", &self.tcp.0)
     }
 
     fn file(&self, name: &str, text: &str) {
         let path = self.site.path(name);
-        std::fs::create_dir_all(path.parent().expect("it has a folder")).expect("a folder");
+        std::fs::create_dir_all(path.parent().expect("it has a directory")).expect("a directory");
         std::fs::write(path, text).expect("written");
     }
 

@@ -12,20 +12,20 @@ pub struct Block {
     pub place: String,
 }
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/guides")
 }
 
 /// The names of all files, without their ending.
 pub fn names() -> BTreeSet<String> {
-    let entries = std::fs::read_dir(folder()).expect("the folder of the guides");
+    let entries = std::fs::read_dir(directory()).expect("the directory of the guides");
     let names =
-        entries.map(|entry| entry.expect("a readable folder").file_name().into_string().expect("text"));
+        entries.map(|entry| entry.expect("a readable directory").file_name().into_string().expect("text"));
     names.filter_map(|name| name.strip_suffix(".md").map(str::to_owned)).collect()
 }
 
 pub fn blocks(name: &str) -> Vec<Block> {
-    blocks_of(&folder().join(format!("{name}.md")))
+    blocks_of(&directory().join(format!("{name}.md")))
 }
 
 pub fn blocks_of(path: &Path) -> Vec<Block> {

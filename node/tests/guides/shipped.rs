@@ -1,6 +1,6 @@
 //! The commands in the manual of each release still print what it says. `tools/upgrade/shipped.py` records the manuals.
 
-use super::manual::{FOLDER, follow_blocks, pages_in};
+use super::manual::{MANUAL_DIR, follow_blocks, pages_in};
 use super::script::{Block, blocks_of};
 use crate::surface::source;
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ const CHANGES: &[Change] = &[
 #[test]
 fn the_manuals_of_the_releases_still_hold() {
     // `manual.rs` follows the current pages, and most released ones have the same steps.
-    let current = pages_with_commands(Path::new(FOLDER));
+    let current = pages_with_commands(Path::new(MANUAL_DIR));
     let mut followed: BTreeSet<String> = current.iter().map(|page| steps(&blocks_of(page))).collect();
     let mut pages = 0;
     for [release] in source::captures(r"(?m)^(\w+) \d+$", &source::read("tools/upgrade/releases.txt")) {

@@ -1,4 +1,4 @@
-//! `cli.md`: the help texts of all programs.
+//! `cli.md`: the help output of all programs.
 
 use super::{check, table};
 use crate::surface::commands::{Help, helps};

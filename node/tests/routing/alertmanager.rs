@@ -127,7 +127,7 @@ fn groups(receiver: &Server, port: u16) -> Groups {
     groups
 }
 
-fn start_alertmanager(site: &Site, file: &str, port: u16) -> Option<crate::support::Running> {
+fn start_alertmanager(site: &Site, file: &str, port: u16) -> Option<crate::support::ChildGuard> {
     let arguments = [
         format!("--config.file={file}"),
         format!("--storage.path={}", site.path("alertmanager").display()),
@@ -182,7 +182,7 @@ fn prometheus_alerts_notify_as_with_alertmanager() {
             until("the notifications", || {
                 let mut groups = groups(&receiver, port);
                 let is_reminded = groups.values().all(|all| matches!(&all[..], [.., before, last] if before == last || last["status"] == "resolved"));
-                groups.values_mut().for_each(Vec::dedup);
+                for notifications in groups.values_mut() { notifications.dedup(); }
                 if is_reminded && groups.values().flatten().count() >= count { Ok(groups) } else { Err(format!("{port}: {groups:?}")) }
             })
         });

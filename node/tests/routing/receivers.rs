@@ -66,7 +66,8 @@ fn each_integration_gets_its_own_format() {
     ] {
         expect(target, 0, pointer, expected);
     }
-    let webhook = receiver.requests().into_iter().find(|one| one.target() == "/webhook").expect("it came");
+    let webhook =
+        receiver.requests().into_iter().find(|request| request.target() == "/webhook").expect("it came");
     assert_eq!(webhook.header("authorization"), Some("Bearer s3cret"));
 
     alert["endsAt"] = "2020-01-02T00:00:00Z".into();

@@ -1,4 +1,4 @@
-//! Runs the real binaries: a server in a temporary folder on a free port, and the command line client.
+//! Runs the real binaries: a server in a temporary directory on a free port, and the command line client.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -22,7 +22,7 @@ pub struct Server {
 }
 
 #[derive(Debug)]
-pub struct Answer {
+pub struct Response {
     pub status: u16,
     /// Chunks are joined.
     pub body: String,
@@ -30,7 +30,7 @@ pub struct Answer {
 
 /// The output of a process that has ended.
 #[derive(Debug)]
-pub struct Ended {
+pub struct ProcessOutput {
     pub success: bool,
     pub stdout: String,
     pub stderr: String,
@@ -39,9 +39,9 @@ pub struct Ended {
 impl Site {
     /// Its servers have the ids with which the cases were recorded.
     pub fn new() -> Site {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let site = Site { port: free_port(), dir };
-        std::fs::create_dir(site.data()).expect("a folder");
+        std::fs::create_dir(site.data()).expect("a directory");
         for (file, id) in [
             ("cluster.id", "7fdb259b-e2ab-497b-8c1d-5b219034b28d"),
             ("server.id", "3ccae5df-ccd0-4892-ad14-cca5a15216ca"),
@@ -108,7 +108,7 @@ impl Site {
         command
     }
 
-    /// Starts a server and waits until it answers. Its log goes to `server.log`.
+    /// Starts a server and waits until it responds. Its log goes to `server.log`.
     pub fn start(&self) -> Server {
         self.start_with(&[])
     }
@@ -131,13 +131,13 @@ impl Site {
                 self.log()
             );
             let ping = server.try_request("GET", "/kapacitor/v1/ping", "");
-            ping.filter(|answer| [204, 401].contains(&answer.status)).ok_or_else(|| self.log())
+            ping.filter(|response| [204, 401].contains(&response.status)).ok_or_else(|| self.log())
         });
         server
     }
 
     /// Runs `kapacitord`, which must exit by itself.
-    pub fn fails(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Ended {
+    pub fn fails(&self, arguments: &[&str], environment: &[(&str, &str)]) -> ProcessOutput {
         let mut command = self.command(arguments);
         command.envs(environment.iter().copied()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("kapacitord starts");
@@ -165,13 +165,13 @@ impl Site {
     }
 
     /// Runs `kapacitor`, which may fail.
-    pub fn try_kapacitor(&self, arguments: &[&str]) -> Ended {
+    pub fn try_kapacitor(&self, arguments: &[&str]) -> ProcessOutput {
         let url = format!("http://127.0.0.1:{}", self.port);
         let output = Command::new(client()).args(["-url", &url]).args(arguments).env_clear().output();
         ended(output.expect("kapacitor runs"))
     }
 
-    /// Writes a script of the cases, with its alerts in a file of this folder. Returns the paths of both.
+    /// Writes a script of the cases, with its alerts in a file of this directory. Returns the paths of both.
     pub fn script(&self, name: &str) -> (PathBuf, PathBuf) {
         let tick = self.path(&format!("{name}.tick"));
         let alerts = self.path(&format!("{name}.alerts"));
@@ -186,13 +186,13 @@ impl Server {
         self.child.id()
     }
 
-    /// Panics when there is no answer.
-    pub fn request(&self, method: &str, path: &str, body: &str) -> Answer {
-        self.try_request(method, path, body).unwrap_or_else(|| panic!("no answer to {method} {path}"))
+    /// Panics when there is no response.
+    pub fn request(&self, method: &str, path: &str, body: &str) -> Response {
+        self.try_request(method, path, body).unwrap_or_else(|| panic!("no response to {method} {path}"))
     }
 
-    /// `None` when there is no answer.
-    pub fn try_request(&self, method: &str, path: &str, body: &str) -> Option<Answer> {
+    /// `None` when there is no response.
+    pub fn try_request(&self, method: &str, path: &str, body: &str) -> Option<Response> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
         stream.set_read_timeout(Some(LIMIT)).ok()?;
         let head = format!(
@@ -206,17 +206,17 @@ impl Server {
         parse(&String::from_utf8_lossy(&bytes))
     }
 
-    /// Writes lines with times in seconds, which must be taken.
+    /// Writes lines with times in seconds, which must be accepted.
     pub fn write(&self, db: &str, rp: &str, lines: &str) {
         let path = format!("/kapacitor/v1/write?db={db}&rp={rp}&precision=s");
-        let answer = self.request("POST", &path, lines);
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        let response = self.request("POST", &path, lines);
+        assert_eq!(response.status, 204, "{}", response.body);
     }
 
     pub fn endpoint(&self, task: &str, endpoint: &str) -> String {
-        let answer = self.request("GET", &format!("/kapacitor/v1/tasks/{task}/{endpoint}"), "");
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        answer.body
+        let response = self.request("GET", &format!("/kapacitor/v1/tasks/{task}/{endpoint}"), "");
+        assert_eq!(response.status, 200, "{}", response.body);
+        response.body
     }
 
     pub fn kill(mut self) {
@@ -251,9 +251,9 @@ impl Drop for Server {
 }
 
 /// Ends the process when it is dropped.
-pub struct Running(pub Child);
+pub struct ChildGuard(pub Child);
 
-impl Drop for Running {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.0.kill();
@@ -262,10 +262,10 @@ impl Drop for Running {
 }
 
 /// Starts a program. Returns `None` where it is missing.
-pub fn start(program: &str, package: &str, arguments: &[String]) -> Option<Running> {
+pub fn start(program: &str, package: &str, arguments: &[String]) -> Option<ChildGuard> {
     let spawned = Command::new(program).args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     match spawned {
-        Ok(child) => Some(Running(child)),
+        Ok(child) => Some(ChildGuard(child)),
         Err(error) => {
             test_support::skip(&format!(
                 "cannot start {program}: {error}; install it (apt-get install {package})"
@@ -275,12 +275,12 @@ pub fn start(program: &str, package: &str, arguments: &[String]) -> Option<Runni
     }
 }
 
-fn parse(text: &str) -> Option<Answer> {
+fn parse(text: &str) -> Option<Response> {
     let (head, body) = text.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
     let chunked = head.to_ascii_lowercase().contains("transfer-encoding: chunked");
     let body = if chunked { unchunk(body)? } else { body.to_owned() };
-    Some(Answer { status, body })
+    Some(Response { status, body })
 }
 
 fn unchunk(mut rest: &str) -> Option<String> {
@@ -296,15 +296,15 @@ fn unchunk(mut rest: &str) -> Option<String> {
     }
 }
 
-fn ended(output: Output) -> Ended {
-    Ended {
+fn ended(output: Output) -> ProcessOutput {
+    ProcessOutput {
         success: output.status.success(),
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
     }
 }
 
-/// The client's binary, which lies beside `kapacitorctl`. They belong to another package: testing the whole workspace
+/// The client's binary, which is next to `kapacitorctl`. They belong to another package: testing the whole workspace
 /// builds them, testing this package alone does not.
 pub fn client() -> &'static Path {
     static CLIENT: OnceLock<PathBuf> = OnceLock::new();

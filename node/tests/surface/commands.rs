@@ -1,4 +1,4 @@
-//! The commands and flags of the programs, from their help texts and shell completion.
+//! The commands and flags of the programs, from their help output and shell completion.
 
 use super::source::captures;
 use super::{ANY, Facts};

@@ -24,7 +24,7 @@ const UNREACHABLE: [&str; 5] = [
 ];
 
 #[derive(Default)]
-pub struct Observed {
+pub struct Observations {
     pub openapi: Value,
     /// The status and the fields of each response.
     pub responses: Facts,
@@ -44,8 +44,8 @@ struct Step<'a> {
 }
 
 /// The scenario runs once for all tests.
-pub fn observed() -> &'static Observed {
-    static OBSERVED: OnceLock<Observed> = OnceLock::new();
+pub fn observed() -> &'static Observations {
+    static OBSERVED: OnceLock<Observations> = OnceLock::new();
     OBSERVED.get_or_init(run)
 }
 
@@ -88,7 +88,7 @@ fn steps(scenario: &str) -> Vec<Step<'_>> {
     steps
 }
 
-fn run() -> Observed {
+fn run() -> Observations {
     let (site, server) = start(1);
     let (waiting, _waiting_server) = start(3);
     let openapi = server.request("GET", "/kapacitor/v1/openapi.json", "").body;
@@ -104,7 +104,7 @@ fn run() -> Observed {
         ("CLOSED", url(free_port())),
     ];
 
-    let mut observed = Observed::default();
+    let mut observed = Observations::default();
     for step in steps(&scenario) {
         let expand = |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);
         let line = variables.iter().fold(step.line.to_owned(), expand);
@@ -141,7 +141,7 @@ fn run() -> Observed {
 
     check_coverage(&operations, &observed.responses);
     observed.metrics = server.request("GET", "/metrics", "").body;
-    Observed { openapi, ..observed }
+    Observations { openapi, ..observed }
 }
 
 /// Repeats a request until the response contains what the step waits for.
