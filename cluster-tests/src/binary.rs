@@ -1,17 +1,19 @@
 //! Finds the `kapacitord` to be tested.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Names another `kapacitord` to be tested.
 pub const OVERRIDE: &str = "FARAD_KAPACITORD";
 
-/// The folder that cargo builds to, such as `target/debug`: the test's own is in its `deps`.
-pub fn profile_folder() -> Outcome<PathBuf> {
+/// The directory that cargo builds to, such as `target/debug`: the test's own is in its `deps`.
+pub fn profile_directory() -> Outcome<PathBuf> {
     let own = std::env::current_exe().trying("find this test's own program")?;
-    let folder = own.parent().and_then(Path::parent);
-    folder.map(Path::to_owned).ok_or_else(|| Failure::broken(format!("{} has no folder", own.display())))
+    let directory = own.parent().and_then(Path::parent);
+    directory
+        .map(Path::to_owned)
+        .ok_or_else(|| Failure::broken(format!("{} has no directory", own.display())))
 }
 
 /// Returns the `kapacitord` that [`OVERRIDE`] names, or the one beside this test, which is built when
@@ -23,7 +25,7 @@ pub fn kapacitord() -> Outcome<PathBuf> {
         return if path.is_file() { Ok(path) } else { Err(missing()) };
     }
 
-    let path = profile_folder()?.join("kapacitord");
+    let path = profile_directory()?.join("kapacitord");
     if !path.is_file() {
         let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let built = Command::new(cargo).args(["build", "-p", "farad-node"]).status();

@@ -1,6 +1,6 @@
 //! Writes many other points, to fill a log.
 
-use crate::http::{self, WriteLimits, Written};
+use crate::http::{self, WriteLimits, WriteOutcome};
 use crate::points::DATABASE;
 use crate::random::mix;
 use std::fmt::Write;
@@ -10,10 +10,10 @@ use std::time::Duration;
 /// About a megabyte.
 const LINES: u64 = 10_000;
 
-const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(2), answer: Duration::from_secs(10) };
+const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(2), response: Duration::from_secs(10) };
 
 /// Writes a numbered megabyte to an API.
-pub fn write(to: SocketAddr, number: u64) -> Written {
+pub fn write(to: SocketAddr, number: u64) -> WriteOutcome {
     let mut lines = String::with_capacity(1 << 20);
     for line in number * LINES..(number + 1) * LINES {
         let time = 1_600_000_000_000_000_000 + (mix(!line) >> 8);

@@ -23,7 +23,7 @@ const TOPICS: &str = "/kapacitor/v1/alerts/topics?consistency=linearizable";
 
 /// Waits until the catalogs of all running members are equal. While the feeder changes alerts, they may never be.
 pub fn equal(cluster: &Cluster) -> Outcome {
-    until_equal(cluster, |member| catalog(member, cluster.alone()))
+    until_equal(cluster, |member| catalog(member, cluster.is_standalone()))
 }
 
 /// Waits until all running members have the same tasks.
@@ -49,7 +49,7 @@ fn until_equal(
 }
 
 /// Everything that must be equal, with a name for each part.
-fn catalog(member: &Member, alone: bool) -> Result<Vec<(String, String)>, String> {
+fn catalog(member: &Member, is_standalone: bool) -> Result<Vec<(String, String)>, String> {
     let topics = member.json(TOPICS)?;
     let mut parts = vec![("tasks".to_owned(), member.json(TASKS)?.to_string())];
 
@@ -62,9 +62,9 @@ fn catalog(member: &Member, alone: bool) -> Result<Vec<(String, String)>, String
     }
 
     parts.push(("topics".to_owned(), levels(&topics)));
-    if !alone {
+    if !is_standalone {
         let path = "/kapacitor/v1/cluster?consistency=linearizable";
-        parts.push(("cluster".to_owned(), lasting(&member.json(path)?)?));
+        parts.push(("cluster".to_owned(), agreed_view(&member.json(path)?)?));
     }
     Ok(parts)
 }
@@ -77,7 +77,7 @@ fn levels(topics: &Value) -> String {
 }
 
 /// The part of a member's view of the cluster that all must agree on.
-fn lasting(status: &Value) -> Result<String, String> {
+fn agreed_view(status: &Value) -> Result<String, String> {
     let Roles { state, members, control, shards } = Roles::read(status)?;
     let members: Vec<_> = members.iter().map(|member| (&member.name, &member.id, member.voter)).collect();
     Ok(format!("{state} {members:?} {control:?} {shards:?}"))
@@ -85,15 +85,15 @@ fn lasting(status: &Value) -> Result<String, String> {
 
 fn differ(
     name: &str,
-    told: &[(String, String)],
+    ours: &[(String, String)],
     other: &str,
     theirs: &[(String, String)],
 ) -> Result<(), String> {
-    if told.len() != theirs.len() {
-        return Err(format!("{name} has {} topics, {other} {}", told.len(), theirs.len()));
+    if ours.len() != theirs.len() {
+        return Err(format!("{name} has {} topics, {other} {}", ours.len(), theirs.len()));
     }
 
-    match told.iter().zip(theirs).find(|(one, other)| one != other) {
+    match ours.iter().zip(theirs).find(|(mine, theirs)| mine != theirs) {
         None => Ok(()),
         Some(((part, mine), (_, theirs))) => {
             let (mine, theirs) = difference(mine, theirs);
@@ -102,11 +102,11 @@ fn differ(
     }
 }
 
-/// Cuts two texts to the place where they begin to differ.
-fn difference(one: &str, other: &str) -> (String, String) {
-    let same = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
+/// Cuts two strings to the place where they begin to differ.
+fn difference(left: &str, right: &str) -> (String, String) {
+    let same = left.chars().zip(right.chars()).take_while(|(left, right)| left == right).count();
     let cut = |text: &str| text.chars().skip(same.saturating_sub(BEFORE)).take(SHOWN).collect();
-    (cut(one), cut(other))
+    (cut(left), cut(right))
 }
 
 #[cfg(test)]
@@ -116,8 +116,8 @@ mod tests {
     #[test]
     fn a_difference_is_shown_where_it_is() {
         let text = |end: &str| format!("{}{end}", "ä".repeat(1000));
-        let (one, other) = difference(&text("one"), &text("other"));
-        assert_eq!(one.chars().count(), BEFORE + 2, "the o is the same");
-        assert!(one.ends_with("äone") && other.ends_with("äother"));
+        let (left, right) = difference(&text("one"), &text("other"));
+        assert_eq!(left.chars().count(), BEFORE + 2, "the o is the same");
+        assert!(left.ends_with("äone") && right.ends_with("äother"));
     }
 }

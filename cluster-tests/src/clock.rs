@@ -1,7 +1,7 @@
 //! Shifts the wall clock of one member: a small library, compiled here and loaded with `LD_PRELOAD`, adds an
 //! offset from a file to the time.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -14,11 +14,11 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// Compiles the library into `folder`. Skips the scenario where there is no C compiler.
-    pub fn build(folder: &Path) -> Outcome<Clock> {
-        let source = folder.join("offset.c");
-        let library = folder.join("offset.so");
-        let file = folder.join("offset.bytes");
+    /// Compiles the library into `directory`. Skips the scenario where there is no C compiler.
+    pub fn build(directory: &Path) -> Outcome<Clock> {
+        let source = directory.join("offset.c");
+        let library = directory.join("offset.so");
+        let file = directory.join("offset.bytes");
         std::fs::write(&source, SOURCE).trying("write the clock's source")?;
 
         let compiled =
@@ -64,8 +64,8 @@ mod tests {
 
     #[test]
     fn a_process_sees_the_shift_and_we_do_not() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let clock = match Clock::build(folder.path()) {
+        let directory = tempfile::tempdir().expect("a directory");
+        let clock = match Clock::build(directory.path()) {
             Err(Failure::Skipped(why)) => return test_support::skip(&why),
             other => other.expect("a clock"),
         };

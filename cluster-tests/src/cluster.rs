@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// Longest wait until members are a whole cluster.
-const WHOLE: Duration = Duration::from_secs(60);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Process ids with the numbers of their members.
 pub type Processes = Arc<Mutex<Vec<(u32, usize)>>>;
@@ -55,16 +55,16 @@ impl Cluster {
                 self.launch(index)?;
             }
         }
-        self.whole()
+        self.wait_until_formed()
     }
 
-    /// Starts one, and waits until it answers.
+    /// Starts one, and waits until it responds.
     pub fn start_member(&mut self, index: usize) -> Outcome {
         self.launch(index)?;
-        self.member(index)?.answers()
+        self.member(index)?.wait_for_api()
     }
 
-    /// Starts one, and does not wait for an answer.
+    /// Starts one, and does not wait for a response.
     pub fn launch(&mut self, index: usize) -> Outcome {
         let member = self.member(index)?;
         member.start()?;
@@ -109,7 +109,7 @@ impl Cluster {
     }
 
     /// True for a single server without a cluster.
-    pub fn alone(&self) -> bool {
+    pub fn is_standalone(&self) -> bool {
         self.plan.expect == 1
     }
 
@@ -119,16 +119,16 @@ impl Cluster {
     }
 
     /// Waits until every running member sees all running members alive and a leader everywhere.
-    pub fn whole(&mut self) -> Outcome {
+    pub fn wait_until_formed(&mut self) -> Outcome {
         for index in self.running() {
-            self.member(index)?.answers()?;
+            self.member(index)?.wait_for_api()?;
         }
 
-        if self.alone() {
+        if self.is_standalone() {
             return Ok(());
         }
 
-        wait::until("the members to be a whole cluster", WHOLE, || {
+        wait::until("the members to be a whole cluster", FORMATION_TIMEOUT, || {
             let names: Vec<String> = self.running_members().map(Member::name).collect();
             for member in &mut self.members {
                 member.check().map_err(|failure| failure.to_string())?;
@@ -143,7 +143,7 @@ impl Cluster {
 
     /// The cluster as one of its running members sees it, with a leader everywhere.
     pub fn roles(&self) -> Outcome<Roles> {
-        wait::until("a member to tell who leads", WHOLE, || {
+        wait::until("a member to report the leaders", FORMATION_TIMEOUT, || {
             let mut why = "no member runs".to_owned();
             for member in self.running_members() {
                 match view(member) {
@@ -163,7 +163,7 @@ impl Cluster {
 
     /// Number of the control group's leader; 0 for a single server.
     pub fn control_leader(&self) -> Outcome<usize> {
-        if self.alone() {
+        if self.is_standalone() {
             return Ok(0);
         }
         let roles = self.roles()?;

@@ -1,6 +1,6 @@
 //! A disk that is full: a member's data directory on a small file system in memory.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use crate::isolation;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -12,9 +12,9 @@ pub struct Disk {
     filler: PathBuf,
 }
 
-/// Bytes of all files below a folder; files that come and go meanwhile may be missed.
-pub fn bytes_below(folder: &Path) -> u64 {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+/// Bytes of all files below a directory; files that come and go meanwhile may be missed.
+pub fn bytes_below(directory: &Path) -> u64 {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .map(|entry| match entry.metadata() {
             Ok(found) if found.is_dir() => bytes_below(&entry.path()),
@@ -25,19 +25,20 @@ pub fn bytes_below(folder: &Path) -> u64 {
 }
 
 impl Disk {
-    /// Mounts one on a folder, which is created.
-    pub fn mount(folder: &Path, megabytes: u32) -> Outcome<Disk> {
+    /// Mounts one on a directory, which is created.
+    pub fn mount(directory: &Path, megabytes: u32) -> Outcome<Disk> {
         isolation::require_inside("a full disk")?;
-        std::fs::create_dir_all(folder).trying("make a folder for a small disk")?;
+        std::fs::create_dir_all(directory).trying("make a directory for a small disk")?;
         let size = format!("size={megabytes}m");
-        let mounted = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(folder).output();
+        let mounted =
+            Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(directory).output();
         let output = mounted.trying("run mount")?;
         if !output.status.success() {
             let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
             return Err(Failure::Skipped(format!("a full disk needs the right to mount: {why}")));
         }
 
-        Ok(Disk { filler: folder.join("filler") })
+        Ok(Disk { filler: directory.join("filler") })
     }
 
     /// Writes until nothing more fits, and returns the number of megabytes.

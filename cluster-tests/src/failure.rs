@@ -21,13 +21,13 @@ impl Failure {
     }
 }
 
-/// Adds to an error of the system what was tried.
-pub trait Trying<T> {
+/// Adds the attempted operation to an I/O error.
+pub trait IoContext<T> {
     /// `what` completes "cannot ...".
     fn trying(self, what: &str) -> Outcome<T>;
 }
 
-impl<T> Trying<T> for std::io::Result<T> {
+impl<T> IoContext<T> for std::io::Result<T> {
     fn trying(self, what: &str) -> Outcome<T> {
         self.map_err(|source| Failure::Machine { what: what.to_owned(), source })
     }

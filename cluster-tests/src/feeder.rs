@@ -2,11 +2,11 @@
 //! acknowledged.
 //!
 //! A body is written until some member acknowledges it, and only then the next one, so every server
-//! gets the points in one order. A write without an answer, or with another one than
-//! 204, is doubtful: the body may have been taken. Each body is sent with its own `Idempotency-Key`.
+//! gets the points in one order. A write without a response, or with another one than
+//! 204, is doubtful: the body may have been accepted. Each body is sent with its own `Idempotency-Key`.
 
 use crate::failure::Outcome;
-use crate::http::{self, WriteLimits, Written};
+use crate::http::{self, WriteLimits, WriteOutcome};
 use crate::points::{self, DATABASE};
 use crate::wait;
 use std::collections::BTreeMap;
@@ -20,16 +20,16 @@ use std::time::{Duration, Instant};
 const PACE: Duration = Duration::from_millis(20);
 
 /// Pause after every member has refused a body.
-const BREATH: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 const LIMITS: WriteLimits =
-    WriteLimits { wanted: Duration::from_millis(400), answer: Duration::from_secs(5) };
+    WriteLimits { wanted: Duration::from_millis(400), response: Duration::from_secs(5) };
 
-/// Time that other members are preferred to one that did not take a body.
-const SHUN_UNTAKEN: Duration = Duration::from_millis(500);
+/// Time that other members are preferred to one that did not accept a body.
+const AVOID_AFTER_UNSENT: Duration = Duration::from_millis(500);
 
-/// The same for a member that may have taken it.
-const SHUN_DOUBTFUL: Duration = Duration::from_secs(10);
+/// The same for a member that may have accepted it.
+const AVOID_AFTER_DOUBT: Duration = Duration::from_secs(10);
 
 /// Longest wait for points to be acknowledged again, whatever happened.
 pub const STALL: Duration = Duration::from_secs(40);
@@ -38,14 +38,14 @@ pub const STALL: Duration = Duration::from_secs(40);
 pub struct Journal {
     /// When each was acknowledged, by number.
     pub acknowledged: Vec<Instant>,
-    /// Bodies that may have been taken more often, by number, and how much more often.
+    /// Bodies that may have been accepted more often, by number, and how much more often.
     pub doubtful: BTreeMap<u64, u64>,
     /// The reasons for the doubts, and how often each came up.
     pub doubts: BTreeMap<String, u64>,
     /// Attempts in which no member took the body.
-    pub untaken: u64,
+    pub unsent: u64,
     /// The error of the last failed attempt.
-    pub trouble: String,
+    pub last_error: String,
 }
 
 struct Shared {
@@ -73,7 +73,7 @@ impl Feeder {
     }
 
     /// Writes to these from now on.
-    pub fn aim(&self, targets: Vec<SocketAddr>) {
+    pub fn set_targets(&self, targets: Vec<SocketAddr>) {
         *lock(&self.shared.targets) = targets;
     }
 
@@ -87,7 +87,7 @@ impl Feeder {
 
     /// Waits until so many more bodies are acknowledged. A slow machine may take its time: this fails only
     /// when a single body takes longer than [`STALL`].
-    pub fn goes_on(&self, bodies: usize, mut check: impl FnMut() -> Outcome) -> Outcome {
+    pub fn wait_for_writes(&self, bodies: usize, mut check: impl FnMut() -> Outcome) -> Outcome {
         let mut acknowledged = self.acknowledged();
         let end = acknowledged + bodies;
         while acknowledged < end {
@@ -95,8 +95,8 @@ impl Feeder {
                 check().map_err(|failure| failure.to_string())?;
                 let journal = lock(&self.shared.journal);
                 let now = journal.acknowledged.len();
-                let told = || format!("the last trouble was {:?}", journal.trouble);
-                if now > acknowledged { Ok(now) } else { Err(told()) }
+                let reason = || format!("the last trouble was {:?}", journal.last_error);
+                if now > acknowledged { Ok(now) } else { Err(reason()) }
             })?;
         }
         Ok(())
@@ -107,7 +107,7 @@ impl Feeder {
         self.shared.stop.store(true, Relaxed);
         wait::until("the last write to be acknowledged", STALL, || {
             let ended = self.thread.as_ref().is_none_or(JoinHandle::is_finished);
-            if ended { Ok(()) } else { Err(format!("the last trouble was {:?}", self.journal().trouble)) }
+            if ended { Ok(()) } else { Err(format!("the last trouble was {:?}", self.journal().last_error)) }
         })?;
 
         if let Some(thread) = self.thread.take() {
@@ -127,15 +127,15 @@ impl Drop for Feeder {
 impl Shared {
     fn run(&self) {
         let mut number = 0;
-        let mut shunned = Shunned::default();
-        while !self.stop.load(Relaxed) && self.write(number, &mut shunned) {
+        let mut balancer = Balancer::default();
+        while !self.stop.load(Relaxed) && self.write(number, &mut balancer) {
             number += 1;
             std::thread::sleep(PACE);
         }
     }
 
     /// Writes a body until it is acknowledged. Returns false when nobody takes it for very long.
-    fn write(&self, number: u64, shunned: &mut Shunned) -> bool {
+    fn write(&self, number: u64, balancer: &mut Balancer) -> bool {
         let body = points::body(number);
         let key = format!("load-{number}");
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen&precision=s");
@@ -143,34 +143,34 @@ impl Shared {
         let begun = Instant::now();
         for attempt in 0_u64.. {
             let targets = lock(&self.targets).clone();
-            let Some(target) = shunned.choose(&targets, number + attempt) else { return false };
+            let Some(target) = balancer.choose(&targets, number + attempt) else { return false };
             let written = http::write(target, &path, &key, &body, LIMITS);
             let mut journal = lock(&self.journal);
 
-            let (why, shun) = match written {
-                Written::Acknowledged => {
+            let (why, avoid) = match written {
+                WriteOutcome::Acknowledged => {
                     journal.acknowledged.push(Instant::now());
                     return true;
                 }
-                Written::Untaken(why) => {
-                    journal.untaken += 1;
-                    (why, SHUN_UNTAKEN)
+                WriteOutcome::Unsent(why) => {
+                    journal.unsent += 1;
+                    (why, AVOID_AFTER_UNSENT)
                 }
-                Written::Doubtful(why) => {
+                WriteOutcome::Doubtful(why) => {
                     *journal.doubtful.entry(number).or_default() += 1;
                     *journal.doubts.entry(format!("{}: {why}", target.ip())).or_default() += 1;
-                    (why, SHUN_DOUBTFUL)
+                    (why, AVOID_AFTER_DOUBT)
                 }
             };
-            journal.trouble = format!("{target}: {why}");
+            journal.last_error = format!("{target}: {why}");
             drop(journal);
-            shunned.shun(target, shun);
+            balancer.avoid(target, avoid);
 
             if begun.elapsed() > STALL * 2 {
                 return false;
             }
             if attempt + 1 >= targets.len() as u64 {
-                std::thread::sleep(BREATH);
+                std::thread::sleep(RETRY_DELAY);
             }
         }
         false
@@ -179,10 +179,10 @@ impl Shared {
 
 /// Members that failed lately, and the time until which others are asked first, as a load balancer does.
 #[derive(Debug, Default)]
-pub(crate) struct Shunned(BTreeMap<SocketAddr, Instant>);
+pub(crate) struct Balancer(BTreeMap<SocketAddr, Instant>);
 
-impl Shunned {
-    /// The next target in turn that is not shunned; when all are, the one whose turn it is.
+impl Balancer {
+    /// The next target in turn that is not being avoided; when all are, the one whose turn it is.
     pub(crate) fn choose(&self, targets: &[SocketAddr], turn: u64) -> Option<SocketAddr> {
         let now = Instant::now();
         let first = turn as usize % targets.len().max(1);
@@ -192,7 +192,7 @@ impl Shunned {
         good.or(after.first()).copied()
     }
 
-    pub(crate) fn shun(&mut self, target: SocketAddr, time: Duration) {
+    pub(crate) fn avoid(&mut self, target: SocketAddr, time: Duration) {
         self.0.insert(target, Instant::now() + time);
     }
 }
@@ -224,25 +224,25 @@ mod tests {
     fn members_that_failed_are_asked_last() {
         let targets: Vec<SocketAddr> =
             [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port))).to_vec();
-        let mut shunned = Shunned::default();
-        let choose = |shunned: &Shunned| {
-            let chosen = (0..3).filter_map(|turn| shunned.choose(&targets, turn));
+        let mut balancer = Balancer::default();
+        let choose = |balancer: &Balancer| {
+            let chosen = (0..3).filter_map(|turn| balancer.choose(&targets, turn));
             chosen.map(|target| target.port()).collect::<Vec<_>>()
         };
-        assert_eq!(choose(&shunned), [1, 2, 3]);
+        assert_eq!(choose(&balancer), [1, 2, 3]);
 
-        shunned.shun(targets[1], SHUN_DOUBTFUL);
-        assert_eq!(choose(&shunned), [1, 3, 3]);
+        balancer.avoid(targets[1], AVOID_AFTER_DOUBT);
+        assert_eq!(choose(&balancer), [1, 3, 3]);
 
-        shunned.shun(targets[2], SHUN_DOUBTFUL);
-        assert_eq!(choose(&shunned), [1, 1, 1]);
+        balancer.avoid(targets[2], AVOID_AFTER_DOUBT);
+        assert_eq!(choose(&balancer), [1, 1, 1]);
 
-        shunned.shun(targets[0], SHUN_DOUBTFUL);
-        assert_eq!(choose(&shunned), [1, 2, 3], "all are shunned: everybody is asked in turn");
+        balancer.avoid(targets[0], AVOID_AFTER_DOUBT);
+        assert_eq!(choose(&balancer), [1, 2, 3], "if all have failed, each is tried in turn");
 
-        shunned.shun(targets[1], Duration::ZERO);
-        assert_eq!(choose(&shunned), [2, 2, 2]);
-        assert_eq!(shunned.choose(&[], 0), None);
+        balancer.avoid(targets[1], Duration::ZERO);
+        assert_eq!(choose(&balancer), [2, 2, 2]);
+        assert_eq!(balancer.choose(&[], 0), None);
     }
 
     #[test]

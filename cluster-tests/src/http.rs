@@ -1,4 +1,4 @@
-//! Just enough HTTP to talk to members: every wait has a limit, and a write says how far it got.
+//! Just enough HTTP to talk to members: every wait has a limit, and a write reports how far it got.
 
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 /// Longest wait for a connection.
 const CONNECT: Duration = Duration::from_millis(500);
 
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Answer Response"]
 pub struct Answer {
     pub status: u16,
     /// Chunks are joined.
@@ -18,15 +19,15 @@ pub struct Answer {
 }
 
 #[derive(Debug)]
-pub enum Written {
+pub enum WriteOutcome {
     Acknowledged,
     /// The member never saw the body: it may be written elsewhere without a doubt.
-    Untaken(String),
-    /// The body went out, and no 204 came back: some of it may have been taken.
+    Unsent(String),
+    /// The body went out, and no 204 came back: some of it may have been accepted.
     Doubtful(String),
 }
 
-/// Asks and waits for the answer, no longer than `limit` for each part of it.
+/// Sends a request and waits for the response, no longer than `limit` for each part of it.
 pub fn request(
     to: SocketAddr,
     method: &str,
@@ -44,31 +45,32 @@ pub fn request(
 
     let bytes = read_all(&mut stream, limit).map_err(fail)?;
     parse(&String::from_utf8_lossy(&bytes))
-        .ok_or_else(|| format!("{method} http://{to}{path}: the answer is cut off or not HTTP"))
+        .ok_or_else(|| format!("{method} http://{to}{path}: the response is cut off or not HTTP"))
 }
 
 /// Writes points. The body is sent only after the member has asked for it (`100 Continue`). A member that is
 /// stopped or cut off does not ask, and cannot have taken the body.
-pub fn write(to: SocketAddr, path: &str, key: &str, body: &str, limits: WriteLimits) -> Written {
+pub fn write(to: SocketAddr, path: &str, key: &str, body: &str, limits: WriteLimits) -> WriteOutcome {
     let mut stream = match announce(to, path, key, body.len(), limits) {
         Ok(stream) => stream,
-        Err(why) => return Written::Untaken(why),
+        Err(why) => return WriteOutcome::Unsent(why),
     };
-    let sent = stream.set_read_timeout(Some(limits.answer)).and_then(|()| stream.write_all(body.as_bytes()));
+    let sent =
+        stream.set_read_timeout(Some(limits.response)).and_then(|()| stream.write_all(body.as_bytes()));
     if let Err(error) = sent {
-        return Written::Doubtful(error.to_string());
+        return WriteOutcome::Doubtful(error.to_string());
     }
 
-    match read_all(&mut stream, limits.answer) {
+    match read_all(&mut stream, limits.response) {
         Ok(bytes) => match parse(&String::from_utf8_lossy(&bytes)) {
-            Some(answer) if answer.status == 204 => Written::Acknowledged,
-            Some(answer) => Written::Doubtful(format!("{} {}", answer.status, answer.body.trim())),
-            None => Written::Doubtful("the connection ended before the answer".to_owned()),
+            Some(response) if response.status == 204 => WriteOutcome::Acknowledged,
+            Some(response) => WriteOutcome::Doubtful(format!("{} {}", response.status, response.body.trim())),
+            None => WriteOutcome::Doubtful("the connection ended before the response".to_owned()),
         },
         Err(error) if error.kind() == ErrorKind::WouldBlock => {
-            Written::Doubtful(format!("no answer within {:?}", limits.answer))
+            WriteOutcome::Doubtful(format!("no response within {:?}", limits.response))
         }
-        Err(error) => Written::Doubtful(error.to_string()),
+        Err(error) => WriteOutcome::Doubtful(error.to_string()),
     }
 }
 
@@ -79,10 +81,10 @@ pub struct Agent {
 }
 
 impl Agent {
-    pub fn write(&mut self, to: SocketAddr, path: &str, body: &str, limit: Duration) -> Written {
+    pub fn write(&mut self, to: SocketAddr, path: &str, body: &str, limit: Duration) -> WriteOutcome {
         let mut stream = match self.connections.remove(&to).map_or_else(|| open(to, limit), Ok) {
             Ok(stream) => stream,
-            Err(error) => return Written::Untaken(error.to_string()),
+            Err(error) => return WriteOutcome::Unsent(error.to_string()),
         };
         let request =
             format!("POST {path} HTTP/1.1\r\nHost: {to}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
@@ -90,10 +92,10 @@ impl Agent {
         match stream.write_all(request.as_bytes()).and_then(|()| read_headers(&mut stream)) {
             Ok(headers) if headers.starts_with("HTTP/1.1 204") => {
                 self.connections.insert(to, stream);
-                Written::Acknowledged
+                WriteOutcome::Acknowledged
             }
-            Ok(headers) => Written::Doubtful(headers),
-            Err(error) => Written::Doubtful(error.to_string()),
+            Ok(headers) => WriteOutcome::Doubtful(headers),
+            Err(error) => WriteOutcome::Doubtful(error.to_string()),
         }
     }
 }
@@ -103,7 +105,7 @@ pub struct WriteLimits {
     /// For `100 Continue`.
     pub wanted: Duration,
     /// For the acknowledgement.
-    pub answer: Duration,
+    pub response: Duration,
 }
 
 fn announce(
@@ -155,7 +157,7 @@ fn read_all(stream: &mut TcpStream, limit: Duration) -> std::io::Result<Vec<u8>>
     loop {
         let taken = stream.read(&mut buffer)?;
         bytes.extend_from_slice(buffer.get(..taken).unwrap_or_default());
-        if taken == 0 || bytes.len() > ANSWER_BYTES_MAX {
+        if taken == 0 || bytes.len() > RESPONSE_BYTES_MAX {
             return Ok(bytes);
         }
         if begun.elapsed() > limit {
@@ -197,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_read_and_halves_of_them_are_not() {
+    fn only_complete_responses_are_parsed() {
         for (text, expected) in [
             ("HTTP/1.1 204 No Content\r\n\r\n", Some((204, ""))),
             ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab", Some((200, "ab"))),
@@ -207,7 +209,7 @@ mod tests {
             ("HTTP/1.1 200", None),
         ] {
             let parsed = parse(text);
-            let found = parsed.as_ref().map(|answer| (answer.status, answer.body.as_str()));
+            let found = parsed.as_ref().map(|response| (response.status, response.body.as_str()));
             assert_eq!(found, expected, "{text:?}");
         }
     }

@@ -1,39 +1,39 @@
-//! A real InfluxDB 1.x on its usual port. Each scenario has a network of its own.
+//! A real InfluxDB 1.x on its usual port. Each scenario has its own network.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use crate::{http, parent_death, wait};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// Longest wait for an answer, and for the first one.
-const ANSWER: Duration = Duration::from_secs(10);
+/// Longest wait for a response, and for the first one.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const START: Duration = Duration::from_secs(40);
 
 /// Dropping it kills the process.
 pub struct InfluxDb(Child);
 
 impl InfluxDb {
-    pub fn start(folder: &Path) -> Outcome<InfluxDb> {
-        let config = folder.join("influxdb.conf");
-        let dir = folder.join("influxdb").display().to_string();
+    pub fn start(directory: &Path) -> Outcome<InfluxDb> {
+        let config = directory.join("influxdb.conf");
+        let dir = directory.join("influxdb").display().to_string();
         let text = format!(
             "reporting-disabled = true\n[meta]\ndir = \"{dir}/meta\"\n[data]\ndir = \"{dir}/data\"\n\
              wal-dir = \"{dir}/wal\"\n[monitor]\nstore-enabled = false\n[http]\nlog-enabled = false\n"
         );
         std::fs::write(&config, text).trying("write the configuration of InfluxDB")?;
 
-        let log = std::fs::File::create(folder.join("influxdb.log")).trying("open the log of InfluxDB")?;
+        let log = std::fs::File::create(directory.join("influxdb.log")).trying("open the log of InfluxDB")?;
         let mut command = Command::new("influxd");
         command.arg("-config").arg(&config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        parent_death::end_with_us(&mut command);
+        parent_death::kill_with_parent(&mut command);
 
         let started = command.spawn().map_err(|error| {
             Failure::Skipped(format!("cannot start influxd: {error}; install the package influxdb"))
         });
         let influxdb = InfluxDb(started?);
-        wait::until("InfluxDB to answer", START, || influxdb.post("/query?q=SHOW%20DATABASES", ""))?;
+        wait::until("InfluxDB to respond", START, || influxdb.post("/query?q=SHOW%20DATABASES", ""))?;
         Ok(influxdb)
     }
 
@@ -46,8 +46,8 @@ impl InfluxDb {
 
     fn post(&self, path: &str, body: &str) -> Result<(), String> {
         let address: SocketAddr = (Ipv4Addr::LOCALHOST, 8086).into();
-        let answer = http::request(address, "POST", path, body, ANSWER)?;
-        if answer.status < 300 { Ok(()) } else { Err(format!("{}: {}", answer.status, answer.body)) }
+        let response = http::request(address, "POST", path, body, RESPONSE_TIMEOUT)?;
+        if response.status < 300 { Ok(()) } else { Err(format!("{}: {}", response.status, response.body)) }
     }
 }
 

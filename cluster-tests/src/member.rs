@@ -2,7 +2,7 @@
 
 use crate::clock::Clock;
 use crate::disk;
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use crate::http::{self, Answer};
 use crate::parent_death;
 use crate::wait;
@@ -11,18 +11,18 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-/// Longest wait for a member to answer, and to end.
+/// Longest wait for a member to respond, and to end.
 pub const LIMIT: Duration = Duration::from_secs(40);
 
-/// Longest wait for an answer of the API.
-const ANSWER: Duration = Duration::from_secs(10);
+/// Longest wait for a response of the API.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The settings that all members share.
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub kapacitord: PathBuf,
-    /// Folder of logs and data directories.
-    pub folder: PathBuf,
+    /// Directory of logs and data directories.
+    pub directory: PathBuf,
     /// The number of members; 1 for a single server.
     pub expect: usize,
     pub shards: u32,
@@ -31,8 +31,8 @@ pub struct Plan {
     pub first: u8,
     /// Further configuration. [`NO_INFLUXDB`] for most.
     pub config: String,
-    /// Members without a majority go on. Otherwise they wait, so that points keep their order whoever takes them.
-    pub alone: bool,
+    /// If false, members wait for quorum, so that points keep their order whichever member accepts them.
+    pub continues_without_quorum: bool,
 }
 
 impl Plan {
@@ -83,11 +83,11 @@ impl Member {
     }
 
     pub fn data(&self) -> PathBuf {
-        self.plan.folder.join(format!("data-{}", self.name()))
+        self.plan.directory.join(format!("data-{}", self.name()))
     }
 
     pub fn log(&self) -> PathBuf {
-        self.plan.folder.join(format!("member-{}.log", self.name()))
+        self.plan.directory.join(format!("member-{}.log", self.name()))
     }
 
     /// `None` while it does not run.
@@ -105,13 +105,13 @@ impl Member {
         self.role = Some(role);
     }
 
-    /// Starts the process, and does not wait for an answer.
+    /// Starts the process, and does not wait for a response.
     pub fn start(&mut self) -> Outcome {
         if self.child.is_some() {
             return Err(Failure::broken(format!("{} runs already", self.name())));
         }
 
-        let config = self.plan.folder.join("kapacitor.conf");
+        let config = self.plan.directory.join("kapacitor.conf");
         std::fs::write(&config, format!("{CONFIG}{}", self.plan.config)).trying("write a configuration")?;
         let mut log = std::fs::OpenOptions::new();
         let log = log.create(true).append(true).open(self.log()).trying("open a member's log")?;
@@ -122,8 +122,8 @@ impl Member {
             command.envs(clock.environment());
         }
 
-        command.current_dir(&self.plan.folder).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        parent_death::end_with_us(&mut command);
+        command.current_dir(&self.plan.directory).stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        parent_death::kill_with_parent(&mut command);
         self.child = Some(command.spawn().trying("start kapacitord")?);
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Member {
                 ("KAPACITOR_RPC_BIND_ADDRESS", format!("{name}:{RPC}")),
                 (
                     "KAPACITOR_CLUSTER_WITHOUT_MAJORITY",
-                    if self.plan.alone { "alone" } else { "stop" }.to_owned(),
+                    if self.plan.continues_without_quorum { "alone" } else { "stop" }.to_owned(),
                 ),
             ]);
         }
@@ -162,16 +162,16 @@ impl Member {
         variables
     }
 
-    /// Waits until its API answers.
-    pub fn answers(&mut self) -> Outcome {
-        let what = format!("{} to answer", self.name());
+    /// Waits until its API responds.
+    pub fn wait_for_api(&mut self) -> Outcome {
+        let what = format!("{} to respond", self.name());
         wait::until(&what, LIMIT, || {
             if let Some(status) = self.child.as_mut().and_then(|child| child.try_wait().ok().flatten()) {
                 return Err(format!("it ended: {status}"));
             }
-            match http::request(self.api(), "GET", "/kapacitor/v1/ping", "", ANSWER)?.status {
+            match http::request(self.api(), "GET", "/kapacitor/v1/ping", "", RESPONSE_TIMEOUT)?.status {
                 204 => Ok(()),
-                status => Err(format!("ping answers {status}")),
+                status => Err(format!("ping returns {status}")),
             }
         })
     }
@@ -215,7 +215,7 @@ impl Member {
         let Some(child) = &mut self.child else { return Ok(None) };
         let status = wait::until(&what, LIMIT, || match child.try_wait() {
             Ok(Some(status)) => Ok(status),
-            Ok(None) => Err("it goes on".to_owned()),
+            Ok(None) => Err("it is still running".to_owned()),
             Err(error) => Err(error.to_string()),
         })?;
         self.child = None;
@@ -240,15 +240,15 @@ impl Member {
     }
 
     pub fn request(&self, method: &str, path: &str, body: &str) -> Result<Answer, String> {
-        http::request(self.api(), method, path, body, ANSWER)
+        http::request(self.api(), method, path, body, RESPONSE_TIMEOUT)
     }
 
     pub fn json(&self, path: &str) -> Result<serde_json::Value, String> {
-        let answer = self.request("GET", path, "")?;
-        if answer.status != 200 {
-            return Err(format!("{}{path}: {} {}", self.name(), answer.status, answer.body.trim()));
+        let response = self.request("GET", path, "")?;
+        if response.status != 200 {
+            return Err(format!("{}{path}: {} {}", self.name(), response.status, response.body.trim()));
         }
-        serde_json::from_str(&answer.body).map_err(|error| format!("{}{path}: {error}", self.name()))
+        serde_json::from_str(&response.body).map_err(|error| format!("{}{path}: {error}", self.name()))
     }
 
     /// The value of a metric. `sample` is its name with its labels, as `/metrics` shows it.

@@ -1,7 +1,7 @@
 //! Faults between members: packets that are dropped by their addresses, with `nft` in the scenario's
 //! own network namespace.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use crate::isolation;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,8 +9,7 @@ use std::process::{Command, Stdio};
 
 const PROGRAMS: [&str; 3] = ["nft", "/usr/sbin/nft", "/sbin/nft"];
 
-/// The packet rules of this network namespace. Members send from their own addresses, so rules can tell them
-/// apart.
+/// The packet rules of this network namespace. Members send from distinct addresses, which the rules match.
 #[derive(Debug)]
 pub struct Network {
     program: &'static str,
@@ -37,18 +36,18 @@ impl Network {
             Err(Failure::Broken(why)) => {
                 Err(Failure::Skipped(format!("nft has no rights or rules here: {why}")))
             }
-            other => other.map(|()| network),
+            right => right.map(|()| network),
         }
     }
 
     /// Drops all packets between two members.
-    pub fn cut(&self, one: Ipv4Addr, other: Ipv4Addr) -> Outcome {
+    pub fn cut(&self, left: Ipv4Addr, right: Ipv4Addr) -> Outcome {
         let rule = |from, to| format!("add rule ip farad arriving ip saddr {from} ip daddr {to} drop\n");
-        self.run(&(rule(one, other) + &rule(other, one)))
+        self.run(&(rule(left, right) + &rule(right, left)))
     }
 
     /// One member can no longer call another one's `port`, nor send it datagrams; the other way works.
-    pub fn deafen(&self, caller: Ipv4Addr, called: SocketAddr) -> Outcome {
+    pub fn cut_one_way(&self, caller: Ipv4Addr, called: SocketAddr) -> Outcome {
         let ip = called.ip();
         let port = called.port();
         let rule = format!("add rule ip farad arriving ip saddr {caller} ip daddr {ip}");
@@ -65,7 +64,7 @@ impl Network {
         command.args(["-f", "-"]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().trying("run nft")?;
         if let Some(mut input) = child.stdin.take() {
-            input.write_all(rules.as_bytes()).trying("tell nft its rules")?;
+            input.write_all(rules.as_bytes()).trying("send the rules to nft")?;
         }
 
         let output = child.wait_with_output().trying("wait for nft")?;

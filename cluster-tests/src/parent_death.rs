@@ -5,12 +5,12 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 /// The kernel kills the process of the command when the thread that started it ends.
-pub fn end_with_us(command: &mut Command) {
+pub fn kill_with_parent(command: &mut Command) {
     // SAFETY: prctl is a plain system call, allowed between fork and exec; it touches no memory.
-    unsafe { command.pre_exec(ask_for_it) };
+    unsafe { command.pre_exec(set_death_signal) };
 }
 
-fn ask_for_it() -> Result<()> {
+fn set_death_signal() -> Result<()> {
     // SAFETY: a plain system call without pointers.
     match unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) } {
         0 => Ok(()),

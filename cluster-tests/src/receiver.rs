@@ -2,7 +2,7 @@
 //! member sent it.
 
 use crate::cluster::Processes;
-use crate::failure::{Outcome, Trying};
+use crate::failure::{IoContext, Outcome};
 use crate::sockets;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -76,7 +76,7 @@ impl Receiver {
         lock(&self.shared.deliveries).clone()
     }
 
-    /// Forgets what came of a task, so that the oracle does not wonder.
+    /// Discards the deliveries of a task, which the oracle would report as unexpected.
     pub fn forget(&self, task: &str) {
         lock(&self.shared.deliveries).retain(|delivery| delivery.task != task);
     }
@@ -110,7 +110,7 @@ fn serve(stream: &TcpStream, shared: &Shared) -> std::io::Result<()> {
         let from = *from.get_or_insert_with(|| sender(peer, &shared.processes));
         let mut event = serde_json::from_slice(&request.body).unwrap_or(Value::Null);
 
-        // A member alone tells the same as the cluster, and only marks it.
+        // An isolated member sends the same event with a marker. Remove it, so that the events compare equal.
         let is_provisional = event.as_object_mut().and_then(|event| event.remove("provisional")).is_some();
         let task = request.path.rsplit('/').next().unwrap_or_default().to_owned();
         lock(&shared.deliveries).push(Delivery {
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_of_a_connection_are_told_apart() {
+    fn requests_on_one_connection_are_read_separately() {
         let text = "POST /alerts HTTP/1.1\r\nContent-Length: 2\r\nIdempotency-Key: a/b\r\n\r\n{}POST /total HTTP/1.1\r\ncontent-length: 4\r\n\r\nnull";
         let mut reader = text.as_bytes();
         for (path, key, body) in [("/alerts", "a/b", "{}"), ("/total", "", "null")] {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// A member as another one sees it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Seen {
+pub struct MemberView {
     /// Its name, which these tests make its address.
     pub name: String,
     pub id: String,
@@ -18,10 +18,10 @@ pub struct Seen {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roles {
-    /// `initialized` once it is founded.
+    /// `initialized` once it is bootstrapped.
     pub state: String,
     /// All members, by name.
-    pub members: Vec<Seen>,
+    pub members: Vec<MemberView>,
     /// Name of the control group's leader.
     pub control: Option<String>,
     /// Names of the shards' leaders, by shard.
@@ -29,10 +29,10 @@ pub struct Roles {
 }
 
 impl Roles {
-    pub fn read(answer: &Value) -> Result<Roles, String> {
-        let missing = |what: &str| format!("the status of the cluster has no {what}: {answer}");
-        let members = answer["members"].as_array().ok_or_else(|| missing("members"))?;
-        let mut members: Vec<Seen> = members.iter().map(seen).collect();
+    pub fn read(response: &Value) -> Result<Roles, String> {
+        let missing = |what: &str| format!("the status of the cluster has no {what}: {response}");
+        let members = response["members"].as_array().ok_or_else(|| missing("members"))?;
+        let mut members: Vec<MemberView> = members.iter().map(seen).collect();
         members.sort();
 
         let name = |id: &Value| {
@@ -40,10 +40,10 @@ impl Roles {
             let known = members.iter().find(|member| member.id == id);
             Some(known.map_or_else(|| id.to_owned(), |member| member.name.clone()))
         };
-        let control = name(&answer["control"]["leader"]);
-        let shards = answer["shards"].as_array().ok_or_else(|| missing("shards"))?;
+        let control = name(&response["control"]["leader"]);
+        let shards = response["shards"].as_array().ok_or_else(|| missing("shards"))?;
         let shards = shards.iter().map(|shard| name(&shard["group"]["leader"])).collect();
-        Ok(Roles { state: text(&answer["state"]), control, shards, members })
+        Ok(Roles { state: text(&response["state"]), control, shards, members })
     }
 
     /// Fails unless these members are a whole cluster: each alive and known, a leader everywhere, nobody else
@@ -59,7 +59,7 @@ impl Roles {
             }
         }
 
-        let stranger = |member: &&Seen| member.status == "alive" && !running.contains(&member.name);
+        let stranger = |member: &&MemberView| member.status == "alive" && !running.contains(&member.name);
         if let Some(member) = self.members.iter().find(stranger) {
             return Err(format!("{} is still thought alive", member.name));
         }
@@ -81,7 +81,7 @@ impl Roles {
     }
 
     /// Finds a member by its name. One that is alive comes first.
-    pub fn member(&self, name: &str) -> Option<&Seen> {
+    pub fn member(&self, name: &str) -> Option<&MemberView> {
         let named = || self.members.iter().filter(|member| member.name == name);
         named().find(|member| member.status == "alive").or_else(|| named().next())
     }
@@ -92,17 +92,17 @@ impl Roles {
 
     /// All members, for error messages.
     pub fn list(&self) -> String {
-        let one = |member: &Seen| {
+        let describe = |member: &MemberView| {
             let voter = if member.voter { " voter" } else { "" };
             format!("{} {}{voter} leads {}", member.name, member.status, self.leads(&member.name))
         };
-        let list: Vec<String> = self.members.iter().map(one).collect();
+        let list: Vec<String> = self.members.iter().map(describe).collect();
         format!("control {}; {}", self.control.as_deref().unwrap_or("nobody"), list.join(", "))
     }
 }
 
-fn seen(member: &Value) -> Seen {
-    Seen {
+fn seen(member: &Value) -> MemberView {
+    MemberView {
         name: text(&member["name"]),
         id: text(&member["id"]),
         status: text(&member["status"]),
@@ -121,7 +121,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_keeps_members_from_being_a_cluster_is_said() {
+    fn the_check_reports_why_a_cluster_has_not_formed() {
         let whole = json!({
             "state": "initialized",
             "members": [
@@ -135,9 +135,9 @@ mod tests {
 
         let both = ["a".to_owned(), "b".to_owned()];
         let check = |change: &dyn Fn(&mut Value), running: &[String], shards| {
-            let mut answer = whole.clone();
-            change(&mut answer);
-            Roles::read(&answer).and_then(|roles| roles.check(running, shards)).err().unwrap_or_default()
+            let mut response = whole.clone();
+            change(&mut response);
+            Roles::read(&response).and_then(|roles| roles.check(running, shards)).err().unwrap_or_default()
         };
 
         for (found, expected) in [

@@ -3,14 +3,14 @@
 use crate::bulk;
 use crate::catalogs;
 use crate::cluster::Cluster;
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use crate::feeder::{Feeder, Journal};
-use crate::statistics::{Figures, Mark};
-use crate::http::{self, WriteLimits, Written};
+use crate::http::{self, WriteLimits, WriteOutcome};
 use crate::member::{NO_INFLUXDB, Plan};
 use crate::oracle::{self, Reference, Totals, Verdict};
 use crate::points::{DATABASE, HOSTS};
 use crate::receiver::Receiver;
+use crate::statistics::{Mark, Statistics};
 use crate::tasks::BULK;
 use crate::timeline::Timeline;
 use crate::unkeyed;
@@ -32,21 +32,21 @@ pub const GRACEFUL: Option<Duration> = Some(Duration::from_millis(200));
 pub const SHARDS: u32 = 4;
 
 /// Longest wait for events to be delivered and points to be counted.
-const LATE: Duration = Duration::from_secs(45);
+const WAIT_MAX: Duration = Duration::from_secs(45);
 
 /// After so long without a delivery, no more are expected.
 const QUIET: Duration = Duration::from_secs(2);
 
 /// Time-outs of a single write.
-const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(2), answer: Duration::from_secs(10) };
+const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(2), response: Duration::from_secs(10) };
 
-/// Name of the file in which a scenario leaves its figures.
-pub const FIGURES: &str = "figures.json";
+/// Name of the file in which a scenario leaves its statistics.
+pub const STATISTICS_FILE: &str = "statistics.json";
 
 /// The environment of a scenario.
 #[derive(Clone, Debug)]
 pub struct Stage {
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     pub kapacitord: PathBuf,
     pub timeline: Timeline,
 }
@@ -55,12 +55,12 @@ impl Stage {
     pub fn plan(&self, members: usize) -> Plan {
         Plan {
             kapacitord: self.kapacitord.clone(),
-            folder: self.folder.clone(),
+            directory: self.directory.clone(),
             expect: members,
             shards: SHARDS,
             first: 11,
             config: NO_INFLUXDB.to_owned(),
-            alone: false,
+            continues_without_quorum: false,
         }
     }
 }
@@ -104,7 +104,7 @@ impl Run {
             marks: Vec::new(),
             crashes: Vec::new(),
         };
-        run.goes_on(100)?;
+        run.wait_for_writes(100)?;
         run.step("the tasks run, writes with and without keys are acknowledged");
         Ok(run)
     }
@@ -114,15 +114,15 @@ impl Run {
     }
 
     /// Directs all writers to these members.
-    pub fn aim(&self, targets: Vec<SocketAddr>) {
-        self.unkeyed.aim(targets.clone());
-        self.feeder.aim(targets);
+    pub fn set_targets(&self, targets: Vec<SocketAddr>) {
+        self.unkeyed.set_targets(targets.clone());
+        self.feeder.set_targets(targets);
     }
 
     /// Waits until so many more writes are acknowledged, while no member ends by itself.
-    pub fn goes_on(&mut self, writes: usize) -> Outcome {
+    pub fn wait_for_writes(&mut self, writes: usize) -> Outcome {
         let cluster = &mut self.cluster;
-        self.feeder.goes_on(writes, || cluster.check())
+        self.feeder.wait_for_writes(writes, || cluster.check())
     }
 
     /// Injects a fault, or repairs it. The longest time without an acknowledged write is measured from here
@@ -162,7 +162,7 @@ impl Run {
         let to = self.cluster.member(who)?.api();
         for number in 0..megabytes {
             let written = bulk::write(to, number);
-            if !matches!(written, Written::Acknowledged) {
+            if !matches!(written, WriteOutcome::Acknowledged) {
                 self.step(&format!("a megabyte of other points is not taken: {written:?}"));
                 return Ok(number);
             }
@@ -174,22 +174,22 @@ impl Run {
     pub fn write_all_bulk(&mut self, who: usize, megabytes: u64) -> Outcome {
         let to = self.cluster.member(who)?.api();
         (0..megabytes).try_for_each(|number| {
-            wait::until(&format!("megabyte {number} to be accepted"), LATE, || {
+            wait::until(&format!("megabyte {number} to be accepted"), WAIT_MAX, || {
                 match bulk::write(to, number) {
-                    Written::Acknowledged => Ok(()),
+                    WriteOutcome::Acknowledged => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
             })
         })
     }
 
-    /// Writes lines to the first member that takes them. The key makes them count once.
+    /// Writes lines to the first member that accepts them. The key makes them count once.
     pub fn write(&self, key: &str, lines: &str) -> Result<(), String> {
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen");
         let mut why = "no member runs".to_owned();
         for member in self.cluster.running_members() {
             match http::write(member.api(), &path, key, lines, LIMITS) {
-                Written::Acknowledged => return Ok(()),
+                WriteOutcome::Acknowledged => return Ok(()),
                 other => why = format!("{other:?}"),
             }
         }
@@ -200,14 +200,14 @@ impl Run {
     pub fn write_to(&self, to: SocketAddr, key: &str, line: &str) -> Result<(), String> {
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen");
         match http::write(to, &path, key, line, LIMITS) {
-            Written::Acknowledged => Ok(()),
+            WriteOutcome::Acknowledged => Ok(()),
             other => Err(format!("{other:?}")),
         }
     }
 
     /// The member that sent the last event of a task. Waits for one if there is none.
     pub fn topic_owner(&self, task: &str) -> Outcome<usize> {
-        wait::until(&format!("a delivery of {task} to tell who sends it"), LATE, || {
+        wait::until(&format!("a delivery of {task} to reveal its sender"), WAIT_MAX, || {
             self.receiver.last_sender(task).ok_or_else(|| "nothing came yet".to_owned())
         })
     }
@@ -220,7 +220,7 @@ impl Run {
     /// Stops writing, and checks all events and counts. Members that do not run are not asked.
     pub fn verify(mut self) -> Outcome {
         self.cluster.check()?;
-        self.cluster.whole()?;
+        self.cluster.wait_until_formed()?;
         self.step("the members are a whole cluster");
 
         let ended = Instant::now();
@@ -233,30 +233,32 @@ impl Run {
             "writing ends: {} points acknowledged, {} writes in doubt, {} attempts that nobody took",
             bodies * HOSTS,
             journal.doubtful.values().sum::<u64>(),
-            journal.untaken
+            journal.unsent
         ));
 
         for (why, times) in &journal.doubts {
             stage.timeline.step(&format!("in doubt {times} times: {why}"));
         }
 
-        let reference = oracle::reference(stage.kapacitord.clone(), &stage.folder, bodies)?;
+        let reference = oracle::reference(stage.kapacitord.clone(), &stage.directory, bodies)?;
         stage.timeline.step(&format!("one member alone makes {} events of them", reference.events.len()));
         let counted = settle(&cluster, &receiver, &reference);
-        let asked = cluster.running_members().find_map(|member| Totals::ask(member).ok());
-        let totals = counted.as_ref().ok().cloned().or(asked).unwrap_or_default();
+        let partial = cluster.running_members().find_map(|member| Totals::fetch(member).ok());
+        let totals = counted.as_ref().ok().cloned().or(partial).unwrap_or_default();
         let strict = cluster.running_members().count() > 1;
 
         log_deliveries(&stage, &receiver)?;
         let deliveries = oracle::without_corrections(receiver.deliveries(), &crashes);
         let verdict = oracle::compare(&reference, &deliveries, &totals, &journal, strict);
+
         let marks = measure(&marks, ended, &journal);
-        let figures = figures(bodies, &journal, &verdict, marks);
-        let text = figures.to_json().to_string();
-        std::fs::write(stage.folder.join(FIGURES), text).trying("leave the figures")?;
-        tell(&stage.timeline, &figures, &verdict);
+        let statistics = statistics(bodies, &journal, &verdict, marks);
+        let text = statistics.to_json().to_string();
+        std::fs::write(stage.directory.join(STATISTICS_FILE), text).trying("leave the statistics")?;
+        print_statistics(&stage.timeline, &statistics, &verdict);
+
         counted?;
-        conclude(&verdict, &figures)?;
+        conclude(&verdict, &statistics)?;
         ledger.verify(&cluster, &stage.timeline)?;
         catalogs::equal(&cluster)?;
         stage.timeline.step("all members' catalogs are equal");
@@ -266,11 +268,11 @@ impl Run {
 
 /// A failed scenario keeps this file with the members' logs.
 fn log_deliveries(stage: &Stage, receiver: &Receiver) -> Outcome {
-    let lines = receiver.deliveries().into_iter().map(|one| {
-        let what = format!("{} {} from {:?}\n", one.event["id"], one.key, one.from);
-        stage.timeline.line(one.arrived, &what)
+    let lines = receiver.deliveries().into_iter().map(|delivery| {
+        let what = format!("{} {} from {:?}\n", delivery.event["id"], delivery.key, delivery.from);
+        stage.timeline.line(delivery.arrived, &what)
     });
-    std::fs::write(stage.folder.join("deliveries.log"), lines.collect::<String>())
+    std::fs::write(stage.directory.join("deliveries.log"), lines.collect::<String>())
         .trying("log the deliveries")
 }
 
@@ -279,25 +281,27 @@ fn settle(cluster: &Cluster, receiver: &Receiver, reference: &Reference) -> Outc
     let mut counted = None;
     for member in cluster.running_members() {
         let what = format!("{} to show that all acknowledged points are counted", member.name());
-        let totals = wait::until(&what, LATE, || {
-            let totals = Totals::ask(member)?;
+        let totals = wait::until(&what, WAIT_MAX, || {
+            let totals = Totals::fetch(member)?;
             totals.reach(&reference.totals).map(|()| totals)
         })?;
         counted.get_or_insert(totals);
     }
 
     // The comparison reports missing events in more detail.
-    let _ = wait::until("all events", LATE, || {
+    let _ = wait::until("all events", WAIT_MAX, || {
         let deliveries = receiver.deliveries();
         if oracle::missing(reference, &deliveries).is_empty() { Ok(()) } else { Err("some".to_owned()) }
     });
+
     let mut count = receiver.count();
     let mut since = Instant::now();
 
-    wait::until("deliveries to end", LATE, || {
+    wait::until("deliveries to end", WAIT_MAX, || {
         let now = receiver.count();
         if now != count {
-            (count, since) = (now, Instant::now());
+            count = now;
+            since = Instant::now();
         }
         if since.elapsed() > QUIET { Ok(()) } else { Err(format!("{now} came")) }
     })?;
@@ -307,16 +311,16 @@ fn settle(cluster: &Cluster, receiver: &Receiver, reference: &Reference) -> Outc
 /// The gap after each mark.
 fn measure(marks: &[(Instant, String, Option<Duration>)], ended: Instant, journal: &Journal) -> Vec<Mark> {
     let ends = marks.iter().skip(1).map(|(at, ..)| *at).chain([ended]);
-    let one = |((from, what, goal), to): (&(Instant, String, Option<Duration>), Instant)| Mark {
+    let mark = |((from, what, goal), to): (&(Instant, String, Option<Duration>), Instant)| Mark {
         what: what.clone(),
         gap: journal.longest_gap(*from, to),
         goal: *goal,
     };
-    marks.iter().zip(ends).map(one).collect()
+    marks.iter().zip(ends).map(mark).collect()
 }
 
-fn figures(bodies: u64, journal: &Journal, verdict: &Verdict, marks: Vec<Mark>) -> Figures {
-    Figures {
+fn statistics(bodies: u64, journal: &Journal, verdict: &Verdict, marks: Vec<Mark>) -> Statistics {
+    Statistics {
         points: bodies * HOSTS,
         doubtful: journal.doubtful.values().sum(),
         duplicates: verdict.duplicates,
@@ -327,17 +331,17 @@ fn figures(bodies: u64, journal: &Journal, verdict: &Verdict, marks: Vec<Mark>) 
     }
 }
 
-fn tell(timeline: &Timeline, figures: &Figures, verdict: &Verdict) {
+fn print_statistics(timeline: &Timeline, statistics: &Statistics, verdict: &Verdict) {
     timeline.step(&format!(
         "{} events came, {} repeated under their keys; {} points taken twice, {} differences from it; {} problems",
-        figures.events,
-        figures.repeats,
-        figures.duplicates,
-        figures.excused,
+        statistics.events,
+        statistics.repeats,
+        statistics.duplicates,
+        statistics.excused,
         verdict.problems.len()
     ));
 
-    for mark in &figures.marks {
+    for mark in &statistics.marks {
         let goal = match mark.goal {
             Some(goal) => format!(" (goal {goal:?}{})", if mark.missed() { ", MISSED" } else { "" }),
             None => String::new(),
@@ -346,13 +350,13 @@ fn tell(timeline: &Timeline, figures: &Figures, verdict: &Verdict) {
     }
 }
 
-fn conclude(verdict: &Verdict, figures: &Figures) -> Outcome {
+fn conclude(verdict: &Verdict, statistics: &Statistics) -> Outcome {
     if !verdict.problems.is_empty() {
         let count = verdict.problems.len();
-        return Err(Failure::broken(format!("{count} problems:\n    {}", verdict.told())));
+        return Err(Failure::broken(format!("{count} problems:\n    {}", verdict.summary())));
     }
     let required = std::env::var_os(REQUIRE_GOALS).is_some_and(|value| value == "1");
-    match figures.marks.iter().find(|mark| required && mark.missed()) {
+    match statistics.marks.iter().find(|mark| required && mark.missed()) {
         Some(mark) => Err(Failure::broken(format!("{:?} without progress after: {}", mark.gap, mark.what))),
         None => Ok(()),
     }

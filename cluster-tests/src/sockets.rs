@@ -4,9 +4,9 @@
 use std::net::{IpAddr, SocketAddr};
 
 /// The first of these processes that holds the socket of this local address.
-pub fn owner(of: SocketAddr, processes: &[u32]) -> Option<u32> {
+pub fn owner(local: SocketAddr, processes: &[u32]) -> Option<u32> {
     let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
-    let socket = format!("socket:[{}]", inode(&table, of)?);
+    let socket = format!("socket:[{}]", inode(&table, local)?);
     processes.iter().copied().find(|process| holds(*process, &socket))
 }
 
@@ -16,9 +16,9 @@ fn holds(process: u32, socket: &str) -> bool {
 }
 
 /// The inode of the socket with this local address, in a table of the kernel's.
-fn inode(table: &str, of: SocketAddr) -> Option<&str> {
-    let IpAddr::V4(ip) = of.ip() else { return None };
-    let wanted = format!("{:08X}:{:04X}", u32::from_le_bytes(ip.octets()), of.port());
+fn inode(table: &str, local: SocketAddr) -> Option<&str> {
+    let IpAddr::V4(ip) = local.ip() else { return None };
+    let wanted = format!("{:08X}:{:04X}", u32::from_le_bytes(ip.octets()), local.port());
     table.lines().find_map(|line| {
         let mut columns = line.split_whitespace();
         (columns.nth(1)? == wanted).then(|| columns.nth(7)).flatten()

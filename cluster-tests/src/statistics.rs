@@ -21,12 +21,12 @@ impl Mark {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
+pub struct Statistics {
     /// Acknowledged points.
     pub points: u64,
-    /// Writes that may have been taken more than once.
+    /// Writes that may have been accepted more than once.
     pub doubtful: u64,
-    /// Points that were taken more than once.
+    /// Points that were accepted more than once.
     pub duplicates: u64,
     /// Differences that the duplicates explain.
     pub excused: usize,
@@ -38,7 +38,7 @@ pub struct Figures {
     pub marks: Vec<Mark>,
 }
 
-impl Figures {
+impl Statistics {
     /// For the runner, which reads them from the scenario's process.
     pub fn to_json(&self) -> Value {
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
@@ -55,8 +55,8 @@ impl Figures {
         })
     }
 
-    /// Missing figures count as zero.
-    pub fn from_json(value: &Value) -> Figures {
+    /// Missing statistics count as zero.
+    pub fn from_json(value: &Value) -> Statistics {
         let number = |name: &str| value[name].as_u64().unwrap_or(0);
         let mark = |mark: &Value| Mark {
             what: mark["what"].as_str().unwrap_or_default().to_owned(),
@@ -64,7 +64,7 @@ impl Figures {
             goal: mark["goal"].as_u64().map(Duration::from_millis),
         };
 
-        Figures {
+        Statistics {
             points: number("points"),
             doubtful: number("doubtful"),
             duplicates: number("duplicates"),
@@ -82,7 +82,7 @@ pub struct Row {
     /// `ok`, `FAILED`, `skipped`.
     pub result: String,
     pub seconds: f64,
-    pub figures: Figures,
+    pub statistics: Statistics,
 }
 
 /// Two Markdown tables: scenarios, and what each fault cost.
@@ -90,9 +90,9 @@ pub fn tables(rows: &[Row]) -> String {
     let mut text = String::from(
         "| scenario | result | seconds | points acknowledged | doubtful writes | points taken twice | events | repeats by key | longest without progress |\n|---|---|---|---|---|---|---|---|---|\n",
     );
-    for Row { name, result, seconds, figures } in rows {
-        let longest = figures.marks.iter().map(|mark| mark.gap).max().unwrap_or_default().as_secs_f64();
-        let Figures { points, doubtful, duplicates, events, repeats, .. } = figures;
+    for Row { name, result, seconds, statistics } in rows {
+        let longest = statistics.marks.iter().map(|mark| mark.gap).max().unwrap_or_default().as_secs_f64();
+        let Statistics { points, doubtful, duplicates, events, repeats, .. } = statistics;
         // Writing to a string cannot fail.
         let _ = writeln!(
             text,
@@ -101,8 +101,8 @@ pub fn tables(rows: &[Row]) -> String {
     }
 
     text.push_str("\n| scenario | what was done | longest without progress | goal |\n|---|---|---|---|\n");
-    for Row { name, figures, .. } in rows {
-        for mark in &figures.marks {
+    for Row { name, statistics, .. } in rows {
+        for mark in &statistics.marks {
             let goal = match mark.goal {
                 Some(goal) if mark.missed() => format!("{:.1} s, MISSED", goal.as_secs_f64()),
                 Some(goal) => format!("{:.1} s", goal.as_secs_f64()),
@@ -119,13 +119,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_survive_the_way_to_the_runner() {
+    fn statistics_survive_a_json_round_trip() {
         let goal = Some(Duration::from_secs(3));
         let mark = Mark { what: "kill".to_owned(), gap: Duration::from_millis(3200), goal };
-        let figures = Figures { points: 7, repeats: 2, marks: vec![mark], ..Figures::default() };
-        let read = Figures::from_json(&figures.to_json());
+        let statistics = Statistics { points: 7, repeats: 2, marks: vec![mark], ..Statistics::default() };
+        let read = Statistics::from_json(&statistics.to_json());
         assert_eq!((read.points, read.repeats, read.marks.len()), (7, 2, 1));
-        let row = Row { name: "x".to_owned(), result: "ok".to_owned(), seconds: 1.0, figures: read };
+        let row = Row { name: "x".to_owned(), result: "ok".to_owned(), seconds: 1.0, statistics: read };
         let text = tables(&[row]);
         assert!(text.contains("| x | ok | 1 | 7 | 0 | 0 | 0 | 2 | 3.20 s |"), "{text}");
         assert!(text.contains("| x | kill | 3.20 s | 3.0 s, MISSED |"), "{text}");

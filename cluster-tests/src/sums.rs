@@ -3,7 +3,7 @@
 
 use crate::cluster::Cluster;
 use crate::failure::{Failure, Outcome};
-use crate::http::{self, WriteLimits, Written};
+use crate::http::{self, WriteLimits, WriteOutcome};
 use crate::points::DATABASE;
 use crate::run::Run;
 use crate::tasks::{STORM, SUMS};
@@ -24,7 +24,7 @@ const SLICE: u64 = 500;
 const PACE: Duration = Duration::from_millis(200);
 
 /// Pause after a refused write.
-const BREATH: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The number of different alerts in a storm.
 const STORM_IDS: u64 = 2_000;
@@ -32,10 +32,10 @@ const STORM_IDS: u64 = 2_000;
 /// Alerts in one write.
 const STORM_POINTS: u64 = 5_000;
 
-/// Longest wait for a write to be taken, and for all points to be counted.
-const LATE: Duration = Duration::from_secs(90);
+/// Longest wait for a write to be accepted, and for all points to be counted.
+const WAIT_MAX: Duration = Duration::from_secs(90);
 
-const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(1), answer: Duration::from_secs(8) };
+const LIMITS: WriteLimits = WriteLimits { wanted: Duration::from_secs(1), response: Duration::from_secs(8) };
 
 /// Writes to the groups in turn until it is dropped.
 pub struct Sums {
@@ -69,14 +69,14 @@ impl Sums {
         std::thread::spawn(move || own.run());
 
         let sums = Sums { shared };
-        sums.goes_on(GROUPS / SLICE)?;
+        sums.wait_for_writes(GROUPS / SLICE)?;
         Ok(sums)
     }
 
     /// Waits until so many more writes are acknowledged.
-    pub fn goes_on(&self, writes: u64) -> Outcome {
+    pub fn wait_for_writes(&self, writes: u64) -> Outcome {
         let wanted = self.shared.acknowledged.load(Relaxed) + writes;
-        let limit = LATE + PACE * u32::try_from(writes * 5).unwrap_or(u32::MAX);
+        let limit = WAIT_MAX + PACE * u32::try_from(writes * 5).unwrap_or(u32::MAX);
         wait::until(&format!("{writes} more writes to the sums"), limit, || {
             match self.shared.acknowledged.load(Relaxed) {
                 now if now >= wanted => Ok(()),
@@ -86,9 +86,9 @@ impl Sums {
     }
 
     /// Pauses the writing, and compares every sum with the acknowledged points. Returns the number of points
-    /// in the sums. Fails when the writer has given up.
+    /// in the sums. Fails when the writer has timed out.
     pub fn check(&self, cluster: &Cluster) -> Outcome<u64> {
-        self.goes_on(1)?;
+        self.wait_for_writes(1)?;
         let _held = self.shared.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let writes = self.shared.acknowledged.load(Relaxed);
         let compare = || -> Result<Vec<String>, String> {
@@ -97,10 +97,10 @@ impl Sums {
             Ok(differences(&shown, writes))
         };
 
-        let counted = wait::until("every acknowledged point to be in its sum once", LATE, || {
+        let counted = wait::until("every acknowledged point to be in its sum once", WAIT_MAX, || {
             let wrong = compare()?;
-            let told = wrong.iter().take(5).cloned().collect::<Vec<_>>().join(", ");
-            if wrong.is_empty() { Ok(()) } else { Err(format!("{} sums are wrong: {told}", wrong.len())) }
+            let examples = wrong.iter().take(5).cloned().collect::<Vec<_>>().join(", ");
+            if wrong.is_empty() { Ok(()) } else { Err(format!("{} sums are wrong: {examples}", wrong.len())) }
         });
         counted.map(|()| writes * SLICE)
     }
@@ -132,19 +132,19 @@ impl Shared {
         let slice = number % (GROUPS / SLICE) * SLICE;
         let lines: String = (slice..slice + SLICE).map(|group| format!("sums,g=g{group} v=1i\n")).collect();
         for target in self.targets.iter().cycle().skip(number as usize % self.targets.len()) {
-            if self.stop.load(Relaxed) || begun.elapsed() > LATE {
+            if self.stop.load(Relaxed) || begun.elapsed() > WAIT_MAX {
                 return false;
             }
-            if let Written::Acknowledged = write(*target, &format!("sums-{number}"), &lines) {
+            if let WriteOutcome::Acknowledged = write(*target, &format!("sums-{number}"), &lines) {
                 return true;
             }
-            std::thread::sleep(BREATH);
+            std::thread::sleep(RETRY_DELAY);
         }
         false
     }
 }
 
-fn write(to: SocketAddr, key: &str, lines: &str) -> Written {
+fn write(to: SocketAddr, key: &str, lines: &str) -> WriteOutcome {
     http::write(to, &format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen"), key, lines, LIMITS)
 }
 
@@ -179,7 +179,9 @@ pub fn storm(run: &Run, number: u64, alerts: u64) -> Outcome {
     for first in (0..alerts).step_by(STORM_POINTS as usize) {
         let points = first..alerts.min(first + STORM_POINTS);
         let lines: String = points.map(|point| format!("storm,h=h{} v=1i\n", point % STORM_IDS)).collect();
-        wait::until("alerts to be taken", LATE, || run.write(&format!("storm-{number}-{first}"), &lines))?;
+        wait::until("alerts to be accepted", WAIT_MAX, || {
+            run.write(&format!("storm-{number}-{first}"), &lines)
+        })?;
     }
     Ok(())
 }
@@ -198,7 +200,7 @@ pub fn checkpointed(cluster: &Cluster) -> Outcome {
     let shards = 0..crate::run::SHARDS;
     let committed: Result<Vec<f64>, String> = shards.clone().map(commits).collect();
     let committed = committed.map_err(Failure::Broken)?;
-    wait::until("checkpoints of everything", LATE * 4, || {
+    wait::until("checkpoints of everything", WAIT_MAX * 4, || {
         for (shard, committed) in shards.clone().zip(&committed) {
             for member in cluster.running_members() {
                 let saved = member.metric(&format!("farad_shard_checkpoint_index{{shard=\"{shard}\"}}"))?;

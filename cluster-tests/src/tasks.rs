@@ -326,7 +326,7 @@ data
 "#,
 };
 
-/// Asks InfluxDB every second, and makes an event of each answer.
+/// Asks InfluxDB every second, and makes an event of each response.
 pub const QUERIES: Task = Task {
     id: "queries",
     script: r#"

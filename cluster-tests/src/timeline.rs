@@ -15,7 +15,7 @@ impl Timeline {
     }
 
     pub fn step(&self, what: &str) {
-        say(&self.line(Instant::now(), what));
+        print_line(&self.line(Instant::now(), what));
     }
 
     pub fn line(&self, at: Instant, what: &str) -> String {
@@ -24,7 +24,7 @@ impl Timeline {
 }
 
 /// Unlike `println!`, this does not panic when standard output is closed.
-pub fn say(line: &str) {
+pub fn print_line(line: &str) {
     let mut out = std::io::stdout().lock();
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
 }

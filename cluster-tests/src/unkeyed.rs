@@ -6,8 +6,8 @@
 
 use crate::cluster::Cluster;
 use crate::failure::{Failure, Outcome};
-use crate::feeder::{STALL, Shunned, lock};
-use crate::http::{self, Written};
+use crate::feeder::{Balancer, STALL, lock};
+use crate::http::{self, WriteOutcome};
 use crate::oracle::{self, Totals};
 use crate::points::{DATABASE, START};
 use crate::tasks::UNKEYED;
@@ -93,7 +93,7 @@ impl Writers {
     }
 
     /// Writes to these members from now on.
-    pub fn aim(&self, targets: Vec<SocketAddr>) {
+    pub fn set_targets(&self, targets: Vec<SocketAddr>) {
         *lock(&self.shared.targets) = targets;
     }
 
@@ -127,26 +127,26 @@ impl Shared {
     fn run(&self, writer: usize, interval_millis: u64) {
         let path = format!("/kapacitor/v1/write?db={DATABASE}&rp=autogen&precision=ms");
         let mut generation = 0;
-        let mut shunned = Shunned::default();
+        let mut balancer = Balancer::default();
         let mut agent = http::Agent::default();
         while !self.stop.load(Relaxed) {
             let turn = self.wait_for_turn(interval_millis);
-            let Some(target) = shunned.choose(&lock(&self.targets), turn) else { continue };
+            let Some(target) = balancer.choose(&lock(&self.targets), turn) else { continue };
             let time = START * 1000 + turn * interval_millis;
             let series: [String; SERIES] =
                 std::array::from_fn(|at| format!("host=w{writer}-{generation}-{at}"));
             let body: String = series.iter().map(|tags| format!("unkeyed,{tags} v=1 {time}\n")).collect();
             let written = agent.write(target, &path, &body, RESPONSE_TIMEOUT);
 
-            for tags in series.iter() {
+            for tags in &series {
                 lock(&self.ledger).record(tags, &written);
             }
 
             match written {
-                Written::Acknowledged => {}
-                Written::Untaken(_) => shunned.shun(target, AVOID_FOR),
-                Written::Doubtful(_) => {
-                    shunned.shun(target, AVOID_FOR);
+                WriteOutcome::Acknowledged => {}
+                WriteOutcome::Unsent(_) => balancer.avoid(target, AVOID_FOR),
+                WriteOutcome::Doubtful(_) => {
+                    balancer.avoid(target, AVOID_FOR);
                     generation += 1;
                 }
             }
@@ -163,10 +163,10 @@ impl Shared {
 }
 
 impl Ledger {
-    fn record(&mut self, tags: &str, written: &Written) {
+    fn record(&mut self, tags: &str, written: &WriteOutcome) {
         let bounds = self.0.entry(tags.to_owned()).or_default();
-        bounds.acknowledged += u64::from(matches!(written, Written::Acknowledged));
-        bounds.attempted += u64::from(!matches!(written, Written::Untaken(_)));
+        bounds.acknowledged += u64::from(matches!(written, WriteOutcome::Acknowledged));
+        bounds.attempted += u64::from(!matches!(written, WriteOutcome::Unsent(_)));
     }
 
     fn total(&self) -> Bounds {
@@ -216,13 +216,15 @@ mod tests {
     #[test]
     fn lost_duplicated_and_invented_points_are_found() {
         let mut ledger = Ledger::default();
-        for written in
-            [Written::Acknowledged, Written::Untaken(String::new()), Written::Doubtful(String::new())]
-        {
+        for written in [
+            WriteOutcome::Acknowledged,
+            WriteOutcome::Unsent(String::new()),
+            WriteOutcome::Doubtful(String::new()),
+        ] {
             ledger.record("a", &written);
         }
 
-        ledger.record("b", &Written::Acknowledged);
+        ledger.record("b", &WriteOutcome::Acknowledged);
         for (case, counts, expected) in [
             ("the write in doubt was dropped", &[("a", 1), ("b", 1)][..], Some(2)),
             ("the write in doubt was accepted", &[("a", 2), ("b", 1)], Some(3)),

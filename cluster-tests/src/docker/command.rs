@@ -1,6 +1,6 @@
 //! Programs with a time limit: whatever Docker does, the test ends.
 
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
@@ -27,11 +27,11 @@ pub fn run(command: &mut Command) -> Outcome<String> {
     match output.status.code() {
         Some(0) => Ok(text(&output.stdout)),
         Some(IMPOSSIBLE) => Err(Failure::Skipped(text(&output.stderr))),
-        _ => Err(Failure::broken(told(command, &output))),
+        _ => Err(Failure::broken(describe_failure(command, &output))),
     }
 }
 
-fn told(command: &Command, output: &Output) -> String {
+fn describe_failure(command: &Command, output: &Output) -> String {
     let args: Vec<_> = command.get_args().map(|arg| arg.to_string_lossy()).collect();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     format!("{}: {}\n{}{}", args.join(" "), output.status, text(&output.stdout), text(&output.stderr))

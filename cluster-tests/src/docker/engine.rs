@@ -1,7 +1,7 @@
 //! The Docker engine: one that runs already, or one that is started for the test.
 
 use super::command::{root, run, within};
-use crate::failure::{Failure, Outcome, Trying};
+use crate::failure::{Failure, IoContext, Outcome};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -66,10 +66,10 @@ impl Engine {
         command
     }
 
-    /// A bash command in a folder, as a user of this engine types it.
-    pub fn bash(&self, script: &str, folder: &Path) -> Command {
+    /// A bash command in a directory, as a user of this engine types it.
+    pub fn bash(&self, script: &str, directory: &Path) -> Command {
         let mut command = within(TYPED_LIMIT, "bash");
-        command.args(["-c", script]).current_dir(folder).env("DOCKER_HOST", &self.host);
+        command.args(["-c", script]).current_dir(directory).env("DOCKER_HOST", &self.host);
         command
     }
 
@@ -113,9 +113,9 @@ fn script(order: &str) -> Command {
 
 fn turn() -> Outcome<File> {
     let home = std::env::var_os("HOME").map_or_else(std::env::temp_dir, PathBuf::from);
-    let folder = home.join(".cache/farad/docker");
-    std::fs::create_dir_all(&folder).trying("make ~/.cache/farad/docker")?;
-    let file = File::create(folder.join("test.lock")).trying("make a lock in ~/.cache/farad/docker")?;
+    let directory = home.join(".cache/farad/docker");
+    std::fs::create_dir_all(&directory).trying("make ~/.cache/farad/docker")?;
+    let file = File::create(directory.join("test.lock")).trying("make a lock in ~/.cache/farad/docker")?;
     file.lock().trying("take turns with other tests")?;
     Ok(file)
 }

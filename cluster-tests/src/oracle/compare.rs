@@ -1,6 +1,6 @@
 //! Compares the deliveries of the members with those of a single server.
 //!
-//! A single server may take a write twice when the answer got lost and it was written again. The counts show
+//! A single server may take a write twice when the response got lost and it was written again. The counts show
 //! for each group whether that happened. Where it did, differences of that group are *excused* and counted; a
 //! group whose count is right has no excuse.
 
@@ -14,33 +14,33 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Most differences that are shown.
-const TOLD_MAX: usize = 8;
+const SHOWN_PROBLEMS_MAX: usize = 8;
 
 /// Most characters of an event that are shown.
-const SAID_MAX: usize = 600;
+const SHOWN_CHARS_MAX: usize = 600;
 
 /// Identifies an event: task, id, time, level.
 pub type EventKey = (String, String, String, String);
 
 /// Deliveries of an event.
 #[derive(Clone, Debug, Default)]
-pub struct Told {
+pub struct EventDeliveries {
     /// Their idempotency keys, and how often each came.
     pub keys: BTreeMap<String, u64>,
     /// The different contents. More than one means that something is wrong.
-    pub said: Vec<Value>,
+    pub bodies: Vec<Value>,
 }
 
-pub type Events = BTreeMap<EventKey, Told>;
+pub type Events = BTreeMap<EventKey, EventDeliveries>;
 
 /// Puts deliveries of one event together.
 pub fn events(deliveries: &[Delivery]) -> Events {
     let mut events = Events::new();
     for delivery in deliveries {
-        let told = events.entry(key(delivery)).or_default();
-        *told.keys.entry(delivery.key.clone()).or_default() += 1;
-        if !told.said.iter().any(|first| repeats(first, &delivery.event)) {
-            told.said.push(delivery.event.clone());
+        let received = events.entry(key(delivery)).or_default();
+        *received.keys.entry(delivery.key.clone()).or_default() += 1;
+        if !received.bodies.iter().any(|first| repeats(first, &delivery.event)) {
+            received.bodies.push(delivery.event.clone());
         }
     }
     events
@@ -96,24 +96,25 @@ pub fn compare(
     judge.counts(reference, totals, journal);
     let found = events(deliveries);
     judge.verdict.events = found.len();
-    judge.verdict.repeats = found.values().flat_map(|told| told.keys.values()).map(|times| times - 1).sum();
+    judge.verdict.repeats =
+        found.values().flat_map(|received| received.keys.values()).map(|times| times - 1).sum();
 
-    for (key, told) in &reference.events {
+    for (key, received) in &reference.events {
         match found.get(key) {
             None => judge.wrong(key, "did not come"),
-            Some(other) if other.said != told.said => judge.different(key, told, other),
+            Some(other) if other.bodies != received.bodies => judge.different(key, received, other),
             Some(_) => {}
         }
     }
 
-    for (key, told) in &found {
+    for (key, received) in &found {
         if !reference.events.contains_key(key) {
             judge.wrong(key, "should not have come");
         }
-        if told.keys.len() > 1 {
-            judge.wrong(key, &format!("came under {} keys: {:?}", told.keys.len(), told.keys.keys()));
+        if received.keys.len() > 1 {
+            judge.wrong(key, &format!("came under {} keys: {:?}", received.keys.len(), received.keys.keys()));
         }
-        if told.keys.contains_key("") {
+        if received.keys.contains_key("") {
             judge.verdict.problems.push(format!("{} came without a key", name(key)));
         }
     }
@@ -166,12 +167,14 @@ impl Judge {
         }
     }
 
-    fn different(&mut self, key: &EventKey, expected: &Told, found: &Told) {
+    fn different(&mut self, key: &EventKey, expected: &EventDeliveries, found: &EventDeliveries) {
         let what = if WINDOWED.contains(&key.0.as_str()) { format!(" ({PERIOD} s)") } else { String::new() };
-        let show = |told: &Told| {
-            let said =
-                told.said.iter().map(|said| said.to_string().chars().take(SAID_MAX).collect::<String>());
-            said.collect::<Vec<_>>().join(" and ")
+        let show = |received: &EventDeliveries| {
+            let bodies = received
+                .bodies
+                .iter()
+                .map(|body| body.to_string().chars().take(SHOWN_CHARS_MAX).collect::<String>());
+            bodies.collect::<Vec<_>>().join(" and ")
         };
         self.wrong(key, &format!("{what}says {} instead of {}", show(found), show(expected)));
     }
@@ -179,8 +182,8 @@ impl Judge {
     /// No key may stand for two events.
     fn shared_keys(&mut self, found: &Events) {
         let mut users: BTreeMap<&str, &EventKey> = BTreeMap::new();
-        for (event, told) in found {
-            for key in told.keys.keys().filter(|key| !key.is_empty()) {
+        for (event, received) in found {
+            for key in received.keys.keys().filter(|key| !key.is_empty()) {
                 if let Some(other) = users.insert(key, event) {
                     let text = format!("{} and {} came under one key {key}", name(other), name(event));
                     self.verdict.problems.push(text);
@@ -207,9 +210,9 @@ impl Judge {
     }
 }
 
-/// Both times are RFC 3339 in UTC with whole seconds, so their texts can be compared.
-fn later(one: &str, other: &str) -> bool {
-    one > other
+/// Both times are RFC 3339 in UTC with whole seconds, so their strings can be compared.
+fn later(time: &str, other: &str) -> bool {
+    time > other
 }
 
 fn name(key: &EventKey) -> String {
@@ -219,9 +222,10 @@ fn name(key: &EventKey) -> String {
 
 impl Verdict {
     /// The first problems as text.
-    pub fn told(&self) -> String {
-        let more = self.problems.len().saturating_sub(TOLD_MAX);
-        let mut text = self.problems.iter().take(TOLD_MAX).cloned().collect::<Vec<_>>().join("\n    ");
+    pub fn summary(&self) -> String {
+        let more = self.problems.len().saturating_sub(SHOWN_PROBLEMS_MAX);
+        let mut text =
+            self.problems.iter().take(SHOWN_PROBLEMS_MAX).cloned().collect::<Vec<_>>().join("\n    ");
         if more > 0 {
             text.push_str(&format!("\n    and {more} more"));
         }
@@ -293,7 +297,7 @@ mod tests {
             (with(delivery("9", "h2", 7, "WARNING")), 11, 1, "should not have come"),
         ] {
             let verdict = judge(&deliveries, counted, doubtful);
-            let found = verdict.told();
+            let found = verdict.summary();
             assert!(found.contains(problem) && problem.is_empty() == found.is_empty(), "{problem}: {found}");
         }
     }

@@ -22,7 +22,8 @@ pub fn without_corrections(deliveries: Vec<Delivery>, crashes: &[Instant]) -> Ve
 
 /// Whether it repeats its alert's latest event under an extended key, in a situation that needs that.
 fn is_correction(delivery: &Delivery, earlier: &[Delivery], crashes: &[Instant]) -> bool {
-    let is_of_alert = |one: &&Delivery| one.task == delivery.task && one.event["id"] == delivery.event["id"];
+    let is_of_alert =
+        |previous: &&Delivery| previous.task == delivery.task && previous.event["id"] == delivery.event["id"];
     let of_alert: Vec<&Delivery> = earlier.iter().filter(is_of_alert).collect();
     let Some((latest, older)) = of_alert.split_last() else { return false };
     let is_repeat = delivery.key.rsplit_once('-').is_some_and(|(key, _)| key == latest.key)
@@ -35,14 +36,18 @@ fn is_correction(delivery: &Delivery, earlier: &[Delivery], crashes: &[Instant])
 /// Whether another level than the latest was pending at the crash.
 fn was_pending(older: &[&Delivery], latest: &Delivery, crash: Instant) -> bool {
     let takeover = crash..crash + TAKEOVER_MAX;
-    older.iter().any(|one| takeover.contains(&one.arrived) && one.event["level"] != latest.event["level"])
+    older.iter().any(|previous| {
+        takeover.contains(&previous.arrived) && previous.event["level"] != latest.event["level"]
+    })
 }
 
 /// Whether the cluster and an isolated member both sent an event, and the member then sent further ones, up to the latest.
 fn have_both_sides_notified(older: &[&Delivery], latest: &Delivery) -> bool {
-    let mut in_isolation = older.iter().rev().take_while(|one| one.is_provisional);
-    let is_from_cluster = |key: &str| older.iter().any(|one| !one.is_provisional && one.key == key);
-    latest.is_provisional && in_isolation.any(|one| one.key != latest.key && is_from_cluster(&one.key))
+    let mut in_isolation = older.iter().rev().take_while(|previous| previous.is_provisional);
+    let is_from_cluster =
+        |key: &str| older.iter().any(|previous| !previous.is_provisional && previous.key == key);
+    latest.is_provisional
+        && in_isolation.any(|previous| previous.key != latest.key && is_from_cluster(&previous.key))
 }
 
 #[cfg(test)]

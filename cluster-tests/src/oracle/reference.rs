@@ -3,8 +3,8 @@
 use super::compare::{Events, events};
 use super::totals::Totals;
 use crate::cluster::{Cluster, Processes};
-use crate::failure::{Failure, Outcome, Trying};
-use crate::http::{self, WriteLimits, Written};
+use crate::failure::{Failure, IoContext, Outcome};
+use crate::http::{self, WriteLimits, WriteOutcome};
 use crate::member::{LIMIT, Member, NO_INFLUXDB, Plan};
 use crate::points::{self, DATABASE};
 use crate::receiver::Receiver;
@@ -15,10 +15,10 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Bodies written at once: how the input is cut must not matter.
+/// Bodies per write. It differs from the feeder's, because batching must not affect the results.
 const BODIES: u64 = 20;
 
-const LIMITS: WriteLimits = WriteLimits { wanted: LIMIT, answer: LIMIT };
+const LIMITS: WriteLimits = WriteLimits { wanted: LIMIT, response: LIMIT };
 
 /// Last byte of its address, away from those of the members.
 const FIRST: u8 = 211;
@@ -29,18 +29,18 @@ pub struct Reference {
     pub totals: Totals,
 }
 
-/// Runs one member over the first `bodies` bodies, in a folder of its own below `folder`.
-pub fn reference(kapacitord: PathBuf, folder: &Path, bodies: u64) -> Outcome<Reference> {
-    let folder = folder.join("reference");
-    std::fs::create_dir_all(&folder).trying("make a folder for the reference")?;
+/// Runs one member over the first `bodies` bodies, in its own directory below `directory`.
+pub fn reference(kapacitord: PathBuf, directory: &Path, bodies: u64) -> Outcome<Reference> {
+    let directory = directory.join("reference");
+    std::fs::create_dir_all(&directory).trying("make a directory for the reference")?;
     let mut cluster = Cluster::start(Plan {
         kapacitord,
-        folder,
+        directory,
         expect: 1,
         shards: SHARDS,
         first: FIRST,
         config: NO_INFLUXDB.to_owned(),
-        alone: false,
+        continues_without_quorum: false,
     })?;
 
     let receiver = Receiver::start(Processes::default())?;
@@ -63,13 +63,13 @@ pub fn define(cluster: &Cluster, receiver: &str) -> Outcome {
 
 pub fn define_one(cluster: &Cluster, request: &Value) -> Outcome {
     let member = cluster.running_members().next().ok_or_else(|| Failure::broken("no member runs"))?;
-    let asked = member.request("POST", "/kapacitor/v1/tasks", &request.to_string());
-    let answer = asked.map_err(Failure::Broken)?;
-    match answer.status {
+    let result = member.request("POST", "/kapacitor/v1/tasks", &request.to_string());
+    let response = result.map_err(Failure::Broken)?;
+    match response.status {
         200 => Ok(()),
         status => {
             let id = &request["id"];
-            let body = answer.body;
+            let body = response.body;
             Err(Failure::broken(format!("task {id} was refused: {status} {body}")))
         }
     }
@@ -81,7 +81,7 @@ fn feed(cluster: &mut Cluster, bodies: u64) -> Outcome {
     for first in (0..bodies).step_by(BODIES as usize) {
         let body: String = (first..bodies.min(first + BODIES)).map(points::body).collect();
         match http::write(to, &path, &format!("reference-{first}"), &body, LIMITS) {
-            Written::Acknowledged => {}
+            WriteOutcome::Acknowledged => {}
             other => return Err(Failure::broken(format!("the reference does not take points: {other:?}"))),
         }
     }
@@ -112,7 +112,7 @@ fn counted(cluster: &mut Cluster, bodies: u64) -> Outcome<Totals> {
     expected.0.insert(("total".to_owned(), String::new()), bodies * points::HOSTS);
     let member = cluster.member(0)?;
     let totals = wait::until("the reference to count its points", Duration::from_secs(60), || {
-        let totals = Totals::ask(member)?;
+        let totals = Totals::fetch(member)?;
         totals.reach(&expected).map(|()| totals)
     })?;
 

@@ -11,7 +11,7 @@ pub struct Totals(pub BTreeMap<(String, String), u64>);
 
 impl Totals {
     /// Asks a member. It must know all groups, whichever member counts them.
-    pub fn ask(member: &Member) -> Result<Totals, String> {
+    pub fn fetch(member: &Member) -> Result<Totals, String> {
         Totals::of_endpoints(member, &TOTALS)
     }
 

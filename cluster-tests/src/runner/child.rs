@@ -3,23 +3,23 @@
 use super::{Scenario, find};
 use crate::failure::{Failure, Outcome};
 use crate::run::Stage;
-use crate::timeline::{Timeline, say};
+use crate::timeline::{Timeline, print_line};
 use crate::{binary, isolation};
 use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Tells this program to play a scenario: the name and the folder follow.
+/// Makes this program run a scenario: the name and the directory follow.
 pub const FLAG: &str = "--play-scenario";
 
 /// Exit code of a scenario that this machine cannot play.
 pub const SKIPPED: i32 = 77;
 
 /// Plays a scenario. Its members end when it returns, also by a panic.
-pub fn play(scenarios: &[Scenario], name: &str, folder: &Path) -> ExitCode {
+pub fn play(scenarios: &[Scenario], name: &str, directory: &Path) -> ExitCode {
     let timeline = Timeline::begin();
-    let played = catch_unwind(AssertUnwindSafe(|| perform(scenarios, name, folder, &timeline)));
+    let played = catch_unwind(AssertUnwindSafe(|| perform(scenarios, name, directory, &timeline)));
     match played {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(Failure::Skipped(why))) => {
@@ -31,16 +31,16 @@ pub fn play(scenarios: &[Scenario], name: &str, folder: &Path) -> ExitCode {
             ExitCode::FAILURE
         }
         Err(_) => {
-            say("the scenario panicked");
+            print_line("the scenario panicked");
             ExitCode::FAILURE
         }
     }
 }
 
-fn perform(scenarios: &[Scenario], name: &str, folder: &Path, timeline: &Timeline) -> Outcome {
+fn perform(scenarios: &[Scenario], name: &str, directory: &Path, timeline: &Timeline) -> Outcome {
     let scenario = find(scenarios, name)?;
     isolation::prepare()?;
     let kapacitord = binary::kapacitord()?;
-    let stage = Stage { folder: folder.to_owned(), kapacitord, timeline: timeline.clone() };
+    let stage = Stage { directory: directory.to_owned(), kapacitord, timeline: timeline.clone() };
     (scenario.play)(&stage)
 }

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-static CAME: AtomicBool = AtomicBool::new(false);
+static RECEIVED: AtomicBool = AtomicBool::new(false);
 
-pub fn came() -> bool {
-    CAME.load(Relaxed)
+pub fn received() -> bool {
+    RECEIVED.load(Relaxed)
 }
 
 pub fn watch() {
@@ -17,5 +17,5 @@ pub fn watch() {
 }
 
 extern "C" fn note(_: libc::c_int) {
-    CAME.store(true, Relaxed);
+    RECEIVED.store(true, Relaxed);
 }

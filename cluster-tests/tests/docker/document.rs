@@ -3,7 +3,7 @@
 use crate::image::Image;
 use cluster_tests::docker::Engine;
 use cluster_tests::docker::command::run;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::{Failure, Outcome, http, wait};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 const DEFAULTS: &str = "docker run -p 9092:9092 kapacitor";
 
-const FOLDER: &str = r"docker run -p 9092:9092 \
+const BIND_MOUNT: &str = r"docker run -p 9092:9092 \
       -v $PWD:/var/lib/kapacitor \
       kapacitor";
 
@@ -97,7 +97,7 @@ const MAKE_INFLUXDB: &str = r#"influxd=$(command -v influxd) ||
     docker build -q -t influxdb influxdb"#;
 
 /// For a server to start and to do what it was asked for.
-const ANSWER: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub fn works(engine: &Engine) -> Outcome {
     let image = Image::build(engine)?;
@@ -115,14 +115,14 @@ pub fn works(engine: &Engine) -> Outcome {
 /// Two containers, one after the other, have the same data.
 fn data_stays(shell: &Shell<'_>, command: &str) -> Outcome {
     shell.serve(command, define)?;
-    shell.serve(command, || wait::until("the task of the last container", ANSWER, task_runs))
+    shell.serve(command, || wait::until("the task of the last container", RESPONSE_TIMEOUT, task_runs))
 }
 
-/// The folder is closed to everybody else, as root's home is. What the server makes belongs to the folder's owner.
+/// The directory is closed to everybody else, as root's home is. What the server makes belongs to the directory's owner.
 fn data_stays_beside_other_files(shell: &Shell<'_>) -> Outcome {
     std::fs::write(shell.path("notes.txt"), "mine").trying("write a file")?;
-    std::fs::create_dir(shell.path("work")).trying("make a folder")?;
-    data_stays(shell, FOLDER)?;
+    std::fs::create_dir(shell.path("work")).trying("make a directory")?;
+    data_stays(shell, BIND_MOUNT)?;
 
     let notes = std::fs::read_to_string(shell.path("notes.txt")).trying("read the file again")?;
     let owner = |name| std::fs::metadata(shell.path(name)).trying("look for a file").map(|file| file.uid());
@@ -130,7 +130,7 @@ fn data_stays_beside_other_files(shell: &Shell<'_>) -> Outcome {
     if notes == "mine" && owners.0 == owners.1 {
         Ok(())
     } else {
-        Err(Failure::broken(format!("the folder is not as it was: {notes}, {owners:?}")))
+        Err(Failure::broken(format!("the directory is not as it was: {notes}, {owners:?}")))
     }
 }
 
@@ -142,8 +142,8 @@ fn configuration(shell: &Shell<'_>) -> Outcome {
         text.replace("default-retention-policy = \"autogen\"", "default-retention-policy = \"mine\"");
     std::fs::write(&file, changed).trying("change the configuration")?;
     shell.serve(CONFIG, || {
-        ask("POST", "/write?db=telegraf", "cpu idle=5").map_err(Failure::broken)?;
-        let metrics = ask("GET", "/metrics", "").map_err(Failure::broken)?;
+        call_api("POST", "/write?db=telegraf", "cpu idle=5").map_err(Failure::broken)?;
+        let metrics = call_api("GET", "/metrics", "").map_err(Failure::broken)?;
         let is_changed = metrics.contains("retention_policy=\"mine\"");
         is_changed.then_some(()).ok_or_else(|| Failure::broken("the changed configuration is not used"))
     })?;
@@ -166,13 +166,15 @@ fn configuration(shell: &Shell<'_>) -> Outcome {
 fn influxdb(shell: &Shell<'_>) -> Outcome {
     shell.run(NETWORK)?;
     shell.run(INFLUXDB)?;
-    wait::until("a database", ANSWER, || shell.ask_influxdb("/query?q=CREATE%20DATABASE%20telegraf", ""))?;
+    wait::until("a database", RESPONSE_TIMEOUT, || {
+        shell.call_influxdb("/query?q=CREATE%20DATABASE%20telegraf", "")
+    })?;
     shell.serve(SUBSCRIBED, || {
         define()?;
         shell.is_subscribed("http://kapacitor:9092")?;
         // InfluxDB may take a moment to use a new subscription.
-        wait::until("an alert about a point of InfluxDB", ANSWER, || {
-            shell.ask_influxdb("/write?db=telegraf", "cpu idle=5")?;
+        wait::until("an alert about a point of InfluxDB", RESPONSE_TIMEOUT, || {
+            shell.call_influxdb("/write?db=telegraf", "cpu idle=5")?;
             is_critical()
         })
     })?;
@@ -193,7 +195,7 @@ fn influxdb(shell: &Shell<'_>) -> Outcome {
 /// A terminal in a second container.
 fn client(shell: &Shell<'_>) -> Outcome {
     shell.run(SERVER)?;
-    wait::until("the server", ANSWER, || ask("GET", "/kapacitor/v1/ping", ""))?;
+    wait::until("the server", RESPONSE_TIMEOUT, || call_api("GET", "/kapacitor/v1/ping", ""))?;
     std::fs::write(shell.path("cpu.tick"), SCRIPT).trying("write a script")?;
     std::fs::write(shell.path("typed"), TYPED).trying("write what is typed")?;
     std::fs::write(shell.path("client"), CLIENT).trying("write a command")?;
@@ -207,21 +209,21 @@ fn client(shell: &Shell<'_>) -> Outcome {
     }
 }
 
-/// A shell in a folder of its own. Dropping it removes everything that the commands have made.
+/// A shell in its own directory. Dropping it removes everything that the commands have made.
 struct Shell<'a> {
     engine: &'a Engine,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl<'a> Shell<'a> {
     fn open(engine: &'a Engine) -> Outcome<Shell<'a>> {
         TcpListener::bind((Ipv4Addr::UNSPECIFIED, 9092))
             .map_err(|error| Failure::Skipped(format!("port 9092 is not free: {error}")))?;
-        let folder = tempfile::tempdir().trying("make a folder")?;
-        std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o700))
-            .trying("close the folder")?;
+        let directory = tempfile::tempdir().trying("make a directory")?;
+        std::fs::set_permissions(directory.path(), PermissionsExt::from_mode(0o700))
+            .trying("close the directory")?;
 
-        let in_use = run(&mut engine.bash(IN_USE, folder.path()))?;
+        let in_use = run(&mut engine.bash(IN_USE, directory.path()))?;
         if !engine.ours && !in_use.is_empty() {
             return Err(Failure::Skipped(format!(
                 "the engine has containers, images, volumes or networks with the names of the document: {}",
@@ -229,29 +231,29 @@ impl<'a> Shell<'a> {
             )));
         }
 
-        let shell = Shell { engine, folder };
-        // What a test left that was killed.
+        let shell = Shell { engine, directory };
+        // Remove the leftovers of a killed test.
         shell.run(REMOVE)?;
-        run(engine.bash(MAKE_INFLUXDB, shell.folder.path()).arg(engine.base()?))?;
+        run(engine.bash(MAKE_INFLUXDB, shell.directory.path()).arg(engine.base()?))?;
         Ok(shell)
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn run(&self, command: &str) -> Outcome<String> {
-        run(&mut self.engine.bash(command, self.folder.path()))
+        run(&mut self.engine.bash(command, self.directory.path()))
     }
 
-    /// Runs a server in the foreground, calls `then` when it answers, and ends it.
+    /// Runs a server in the foreground, calls `then` when it responds, and ends it.
     fn serve(&self, command: &str, then: impl FnOnce() -> Outcome) -> Outcome {
         let output = File::create(self.path("output")).trying("make a file for the output")?;
         let errors = output.try_clone().trying("make a file for the output")?;
-        let mut server = self.engine.bash(command, self.folder.path());
+        let mut server = self.engine.bash(command, self.directory.path());
         let mut server = server.stdout(output).stderr(errors).spawn().trying("run bash")?;
-        let done =
-            wait::until("the server", ANSWER, || ask("GET", "/kapacitor/v1/ping", "")).and_then(|_| then());
+        let done = wait::until("the server", RESPONSE_TIMEOUT, || call_api("GET", "/kapacitor/v1/ping", ""))
+            .and_then(|_| then());
         let stopped = self.run(STOP);
         let status = server.wait().trying("wait for the server")?;
 
@@ -267,19 +269,20 @@ impl<'a> Shell<'a> {
     }
 
     /// Sends a request from within the container `influxdb`, which publishes no port.
-    fn ask_influxdb(&self, path: &str, body: &str) -> Result<String, String> {
+    fn call_influxdb(&self, path: &str, body: &str) -> Result<String, String> {
         let length = body.len();
         let request = format!("POST {path} HTTP/1.0\\r\\nContent-Length: {length}\\r\\n\\r\\n{body}");
-        let ask = format!("exec 3<>/dev/tcp/localhost/8086; printf '%b' '{request}' >&3; cat <&3");
-        let answer =
-            self.run(&format!("docker exec influxdb bash -c \"{ask}\"")).map_err(|why| why.to_string())?;
-        if answer.starts_with("HTTP/1.0 20") { Ok(answer) } else { Err(answer) }
+        let command = format!("exec 3<>/dev/tcp/localhost/8086; printf '%b' '{request}' >&3; cat <&3");
+        let response = self
+            .run(&format!("docker exec influxdb bash -c \"{command}\""))
+            .map_err(|why| why.to_string())?;
+        if response.starts_with("HTTP/1.0 20") { Ok(response) } else { Err(response) }
     }
 
     /// Waits until InfluxDB sends its points to this address.
     fn is_subscribed(&self, address: &str) -> Outcome {
-        wait::until("a subscription", ANSWER, || {
-            let found = self.ask_influxdb("/query?q=SHOW%20SUBSCRIPTIONS", "")?;
+        wait::until("a subscription", RESPONSE_TIMEOUT, || {
+            let found = self.call_influxdb("/query?q=SHOW%20SUBSCRIPTIONS", "")?;
             if found.contains(&format!("{address}\"]")) { Ok(()) } else { Err(found) }
         })
     }
@@ -292,28 +295,29 @@ impl Drop for Shell<'_> {
     }
 }
 
-fn ask(method: &str, path: &str, body: &str) -> Result<String, String> {
-    let answer = http::request(SocketAddr::from((Ipv4Addr::LOCALHOST, 9092)), method, path, body, ANSWER)?;
-    if answer.status < 300 {
-        Ok(answer.body)
+fn call_api(method: &str, path: &str, body: &str) -> Result<String, String> {
+    let response =
+        http::request(SocketAddr::from((Ipv4Addr::LOCALHOST, 9092)), method, path, body, RESPONSE_TIMEOUT)?;
+    if response.status < 300 {
+        Ok(response.body)
     } else {
-        Err(format!("{path}: {} {}", answer.status, answer.body))
+        Err(format!("{path}: {} {}", response.status, response.body))
     }
 }
 
 fn define() -> Outcome {
     let task = json!({"id": "cpu", "script": SCRIPT, "status": "enabled"});
-    ask("POST", "/kapacitor/v1/tasks", &task.to_string()).map_err(Failure::broken)?;
-    wait::until("the task", ANSWER, task_runs)
+    call_api("POST", "/kapacitor/v1/tasks", &task.to_string()).map_err(Failure::broken)?;
+    wait::until("the task", RESPONSE_TIMEOUT, task_runs)
 }
 
 fn task_runs() -> Result<(), String> {
-    let answer = ask("GET", "/kapacitor/v1/tasks/cpu", "")?;
-    let task: Value = serde_json::from_str(&answer).map_err(|error| error.to_string())?;
-    if task["executing"] == true { Ok(()) } else { Err(answer) }
+    let response = call_api("GET", "/kapacitor/v1/tasks/cpu", "")?;
+    let task: Value = serde_json::from_str(&response).map_err(|error| error.to_string())?;
+    if task["executing"] == true { Ok(()) } else { Err(response) }
 }
 
 fn is_critical() -> Result<(), String> {
-    let topics = ask("GET", "/kapacitor/v1/alerts/topics", "")?;
+    let topics = call_api("GET", "/kapacitor/v1/alerts/topics", "")?;
     if topics.contains("CRITICAL") { Ok(()) } else { Err(topics) }
 }

@@ -2,7 +2,7 @@
 
 use cluster_tests::docker::Engine;
 use cluster_tests::docker::command::{root, run, within};
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::{Failure, Outcome, binary};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,7 @@ fn binary_directory() -> Outcome<PathBuf> {
         return root().join(directory).canonicalize().trying(&format!("find {BINARIES_OVERRIDE}"));
     }
 
-    let directory = binary::profile_folder()?;
+    let directory = binary::profile_directory()?;
     if BINARIES.iter().any(|name| !directory.join(name).is_file()) {
         compile()?;
     }

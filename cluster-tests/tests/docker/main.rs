@@ -89,14 +89,14 @@ struct Timeline<'a> {
 impl Timeline<'_> {
     fn run(&self) -> Outcome {
         self.alert("the first alert", 0)?;
-        self.whole(&MEMBERS)?;
+        self.wait_until_formed(&MEMBERS)?;
 
         self.project.compose(&["kill", "kapacitor-1"])?;
         self.alert("an alert after the loss of a member", self.receiver.alerts().len())?;
-        self.whole(&MEMBERS[1..])?;
+        self.wait_until_formed(&MEMBERS[1..])?;
 
         self.project.compose(&["start", "kapacitor-1"])?;
-        self.whole(&MEMBERS)?;
+        self.wait_until_formed(&MEMBERS)?;
         self.alert("an alert of the whole cluster", self.receiver.alerts().len())?;
         no_alert_twice(self.receiver.alerts())
     }
@@ -110,7 +110,7 @@ impl Timeline<'_> {
     }
 
     /// Waits until these members are healthy, and see each other and nobody else alive.
-    fn whole(&self, members: &[&str]) -> Outcome {
+    fn wait_until_formed(&self, members: &[&str]) -> Outcome {
         for member in members {
             self.until(member, JOINED, || self.project.is_well(member))?;
             self.until(member, JOINED, || self.project.sees(member, members))?;

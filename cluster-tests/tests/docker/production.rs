@@ -3,8 +3,8 @@
 use crate::image::Image;
 use cluster_tests::docker::Engine;
 use cluster_tests::docker::command::{root, run, within};
-use cluster_tests::failure::Trying;
-use cluster_tests::http::{self, WriteLimits, Written};
+use cluster_tests::failure::IoContext;
+use cluster_tests::http::{self, WriteLimits, WriteOutcome};
 use cluster_tests::{Failure, Outcome, wait};
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -24,7 +24,7 @@ const HOSTS: u64 = 6;
 
 const LIMIT: Duration = Duration::from_secs(600);
 const RECOVERY: Duration = Duration::from_secs(90);
-const WRITE: WriteLimits = WriteLimits { wanted: Duration::from_secs(10), answer: Duration::from_secs(10) };
+const WRITE: WriteLimits = WriteLimits { wanted: Duration::from_secs(10), response: Duration::from_secs(10) };
 
 /// A copy of the directory, whose services are removed when it is dropped.
 struct Deployment<'a> {
@@ -62,7 +62,7 @@ impl Deployment<'_> {
             let path = format!("/write?db=d&rp=r&precision=s&{LOGIN}");
             wait::until("a write", RECOVERY, || {
                 match http::write(self.address, &path, &number.to_string(), &lines, WRITE) {
-                    Written::Acknowledged => Ok(()),
+                    WriteOutcome::Acknowledged => Ok(()),
                     other => Err(format!("{other:?}")),
                 }
             })?;

@@ -2,7 +2,7 @@
 
 use crate::image::Image;
 use cluster_tests::docker::command::run;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::{Outcome, http};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,8 +14,8 @@ const PROJECT: &str = "farad-test";
 /// A stop may take the members 40 s.
 const LIMIT: Duration = Duration::from_secs(90);
 
-/// Longest wait for a member's answer.
-const ANSWER: Duration = Duration::from_secs(5);
+/// Longest wait for a member's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Running services. Dropping it removes everything that belongs to them.
 pub struct Project<'a> {
@@ -66,15 +66,16 @@ impl<'a> Project<'a> {
 
     /// The state of the services and the ends of their logs, for error messages.
     pub fn logs(&self) -> String {
-        let told = |args: &[&str]| self.compose(args).unwrap_or_else(|failure| failure.to_string());
-        format!("{}\n{}", told(&["ps"]), told(&["logs", "--no-color", "--tail", "60"]))
+        let output = |args: &[&str]| self.compose(args).unwrap_or_else(|failure| failure.to_string());
+        format!("{}\n{}", output(&["ps"]), output(&["logs", "--no-color", "--tail", "60"]))
     }
 
     fn get(&self, member: &str, path: &str) -> Result<Value, String> {
         let port = *self.ports.get(member).ok_or_else(|| format!("there is no {member}"))?;
-        let answer = http::request(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), "GET", path, "", ANSWER)?;
-        serde_json::from_str(&answer.body)
-            .map_err(|error| format!("{member}: GET {path}: {} {}: {error}", answer.status, answer.body))
+        let response =
+            http::request(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), "GET", path, "", RESPONSE_TIMEOUT)?;
+        serde_json::from_str(&response.body)
+            .map_err(|error| format!("{member}: GET {path}: {} {}: {error}", response.status, response.body))
     }
 
     fn down(&self) -> Outcome {

@@ -1,7 +1,7 @@
 //! Follows the log of the receiver in the compose file.
 
 use cluster_tests::docker::Engine;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::{Failure, Outcome};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};

@@ -1,4 +1,4 @@
-//! The agent of a user-defined function across the death of leaders: it goes on where its output ends, on another member.
+//! The agent of a user-defined function across the death of leaders: it continues where its output ends, on another member.
 
 use cluster_tests::cluster::Cluster;
 use cluster_tests::run::{Run, SUDDEN, Stage};
@@ -13,7 +13,7 @@ const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../crates/tasks/udf/te
 const POINTS: u64 = 40;
 
 /// Longest wait for points: a failover, and a new agent.
-const LATE: Duration = Duration::from_secs(40);
+const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Each member dies in turn, and so does the one with the agent.
 pub fn across_kills(stage: &Stage) -> Outcome {
@@ -32,12 +32,12 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         written = write(&run, written)?;
         run.act("it returns", None, |cluster| {
             cluster.start_member(who)?;
-            cluster.whole()
+            cluster.wait_until_formed()
         })?;
         written = write(&run, written)?;
     }
 
-    wait::until("all points to come back from the agent", LATE, || match last(&run)? {
+    wait::until("all points to come back from the agent", WAIT_MAX, || match last(&run)? {
         (number, _) if number >= written => Ok(()),
         (number, _) => Err(format!("{number} of {written} have")),
     })?;
@@ -57,7 +57,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
 fn write(run: &Run, before: u64) -> Outcome<u64> {
     for number in before..before + POINTS {
         let line = format!("numbered,host=h{number} v=1i {}\n", (number + 1) * 1_000_000_000);
-        wait::until("a write to be taken", LATE, || run.write(&format!("numbered-{number}"), &line))?;
+        wait::until("a write to be accepted", WAIT_MAX, || run.write(&format!("numbered-{number}"), &line))?;
     }
     Ok(before + POINTS)
 }
@@ -65,8 +65,8 @@ fn write(run: &Run, before: u64) -> Outcome<u64> {
 /// The number that the agent gave to the last point, and how many have come back.
 fn last(run: &Run) -> Result<(u64, u64), String> {
     let member = run.cluster.running_members().next().ok_or("no member runs")?;
-    let answer = member.request("GET", &format!("/kapacitor/v1/tasks/{}/n", NUMBERED.id), "")?;
-    let shown: Value = serde_json::from_str(&answer.body).map_err(|error| error.to_string())?;
+    let response = member.request("GET", &format!("/kapacitor/v1/tasks/{}/n", NUMBERED.id), "")?;
+    let shown: Value = serde_json::from_str(&response.body).map_err(|error| error.to_string())?;
     let row = &shown["series"][0];
     let value = |name: &str| {
         let at = row["columns"].as_array()?.iter().position(|column| column == name)?;

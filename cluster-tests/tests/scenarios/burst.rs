@@ -16,16 +16,16 @@ pub fn of_alerts_and_a_kill(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     let sums = Sums::start(&run)?;
     for turn in 0..2 {
-        run.step(&format!("{ALERTS} alerts at once"));
+        run.step(&format!("{ALERTS} alerts in one burst"));
         sums::storm(&run, turn, ALERTS)?;
-        sums.goes_on(WRITES)?;
+        sums.wait_for_writes(WRITES)?;
         sums::checkpointed(&run.cluster)?;
 
         let who = run.cluster.shard_leader()?;
         run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
-        sums.goes_on(WRITES)?;
+        sums.wait_for_writes(WRITES)?;
         run.act("the member returns", None, |cluster| cluster.start_member(who))?;
-        run.cluster.whole()?;
+        run.cluster.wait_until_formed()?;
 
         let points = sums.check(&run.cluster)?;
         run.step(&format!("{} sums hold {points} points, each once", sums::GROUPS));

@@ -3,7 +3,7 @@
 use cluster_tests::Outcome;
 use cluster_tests::clock::Clock;
 use cluster_tests::cluster::Cluster;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::run::{Run, Stage};
 
 /// Seconds by which the clock of one member is off, one after the other.
@@ -23,9 +23,9 @@ fn jumps_among(stage: &Stage, members: usize) -> Outcome {
     let mut clocks = Vec::new();
     let mut cluster = Cluster::prepare(stage.plan(members));
     for index in 0..members {
-        let folder = stage.folder.join(format!("clock-{index}"));
-        std::fs::create_dir_all(&folder).trying("make a folder for a clock")?;
-        let clock = Clock::build(&folder)?;
+        let directory = stage.directory.join(format!("clock-{index}"));
+        std::fs::create_dir_all(&directory).trying("make a directory for a clock")?;
+        let clock = Clock::build(&directory)?;
         cluster.member(index)?.set_clock(clock.clone());
         clocks.push(clock);
     }
@@ -39,10 +39,10 @@ fn jumps_among(stage: &Stage, members: usize) -> Outcome {
             None,
             |_| clocks.get(who).map_or(Ok(()), |clock| clock.shift(jump)),
         )?;
-        run.goes_on(80)?;
+        run.wait_for_writes(80)?;
     }
 
     run.act("all clocks are right again", None, |_| clocks.iter().try_for_each(|clock| clock.shift(0)))?;
-    run.goes_on(50)?;
+    run.wait_for_writes(50)?;
     run.verify()
 }

@@ -35,19 +35,19 @@ pub fn full(stage: &Stage) -> Outcome {
     run.step(&format!("{taken} MB of other points were taken by the cluster"));
 
     // The member may end itself rather than acknowledge what it cannot store. That is no failure.
-    let died = run.goes_on(200).is_err() && run.cluster.member(who)?.check().is_err();
+    let died = run.wait_for_writes(200).is_err() && run.cluster.member(who)?.check().is_err();
     if died {
-        run.crash(&format!("{name} has ended; the others go on"), None, |cluster| cluster.kill9(who))?;
-        run.goes_on(100)?;
+        run.crash(&format!("{name} has ended; the others continue"), None, |cluster| cluster.kill9(who))?;
+        run.wait_for_writes(100)?;
     }
 
-    run.act("there is room again", None, |cluster| {
+    run.act("the disk has free space again", None, |cluster| {
         disk.free()?;
         if died { cluster.start_member(who) } else { Ok(()) }
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
 
-    if run.cluster.whole().is_err() {
+    if run.cluster.wait_until_formed().is_err() {
         run.crash(&format!("{name} does not recover by itself: it is started again"), None, |cluster| {
             cluster.kill9(who)?;
             cluster.start_member(who)

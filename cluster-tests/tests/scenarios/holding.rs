@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Longest wait for events: a failover, and the interval of the aggregate.
-const LATE: Duration = Duration::from_secs(40);
+const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Hosts that go down, and hosts that do not.
 const DOWN: [&str; 5] = ["h0", "h1", "h2", "h3", "h4"];
@@ -33,7 +33,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
         }),
     )?;
     let url = format!("{}/summary", run.receiver.url());
-    handle(&run, "summary", &json!({"id": "tell", "kind": "post", "options": {"url": url}}))?;
+    handle(&run, "summary", &json!({"id": "notify", "kind": "post", "options": {"url": url}}))?;
     catalogs::equal_tasks(&run.cluster)?;
 
     write(&run, "up", &DOWN, 0)?;
@@ -42,7 +42,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     events(&run, SERVICES.id, "CRITICAL", &UP)?;
     let who = run.cluster.shard_leader()?;
     run.crash("kill -9 of a leader of shards", SUDDEN, |cluster| cluster.kill9(who))?;
-    run.goes_on(40)?;
+    run.wait_for_writes(40)?;
     let held: Vec<Value> = came(&run, SERVICES.id).into_iter().filter(|event| is_of(event, &DOWN)).collect();
     if !held.is_empty() {
         return Err(Failure::broken(format!("these were to be held back, and came: {held:?}")));
@@ -51,7 +51,7 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
     events(&run, HOSTS_DOWN.id, "OK", &DOWN)?;
     run.act("the hosts are up, and the member returns", None, |cluster| cluster.start_member(who))?;
     events(&run, SERVICES.id, "CRITICAL", &[DOWN, UP].concat())?;
-    let summaries = wait::until("all events to be put together", LATE, || {
+    let summaries = wait::until("all events to be put together", WAIT_MAX, || {
         let summaries: Vec<Value> = came(&run, "summary");
         let counts = summaries
             .iter()
@@ -68,10 +68,10 @@ pub fn back_across_a_kill(stage: &Stage) -> Outcome {
 pub fn handle(run: &Run, topic: &str, handler: &Value) -> Outcome {
     let member = run.cluster.running_members().next().ok_or_else(|| Failure::broken("no member runs"))?;
     let path = format!("/kapacitor/v1/alerts/topics/{topic}/handlers");
-    let answer = member.request("POST", &path, &handler.to_string()).map_err(Failure::broken)?;
-    match answer.status {
+    let response = member.request("POST", &path, &handler.to_string()).map_err(Failure::broken)?;
+    match response.status {
         200 => Ok(()),
-        status => Err(Failure::broken(format!("the handler is refused: {status} {}", answer.body))),
+        status => Err(Failure::broken(format!("the handler is refused: {status} {}", response.body))),
     }
 }
 
@@ -79,13 +79,13 @@ pub fn handle(run: &Run, topic: &str, handler: &Value) -> Outcome {
 pub fn write(run: &Run, measurement: &str, hosts: &[&str], value: u32) -> Outcome {
     let point = |host: &&str| format!("{measurement},host={host} v={value}i {value}000000000\n");
     let lines: String = hosts.iter().map(point).collect();
-    wait::until("a write to be taken", LATE, || run.write(&format!("{measurement}-{value}"), &lines))
+    wait::until("a write to be accepted", WAIT_MAX, || run.write(&format!("{measurement}-{value}"), &lines))
 }
 
 /// Waits until events of a level have come for exactly these hosts.
 fn events(run: &Run, task: &str, level: &str, hosts: &[&str]) -> Outcome {
     let wanted: BTreeSet<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
-    wait::until(&format!("{level} of {task}"), LATE, || {
+    wait::until(&format!("{level} of {task}"), WAIT_MAX, || {
         let of_level = came(run, task).into_iter().filter(|event| event["level"] == level);
         let found: BTreeSet<String> =
             of_level.filter_map(|event| Some(event["id"].as_str()?.to_owned())).collect();

@@ -1,8 +1,8 @@
-//! Members without a majority go on alone, tell of alerts in time, and give back what they took. Then everything is as
-//! without the fault.
+//! Members without quorum continue, notify in time, and backfill the points that they accepted. The final state is the
+//! same as without the fault.
 
 use cluster_tests::cluster::Cluster;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::member::Plan;
 use cluster_tests::network::Network;
 use cluster_tests::run::{Run, SUDDEN, Stage};
@@ -11,14 +11,14 @@ use cluster_tests::{Failure, Outcome, catalogs, oracle, wait};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// Longest time until writes are taken, and alerts told.
+/// Longest time until writes are accepted and notifications sent.
 const IN_TIME: Duration = Duration::from_secs(15);
 
-/// Longest wait for members to find each other again, and for what one brings.
+/// Longest wait for members to rejoin and backfill.
 const BACK: Duration = Duration::from_secs(60);
 
 fn start(stage: &Stage, members: usize) -> Outcome<Run> {
-    Run::with(stage, Cluster::prepare(Plan { alone: true, ..stage.plan(members) }))
+    Run::with(stage, Cluster::prepare(Plan { continues_without_quorum: true, ..stage.plan(members) }))
 }
 
 /// Two of three members die, and return.
@@ -29,16 +29,16 @@ pub fn two_of_three_die(stage: &Stage) -> Outcome {
     run.verify()
 }
 
-/// A member of two dies that have a witness: the other goes on with it at once.
+/// One of two workers dies. The other keeps quorum with the witness.
 pub fn one_of_two_with_a_witness_dies(stage: &Stage) -> Outcome {
     let mut cluster = Cluster::prepare(stage.plan(3));
     cluster.member(2)?.set_role("witness");
     let mut run = Run::with(stage, cluster)?;
     for who in [0, 1] {
         run.crash("kill -9 of a member with a witness", SUDDEN, |cluster| cluster.kill9(who))?;
-        run.goes_on(100)?;
+        run.wait_for_writes(100)?;
         run.act("it returns", None, |cluster| cluster.start_member(who))?;
-        run.goes_on(100)?;
+        run.wait_for_writes(100)?;
     }
 
     let roles = run.cluster.roles()?;
@@ -64,19 +64,19 @@ pub fn recovered(stage: &Stage) -> Outcome {
     run.crash("kill -9 of two members, which do not return", Some(IN_TIME), |cluster| {
         [1, 2].iter().try_for_each(|index| cluster.kill9(*index))
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
 
     run.act("the third begins a new cluster", None, |cluster| {
         let member = cluster.member(0)?;
         wait::until("the member to recover", BACK, || {
             match member.request("POST", "/kapacitor/v1/cluster/recover", "{}")? {
-                answer if answer.status == 204 => Ok(()),
-                answer => Err(answer.body),
+                response if response.status == 204 => Ok(()),
+                response => Err(response.body),
             }
         })
     })?;
 
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.act("the others come with empty disks", None, |cluster| {
         for index in [1, 2] {
             let data = cluster.member(index)?.data();
@@ -86,7 +86,7 @@ pub fn recovered(stage: &Stage) -> Outcome {
         Ok(())
     })?;
 
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     run.verify()
 }
 
@@ -106,22 +106,22 @@ fn left_alone(run: &mut Run, who: usize, dies: bool) -> Outcome {
     run.crash(&format!("kill -9 of all but {name}"), Some(IN_TIME), |cluster| {
         others.iter().try_for_each(|index| cluster.kill9(*index))
     })?;
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     run.step("the member that is left takes points");
 
     if dies {
-        run.crash("kill -9 of the last one, which returns at once", None, |cluster| {
+        run.crash("kill -9 of the last one, which restarts immediately", None, |cluster| {
             cluster.kill9(who)?;
             cluster.launch(who)
         })?;
     }
 
     run.act("the others return", None, |cluster| others.iter().try_for_each(|index| cluster.launch(*index)))?;
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     brought(run, who)
 }
 
-/// The status tells what the member has brought.
+/// The status reports what the member has backfilled.
 fn brought(run: &mut Run, who: usize) -> Outcome {
     let member = run.cluster.member(who)?;
     wait::until("the points to be with the others", BACK, || {
@@ -138,23 +138,23 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     catalogs::equal_tasks(&run.cluster)?;
 
     let members = run.cluster.targets();
-    run.aim(vec![members[0]]);
+    run.set_targets(vec![members[0]]);
     let side = Side { to: members[1], points: 0 };
     let mut side = side.level(&run, 1)?;
-    let one = run.cluster.member(0)?.ip();
-    let two = run.cluster.member(1)?.ip();
-    run.crash("the members do not reach each other", Some(IN_TIME), |_| network.cut(one, two))?;
+    let first_ip = run.cluster.member(0)?.ip();
+    let second_ip = run.cluster.member(1)?.ip();
+    run.crash("the members do not reach each other", Some(IN_TIME), |_| network.cut(first_ip, second_ip))?;
 
     let begun = Instant::now();
     side = side.level(&run, 99)?;
-    told(&run, &["CRITICAL"])?;
-    run.step(&format!("an alert of one side is told after {:.1} s", begun.elapsed().as_secs_f64()));
+    wait_for_notifications(&run, &["CRITICAL"])?;
+    run.step(&format!("an alert of one side is delivered after {:.1} s", begun.elapsed().as_secs_f64()));
 
     if begun.elapsed() > IN_TIME {
-        return Err(Failure::broken(format!("an alert was told after {:?}", begun.elapsed())));
+        return Err(Failure::broken(format!("an alert was delivered after {:?}", begun.elapsed())));
     }
 
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     side = side.level(&run, 1)?;
     run.act("they reach each other again", None, |_| network.heal())?;
     for who in [0, 1] {
@@ -162,27 +162,27 @@ pub fn data_on_both_sides(stage: &Stage) -> Outcome {
     }
 
     side = side.level(&run, 99)?;
-    told(&run, &["CRITICAL", "OK", "CRITICAL"])?;
+    wait_for_notifications(&run, &["CRITICAL", "OK", "CRITICAL"])?;
     let count =
         format!("\"n\"],\"values\":[[\"2023-11-14T22:13:{:02}Z\",{}]]", 20 + side.points, side.points);
     let member = run.cluster.member(0)?;
     wait::until("all points of the other side to be counted", BACK, || {
-        let answer = member.request("GET", "/kapacitor/v1/tasks/side/counts", "")?.body;
-        if answer.replace(['\n', ' '], "").contains(&count) { Ok(()) } else { Err(answer) }
+        let response = member.request("GET", "/kapacitor/v1/tasks/side/counts", "")?.body;
+        if response.replace(['\n', ' '], "").contains(&count) { Ok(()) } else { Err(response) }
     })?;
-    run.aim(members);
+    run.set_targets(members);
     run.receiver.forget(SIDE.id);
     run.verify()
 }
 
-/// A writer of its own to one member.
+/// A separate writer to one member.
 struct Side {
     to: std::net::SocketAddr,
     points: u64,
 }
 
 impl Side {
-    /// Writes some points with a value, each until it is taken.
+    /// Writes some points with a value, each until it is accepted.
     fn level(mut self, run: &Run, value: u64) -> Outcome<Side> {
         (0..3).try_for_each(|_| self.write(run, value))?;
         Ok(self)
@@ -192,12 +192,12 @@ impl Side {
         self.points += 1;
         let line = format!("side,host=a v={value} {}000000000\n", 1_700_000_000 + self.points);
         let key = format!("side-{}", self.points);
-        wait::until("a point to be taken", IN_TIME * 2, || run.write_to(self.to, &key, &line))
+        wait::until("a point to be accepted", IN_TIME * 2, || run.write_to(self.to, &key, &line))
     }
 }
 
-/// Waits for these levels, each under a key of its own.
-fn told(run: &Run, levels: &[&str]) -> Outcome {
+/// Waits for these levels, each under its own key.
+fn wait_for_notifications(run: &Run, levels: &[&str]) -> Outcome {
     wait::until("the alerts of one side", BACK, || {
         let mut keys = BTreeSet::new();
         let deliveries = run.receiver.deliveries();

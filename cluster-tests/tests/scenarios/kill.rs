@@ -8,7 +8,7 @@ use cluster_tests::run::{Run, SUDDEN, Stage};
 pub fn steady(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     run.act("nothing", None, |_| Ok(()))?;
-    run.goes_on(300)?;
+    run.wait_for_writes(300)?;
     run.verify()
 }
 
@@ -43,9 +43,9 @@ pub fn follower(stage: &Stage) -> Outcome {
 fn kill_and_return(mut run: Run, who: usize, role: &str) -> Outcome {
     let name = run.cluster.member(who)?.name();
     run.crash(&format!("kill -9 of {role}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
-    run.goes_on(150)?;
+    run.wait_for_writes(150)?;
     run.act(&format!("{name} returns"), None, |cluster| cluster.start_member(who))?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -56,24 +56,24 @@ pub fn twice_in_a_row(stage: &Stage) -> Outcome {
         let who = run.cluster.control_leader()?;
         let name = run.cluster.member(who)?.name();
         run.crash(&format!("kill -9 of {turn}, {name}"), SUDDEN, |cluster| cluster.kill9(who))?;
-        run.goes_on(50)?;
+        run.wait_for_writes(50)?;
         run.act(&format!("{name} returns"), None, |cluster| {
             cluster.start_member(who)?;
-            cluster.whole()
+            cluster.wait_until_formed()
         })?;
-        run.goes_on(50)?;
+        run.wait_for_writes(50)?;
     }
     run.verify()
 }
 
 /// All members at one moment.
-pub fn all_at_once(stage: &Stage) -> Outcome {
+pub fn all_simultaneously(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     run.crash("kill -9 of all three, and they return", None, |cluster| {
         cluster.running().into_iter().try_for_each(|who| cluster.kill9(who))?;
         restart(cluster)
     })?;
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     run.verify()
 }
 

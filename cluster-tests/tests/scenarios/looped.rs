@@ -15,7 +15,7 @@ const HOSTS: u64 = 10;
 const WRITES: u64 = 40;
 
 /// Longest wait for points: a failover and what is sent again after it.
-const LATE: Duration = Duration::from_secs(40);
+const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Points go round while a leader of shards dies and returns.
 pub fn across_a_kill(stage: &Stage) -> Outcome {
@@ -34,13 +34,13 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     write(&run, 2 * WRITES)?;
 
     let wanted = 3 * WRITES * HOSTS;
-    wait::until("all points to have gone round", LATE, || match counted(&run)? {
+    wait::until("all points to have gone round", WAIT_MAX, || match counted(&run)? {
         count if count >= wanted => Ok(()),
         count => Err(format!("{count} of {wanted} have")),
     })?;
 
     // Duplicates would be counted by the time that the members are whole again.
-    run.cluster.whole()?;
+    run.cluster.wait_until_formed()?;
     let count = counted(&run).map_err(Failure::broken)?;
     if count != wanted {
         return Err(Failure::broken(format!("{wanted} points were written, {count} went round")));
@@ -55,7 +55,7 @@ fn write(run: &Run, first: u64) -> Outcome {
     for number in first..first + WRITES {
         let point = |host: u64| format!("ring,host=h{host} v=1i {}\n", (number + 1) * 1_000_000_000);
         let lines: String = (0..HOSTS).map(point).collect();
-        wait::until("a write to be taken", LATE, || run.write(&format!("ring-{number}"), &lines))?;
+        wait::until("a write to be accepted", WAIT_MAX, || run.write(&format!("ring-{number}"), &lines))?;
     }
     Ok(())
 }
@@ -63,8 +63,8 @@ fn write(run: &Run, first: u64) -> Outcome {
 /// The number of points that were written back, as the task that reads them counts them.
 fn counted(run: &Run) -> Result<u64, String> {
     let member = run.cluster.running_members().next().ok_or("no member runs")?;
-    let answer = member.request("GET", &format!("/kapacitor/v1/tasks/{}/n", LOOPED.id), "")?;
-    let shown: Value = serde_json::from_str(&answer.body).map_err(|error| error.to_string())?;
+    let response = member.request("GET", &format!("/kapacitor/v1/tasks/{}/n", LOOPED.id), "")?;
+    let shown: Value = serde_json::from_str(&response.body).map_err(|error| error.to_string())?;
     let series = shown["series"].as_array().into_iter().flatten();
     Ok(series.filter_map(|row| row["values"][0][1].as_u64()).sum())
 }

@@ -1,14 +1,12 @@
 //! Scenarios: a cluster under load, its faults, and what must hold all the same. Each reads as a timeline.
 //! Run one with `cargo test -p farad-cluster-tests --test scenarios -- NAME`.
 
-mod retries;
 mod agents;
-mod standalone;
-mod isolated;
 mod burst;
 mod clocks;
 mod disks;
 mod holding;
+mod isolated;
 mod kill;
 mod looped;
 mod managing;
@@ -20,9 +18,11 @@ mod pause;
 mod queries;
 mod quorum;
 mod receivers;
+mod retries;
 mod routing;
 mod silence;
 mod soak;
+mod standalone;
 mod stop;
 
 use cluster_tests::runner::{self, Scenario};
@@ -42,7 +42,7 @@ const SCENARIOS: [Scenario; 44] = [
     Scenario::new("kill_follower", kill::follower),
     Scenario::new("kill_twice_in_a_row", kill::twice_in_a_row),
     Scenario::new("sent_again_after_a_lost_quorum", retries::after_a_lost_quorum),
-    Scenario::new("kill_all_at_once", kill::all_at_once),
+    Scenario::new("kill_all_at_once", kill::all_simultaneously),
     Scenario::new("burst_of_alerts_and_a_kill", burst::of_alerts_and_a_kill),
     Scenario::new("holding_back_across_a_kill", holding::back_across_a_kill),
     Scenario::new("managing_across_kills", managing::across_kills),

@@ -23,10 +23,10 @@ pub fn wipe(stage: &Stage) -> Outcome {
         cluster.kill9(who)?;
         cluster.member(who)?.wipe()
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.act(&format!("{name} comes back with nothing"), None, |cluster| cluster.start_member(who))?;
 
-    wait::until("it to be taken in as another member", CHANGE, || {
+    wait::until("it to be accepted in as another member", CHANGE, || {
         let roles = run.cluster.roles().map_err(|failure| failure.to_string())?;
         match roles.member(&name) {
             Some(member) if Some(&member.id) == before.as_ref() => Err("it has its old id".to_owned()),
@@ -36,7 +36,7 @@ pub fn wipe(stage: &Stage) -> Outcome {
     })?;
 
     run.step("it is taken in as another member, and keeps shards");
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -68,7 +68,7 @@ fn replace_in_turn(stage: &Stage, gate: fn(&Member) -> Result<(), String>) -> Ou
         })?;
     }
 
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -87,16 +87,16 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
             }
         })?;
 
-        run.aim(run.cluster.targets());
-        run.goes_on(100)?;
+        run.set_targets(run.cluster.targets());
+        run.wait_for_writes(100)?;
     }
 
-    run.cluster.whole()?;
+    run.cluster.wait_until_formed()?;
     run.step("five members are a whole cluster");
     for who in [run.cluster.control_leader()?, 3] {
         let name = run.cluster.member(who)?.name();
         let left = run.cluster.targets().into_iter().filter(|target| target.ip().to_string() != name);
-        run.aim(left.collect());
+        run.set_targets(left.collect());
         run.act(&format!("{name} is removed"), None, |cluster| {
             remove(cluster, who)?;
             // A removed member ends by itself, with any exit status.
@@ -104,12 +104,12 @@ pub fn grow_and_shrink(stage: &Stage) -> Outcome {
         })?;
 
         run.step(&format!("{name} has ended"));
-        run.goes_on(50)?;
+        run.wait_for_writes(50)?;
     }
     run.verify()
 }
 
-/// A member dies while it copies its shards, and is removed. No shard may go on waiting for it.
+/// A member dies while it copies its shards, and is removed. No shard may keep waiting for it.
 pub fn removed_while_it_copies(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     run.define_bulk()?;
@@ -131,7 +131,7 @@ pub fn removed_while_it_copies(stage: &Stage) -> Outcome {
         0 => Ok(()),
         waiting => Err(format!("{waiting} do")),
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -148,17 +148,17 @@ fn learners(cluster: &Cluster) -> Result<usize, String> {
 fn remove(cluster: &mut Cluster, who: usize) -> Outcome {
     let name = cluster.member(who)?.name();
     let id = cluster.roles()?.member(&name).map(|member| member.id.clone()).unwrap_or_default();
-    let asked = cluster.running().into_iter().find(|index| *index != who).unwrap_or(who);
+    let via = cluster.running().into_iter().find(|index| *index != who).unwrap_or(who);
     let path = format!("/kapacitor/v1/cluster/members/{id}");
-    let answer =
-        http::request(cluster.member(asked)?.api(), "DELETE", &path, "", CHANGE).map_err(Failure::Broken)?;
+    let response =
+        http::request(cluster.member(via)?.api(), "DELETE", &path, "", CHANGE).map_err(Failure::Broken)?;
 
-    if answer.status != 204 {
-        return Err(Failure::broken(format!("{name} is not removed: {} {}", answer.status, answer.body)));
+    if response.status != 204 {
+        return Err(Failure::broken(format!("{name} is not removed: {} {}", response.status, response.body)));
     }
 
     wait::until("the removed member to be gone", CHANGE, || {
-        let roles = cluster.seen_by(asked)?;
+        let roles = cluster.seen_by(via)?;
         let gone = roles.member(&name).is_none_or(|member| !member.voter && member.replicas == 0);
         if gone && roles.leads(&name) == 0 { Ok(()) } else { Err(roles.list()) }
     })

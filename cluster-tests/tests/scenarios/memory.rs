@@ -1,4 +1,4 @@
-//! A server with little memory: tasks that want too much of it end, everything else goes on.
+//! A server with little memory: tasks that want too much of it end, everything else continues.
 
 use cluster_tests::control_group::ControlGroup;
 use cluster_tests::run::{Run, Stage};
@@ -20,7 +20,7 @@ const SCRIPT: usize = 4;
 
 /// Tasks that want more than the machine has, and scripts that do.
 pub fn short(stage: &Stage) -> Outcome {
-    let name = stage.folder.file_name().ok_or_else(|| Failure::broken("the folder has no name"))?;
+    let name = stage.directory.file_name().ok_or_else(|| Failure::broken("the directory has no name"))?;
     let _group = ControlGroup::enter(name, MEMORY)?;
     let mut run = Run::start(stage, 1)?;
     let mut hoard = HOARD.request(&run.receiver.url());
@@ -30,12 +30,12 @@ pub fn short(stage: &Stage) -> Outcome {
     }
 
     run.write_all_bulk(0, POINTS)?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     let ended = ended(&mut run)?;
     run.step(&format!("{POINTS} MB of points are taken, {ended} of {HOARDS} large tasks were ended"));
 
     if !(1..HOARDS).contains(&ended) {
-        return Err(Failure::broken("some of the large tasks should have made room for the others"));
+        return Err(Failure::broken("some of the large tasks should have freed memory for the others"));
     }
 
     scripts_are_bounded(&mut run)?;
@@ -43,7 +43,7 @@ pub fn short(stage: &Stage) -> Outcome {
         cluster.kill9(0)?;
         cluster.start_member(0)
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -60,15 +60,15 @@ fn scripts_are_bounded(run: &mut Run) -> Outcome {
     for number in 0..MEMORY as usize / SCRIPT {
         let task = json!({"id": format!("long{number}"), "type": "stream", "script": script,
             "dbrps": [{"db": "none", "rp": "autogen"}]});
-        let asked = run.cluster.member(0)?.request("POST", "/kapacitor/v1/tasks", &task.to_string());
-        let answer = asked.map_err(Failure::Broken)?;
-        match answer.status {
+        let result = run.cluster.member(0)?.request("POST", "/kapacitor/v1/tasks", &task.to_string());
+        let response = result.map_err(Failure::Broken)?;
+        match response.status {
             200 => {}
-            400 if answer.body.contains("the scripts of all tasks") && number > 0 => {
+            400 if response.body.contains("the scripts of all tasks") && number > 0 => {
                 run.step(&format!("{number} scripts of {SCRIPT} MB are taken, one more is refused"));
                 return Ok(());
             }
-            status => return Err(Failure::broken(format!("a long script: {status} {}", answer.body))),
+            status => return Err(Failure::broken(format!("a long script: {status} {}", response.body))),
         }
     }
 

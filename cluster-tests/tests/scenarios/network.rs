@@ -1,6 +1,6 @@
 //! Members that cannot reach each other. Writers and the receiver reach everybody.
 
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::network::Network;
 use cluster_tests::run::{Run, Stage};
 use cluster_tests::{Failure, Outcome, wait};
@@ -37,7 +37,7 @@ pub fn rules(stage: &Stage) -> Outcome {
     network.cut(plan.ip(0), plan.ip(1))?;
     expect("the first two are cut", [false, false, true])?;
     network.heal()?;
-    network.deafen(plan.ip(0), (plan.ip(1), 9091).into())?;
+    network.cut_one_way(plan.ip(0), (plan.ip(1), 9091).into())?;
     expect("the first cannot call the second", [false, true, true])?;
     network.heal()?;
     expect("everybody reaches everybody again", [true; 3])
@@ -53,7 +53,7 @@ pub fn leader(stage: &Stage) -> Outcome {
     run.crash(&format!("the control group's leader, {name}, is cut off"), None, |cluster| {
         others(cluster.running(), who).try_for_each(|other| network.cut(ip, cluster.member(other)?.ip()))
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
 
     wait::until("the others to have another leader", MISSED, || {
         for other in others(run.cluster.running(), who) {
@@ -66,9 +66,9 @@ pub fn leader(stage: &Stage) -> Outcome {
     })?;
 
     run.step("the others have another leader");
-    run.goes_on(50)?;
+    run.wait_for_writes(50)?;
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -86,17 +86,19 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     let network = Network::open()?;
     let mut run = Run::start(stage, 3)?;
     let leader = run.cluster.control_leader()?;
-    let [one, two] = choose(leader, &Vec::from_iter(others(run.cluster.running(), leader)));
-    let one = run.cluster.member(one)?.ip();
-    let two = run.cluster.member(two)?.ip();
-    run.crash(&format!("{one} and {two} do not reach each other"), RELAYED, |_| network.cut(one, two))?;
+    let [first, second] = choose(leader, &Vec::from_iter(others(run.cluster.running(), leader)));
+    let first_ip = run.cluster.member(first)?.ip();
+    let second_ip = run.cluster.member(second)?.ip();
+    run.crash(&format!("{first_ip} and {second_ip} do not reach each other"), RELAYED, |_| {
+        network.cut(first_ip, second_ip)
+    })?;
 
     for target in run.cluster.targets() {
-        run.aim(vec![target]);
-        run.goes_on(60)?;
+        run.set_targets(vec![target]);
+        run.wait_for_writes(60)?;
     }
 
-    run.aim(run.cluster.targets());
+    run.set_targets(run.cluster.targets());
     wait::until("every member to be healthy, and to name the link", MISSED, || {
         run.cluster.running_members().try_for_each(|member| {
             let health = member.json("/health")?;
@@ -111,7 +113,7 @@ fn broken_link(stage: &Stage, choose: fn(usize, &[usize]) -> [usize; 2]) -> Outc
     })?;
 
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -123,11 +125,12 @@ pub fn one_way(stage: &Stage) -> Outcome {
     let name = run.cluster.member(who)?.name();
     let ip = run.cluster.member(who)?.ip();
     run.crash(&format!("the control group's leader, {name}, cannot call anybody"), None, |cluster| {
-        others(cluster.running(), who).try_for_each(|other| network.deafen(ip, cluster.member(other)?.rpc()))
+        others(cluster.running(), who)
+            .try_for_each(|other| network.cut_one_way(ip, cluster.member(other)?.rpc()))
     })?;
-    run.goes_on(200)?;
+    run.wait_for_writes(200)?;
     run.act("everybody reaches everybody again", None, |_| network.heal())?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 

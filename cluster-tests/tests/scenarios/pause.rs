@@ -16,15 +16,15 @@ pub fn leader(stage: &Stage) -> Outcome {
     run.crash(&format!("SIGSTOP to the control group's leader, {name}"), None, |cluster| {
         cluster.member(who)?.stop()
     })?;
-    run.goes_on(100)?;
-    run.step("the other two go on");
+    run.wait_for_writes(100)?;
+    run.step("the other two continue");
     wait::until("the pause to end", PAUSE * 2, || match begun.elapsed() {
         passed if passed < PAUSE => Err(format!("{passed:?} passed")),
         _ => Ok(()),
     })?;
     run.act(&format!("SIGCONT to {name}"), None, |cluster| cluster.member(who)?.resume())?;
-    run.goes_on(100)?;
-    run.cluster.whole()?;
+    run.wait_for_writes(100)?;
+    run.cluster.wait_until_formed()?;
 
     for member in run.cluster.running_members() {
         // Calls that members gave up during the pause must not be reported as an attack.

@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Longest wait for further runs: a failover, and the runs that it held up.
-const LATE: Duration = Duration::from_secs(40);
+const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Runs to wait for after each fault.
 const RUNS: usize = 3;
 
 /// Each member dies in turn, and so does the leader of the task's shard.
 pub fn across_kills(stage: &Stage) -> Outcome {
-    let influxdb = InfluxDb::start(&stage.folder)?;
+    let influxdb = InfluxDb::start(&stage.directory)?;
     influxdb.write("telegraf", "m v=1")?;
     let mut plan = stage.plan(3);
     plan.config = "[[influxdb]]\n  name = \"default\"\n  urls = [\"http://127.0.0.1:8086\"]\n  disable-subscriptions = true\n".to_owned();
@@ -34,7 +34,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
         more_runs(&run)?;
         run.act("it returns", None, |cluster| {
             cluster.start_member(who)?;
-            cluster.whole()
+            cluster.wait_until_formed()
         })?;
         more_runs(&run)?;
     }
@@ -56,7 +56,7 @@ pub fn across_kills(stage: &Stage) -> Outcome {
 
 fn more_runs(run: &Run) -> Outcome {
     let wanted = runs(run).len() + RUNS;
-    wait::until("further runs of the query", LATE, || match runs(run).len() {
+    wait::until("further runs of the query", WAIT_MAX, || match runs(run).len() {
         count if count >= wanted => Ok(()),
         count => Err(format!("{count} of {wanted} came")),
     })

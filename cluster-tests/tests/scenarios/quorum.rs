@@ -1,7 +1,7 @@
 //! One member of three loses both others. It reports the lost quorum, does not flood its log, and recovers.
 
 use cluster_tests::cluster::Cluster;
-use cluster_tests::failure::Trying;
+use cluster_tests::failure::IoContext;
 use cluster_tests::member::Member;
 use cluster_tests::run::Stage;
 use cluster_tests::{Failure, Outcome, unkeyed, wait};
@@ -14,7 +14,7 @@ const NOTICED: Duration = Duration::from_secs(30);
 /// Time that the member is alone. It is long enough for a line that repeats every second to stand out.
 const ALONE: Duration = Duration::from_secs(25);
 
-/// Times that one line may come in that time: at once, and after 10 s.
+/// Times that one line may come in that time: immediately, and after 10 s.
 const REPEATS_MAX: usize = 2;
 
 /// The control group's leader loses its followers.

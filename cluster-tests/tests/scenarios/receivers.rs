@@ -93,7 +93,12 @@ impl Receivers {
             let deliveries = self.receiver.deliveries();
             let last: BTreeMap<_, _> = deliveries
                 .iter()
-                .map(|one| ((one.task.as_str(), one.event["id"].as_str()), one.event["level"].as_str()))
+                .map(|delivery| {
+                    (
+                        (delivery.task.as_str(), delivery.event["id"].as_str()),
+                        delivery.event["level"].as_str(),
+                    )
+                })
                 .collect();
 
             expected.iter().try_for_each(|(receiver, id, level)| {

@@ -21,10 +21,10 @@ const COUNT: u64 = 16;
 const PACE: Duration = Duration::from_millis(150);
 
 /// Nobody can confirm them, so they need not wait for long.
-const HASTY: WriteLimits = WriteLimits { wanted: Duration::from_secs(1), answer: Duration::from_secs(1) };
+const HASTY: WriteLimits = WriteLimits { wanted: Duration::from_secs(1), response: Duration::from_secs(1) };
 
-/// Longest wait for a write to be taken, and to be counted.
-const LATE: Duration = Duration::from_secs(40);
+/// Longest wait for a write to be accepted, and to be counted.
+const WAIT_MAX: Duration = Duration::from_secs(40);
 
 /// Leaders lose their majority again and again.
 pub fn after_a_lost_quorum(stage: &Stage) -> Outcome {
@@ -43,7 +43,7 @@ pub fn after_a_lost_quorum(stage: &Stage) -> Outcome {
 
         for writer in 0..COUNT {
             let (key, line) = write(turn, writer);
-            wait::until("a write to be taken", LATE, || run.write(&key, &line))?;
+            wait::until("a write to be accepted", WAIT_MAX, || run.write(&key, &line))?;
         }
         counted(&run, turn + 1)?;
     }
@@ -80,7 +80,7 @@ fn counted(run: &Run, wanted: u64) -> Outcome {
         Ok(series.filter_map(|row| row["values"][0][1].as_u64()).collect())
     };
 
-    let counts = wait::until("all writers to be counted", LATE, || {
+    let counts = wait::until("all writers to be counted", WAIT_MAX, || {
         let counts = counts()?;
         let all = counts.len() as u64 == COUNT && counts.iter().all(|count| *count >= wanted);
         if all { Ok(counts) } else { Err(format!("{counts:?} of {wanted}")) }

@@ -1,4 +1,4 @@
-//! Deadman alerts across the death of a leader: a host that falls silent is found dead once, one that goes on
+//! Deadman alerts across the death of a leader: a host that falls silent is found dead once, one that continues
 //! is not.
 
 use cluster_tests::catalogs;
@@ -16,7 +16,7 @@ const FOUND: Duration = Duration::from_secs(40);
 /// The shortest time between two beats.
 const BEAT: Duration = Duration::from_millis(200);
 
-/// A host falls silent as the leader of shards dies; another one goes on.
+/// A host falls silent as the leader of shards dies; another one continues.
 pub fn across_a_kill(stage: &Stage) -> Outcome {
     let mut run = Run::start(stage, 3)?;
     oracle::define_one(&run.cluster, &SILENCE.request(&run.receiver.url()))?;
@@ -27,9 +27,11 @@ pub fn across_a_kill(stage: &Stage) -> Outcome {
     run.crash("kill -9 of a leader of shards, and one host falls silent", SUDDEN, |cluster| {
         cluster.kill9(who)
     })?;
-    beat_until(&mut run, &["a"], "the silent host to be found dead", |run| heard(run, "b", "CRITICAL"))?;
+    beat_until(&mut run, &["a"], "the silent host to be found dead", |run| {
+        has_received(run, "b", "CRITICAL")
+    })?;
     run.act("the member returns, and so does the host", None, |cluster| cluster.start_member(who))?;
-    beat_until(&mut run, &["a", "b"], "the host to be found alive", |run| heard(run, "b", "OK"))?;
+    beat_until(&mut run, &["a", "b"], "the host to be found alive", |run| has_received(run, "b", "OK"))?;
 
     // On a slow machine the task may be found dead before the first beat. That event is of no host.
     let of_hosts =
@@ -79,12 +81,12 @@ fn beat(run: &Run, hosts: &[&str]) -> Result<(), String> {
 
 fn counted(run: &Run, host: &str) -> Result<(), String> {
     let member = run.cluster.running_members().next().ok_or("no member runs")?;
-    let answer = member.request("GET", &format!("/kapacitor/v1/tasks/{}/beats", SILENCE.id), "")?;
+    let response = member.request("GET", &format!("/kapacitor/v1/tasks/{}/beats", SILENCE.id), "")?;
     let group = format!("\"host\":\"{host}\"");
-    if answer.body.contains(&group) { Ok(()) } else { Err(answer.body) }
+    if response.body.contains(&group) { Ok(()) } else { Err(response.body) }
 }
 
-fn heard(run: &Run, host: &str, level: &str) -> Result<(), String> {
+fn has_received(run: &Run, host: &str, level: &str) -> Result<(), String> {
     let deliveries = run.receiver.deliveries();
     let came = deliveries.iter().filter(|delivery| delivery.task == SILENCE.id);
     let mut levels = came.filter(|delivery| delivery.event["id"] == host).map(|d| d.event["level"].clone());

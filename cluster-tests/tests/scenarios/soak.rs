@@ -31,7 +31,7 @@ const FAULTS: [(&str, Fault); 6] = [
     ("SIGTERM", stop),
     ("SIGSTOP", pause),
     ("cut off", cut),
-    ("cannot call", deafen),
+    ("cannot call", cut_one_way),
     ("kill -9 of all", kill_all),
 ];
 
@@ -60,8 +60,8 @@ pub fn soak(stage: &Stage) -> Outcome {
         stage.timeline.step(&format!("without faults of the network: {failure}"));
     }
 
-    let plan = Plan { alone: seed % 2 == 1, ..stage.plan(3) };
-    let isolates = plan.alone;
+    let plan = Plan { continues_without_quorum: seed % 2 == 1, ..stage.plan(3) };
+    let isolates = plan.continues_without_quorum;
     let mut random = Random::new(seed);
     let mut run = Run::with(stage, Cluster::prepare(plan))?;
     let sums = Sums::start(&run)?;
@@ -88,7 +88,7 @@ pub fn soak(stage: &Stage) -> Outcome {
         }
 
         if alerts > 0 {
-            run.step(&format!("{alerts} alerts at once"));
+            run.step(&format!("{alerts} alerts in one burst"));
             sums::storm(&run, round, alerts)?;
         }
 
@@ -114,8 +114,8 @@ pub fn soak(stage: &Stage) -> Outcome {
             fault(&mut run, who, network.as_ref().ok())?;
         }
 
-        run.cluster.whole()?;
-        run.goes_on(writes)?;
+        run.cluster.wait_until_formed()?;
+        run.wait_for_writes(writes)?;
         let points = sums.check(&run.cluster)?;
         receivers.check()?;
         run.step(&format!("{} sums hold {points} points, each once; {}", sums::GROUPS, bounded(&run)?));
@@ -129,29 +129,29 @@ pub fn soak(stage: &Stage) -> Outcome {
 /// The memory and disk that the members take. Fails when it is too much.
 fn bounded(run: &Run) -> Outcome<String> {
     let taken: Vec<(u64, u64)> = run.cluster.running_members().map(Member::megabytes).collect();
-    let told = format!("the members take {taken:?} MB of memory and disk");
+    let usage = format!("the members take {taken:?} MB of memory and disk");
     if taken.iter().all(|(memory, disk)| *memory <= MEGABYTES_MAX.0 && *disk <= MEGABYTES_MAX.1) {
-        Ok(told)
+        Ok(usage)
     } else {
-        Err(Failure::broken(format!("{told}; {MEGABYTES_MAX:?} is allowed")))
+        Err(Failure::broken(format!("{usage}; {MEGABYTES_MAX:?} is allowed")))
     }
 }
 
 fn kill(run: &mut Run, who: usize, _: Option<&Network>) -> Outcome {
     run.cluster.kill9(who)?;
-    run.goes_on(40)?;
+    run.wait_for_writes(40)?;
     run.cluster.start_member(who)
 }
 
 fn stop(run: &mut Run, who: usize, _: Option<&Network>) -> Outcome {
     run.cluster.shut_down(who)?;
-    run.goes_on(40)?;
+    run.wait_for_writes(40)?;
     run.cluster.start_member(who)
 }
 
 fn pause(run: &mut Run, who: usize, _: Option<&Network>) -> Outcome {
     run.cluster.member(who)?.stop()?;
-    let went_on = run.goes_on(60);
+    let went_on = run.wait_for_writes(60);
     run.cluster.member(who)?.resume()?;
     went_on
 }
@@ -162,17 +162,17 @@ fn cut(run: &mut Run, who: usize, network: Option<&Network>) -> Outcome {
     for other in run.cluster.running().into_iter().filter(|other| *other != who) {
         network.cut(ip, run.cluster.member(other)?.ip())?;
     }
-    run.goes_on(60)?;
+    run.wait_for_writes(60)?;
     network.heal()
 }
 
-fn deafen(run: &mut Run, who: usize, network: Option<&Network>) -> Outcome {
+fn cut_one_way(run: &mut Run, who: usize, network: Option<&Network>) -> Outcome {
     let Some(network) = network else { return Ok(()) };
     let ip = run.cluster.member(who)?.ip();
     for other in run.cluster.running().into_iter().filter(|other| *other != who) {
-        network.deafen(ip, run.cluster.member(other)?.rpc())?;
+        network.cut_one_way(ip, run.cluster.member(other)?.rpc())?;
     }
-    run.goes_on(60)?;
+    run.wait_for_writes(60)?;
     network.heal()
 }
 

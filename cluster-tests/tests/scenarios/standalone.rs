@@ -1,4 +1,4 @@
-//! A server on its own: nothing that it acknowledged is lost either.
+//! A standalone server: nothing that it acknowledged is lost either.
 
 use cluster_tests::cluster::Cluster;
 use cluster_tests::disk::Disk;
@@ -17,14 +17,14 @@ pub fn killed_and_stopped(stage: &Stage) -> Outcome {
             cluster.kill9(0)?;
             cluster.start_member(0)
         })?;
-        run.goes_on(100)?;
+        run.wait_for_writes(100)?;
     }
 
     run.act("stop and start", None, |cluster| {
         cluster.shut_down(0)?;
         cluster.start_member(0)
     })?;
-    run.goes_on(100)?;
+    run.wait_for_writes(100)?;
     run.verify()
 }
 
@@ -47,12 +47,12 @@ pub fn with_a_full_disk(stage: &Stage) -> Outcome {
         return Err(Failure::broken("a full disk takes everything"));
     }
 
-    run.act("there is room again", None, |_| disk.free())?;
-    run.goes_on(100)?;
+    run.act("the disk has free space again", None, |_| disk.free())?;
+    run.wait_for_writes(100)?;
     run.crash("kill -9 and start", None, |cluster| {
         cluster.kill9(0)?;
         cluster.start_member(0)
     })?;
-    run.goes_on(50)?;
+    run.wait_for_writes(50)?;
     run.verify()
 }

@@ -1,4 +1,4 @@
-//! SIGTERM: leadership is handed over first, so nearly nothing is felt.
+//! SIGTERM: leadership is handed over first, so writes hardly pause.
 
 use cluster_tests::Outcome;
 use cluster_tests::run::{GRACEFUL, Run, Stage};
@@ -23,10 +23,10 @@ pub fn rolling_restart(stage: &Stage) -> Outcome {
 fn stop_and_return(run: &mut Run, who: usize) -> Outcome {
     let name = run.cluster.member(who)?.name();
     run.act(&format!("SIGTERM to {name}"), GRACEFUL, |cluster| cluster.shut_down(who))?;
-    run.goes_on(50)?;
+    run.wait_for_writes(50)?;
     run.act(&format!("{name} returns"), None, |cluster| {
         cluster.start_member(who)?;
-        cluster.whole()
+        cluster.wait_until_formed()
     })?;
-    run.goes_on(50)
+    run.wait_for_writes(50)
 }
