@@ -8,6 +8,8 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
     let (templates, metrics) = text.split_once("\n\n").unwrap_or(("", text));
     let templates: Vec<String> = templates.lines().map(str::to_owned).collect();
     if let Ok(templates) = Templates::new(&templates, "_", &["dc=eu".to_owned()]) {
-        metrics.lines().for_each(|metric| check_input(|lines| templates.line(metric, lines)));
+        for metric in metrics.lines() {
+            check_input(|lines| templates.line(metric, lines));
+        }
     }
 });

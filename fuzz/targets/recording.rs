@@ -38,7 +38,9 @@ fn read_batches(path: &Path) -> recording::Result<()> {
 
 /// Flips bits from the end of a container, where a zip archive has its directory.
 fn damaged(mut container: Vec<u8>, damage: &[u8]) -> Vec<u8> {
-    for (byte, mask) in container.iter_mut().rev().zip(damage) { *byte ^= mask; }
+    for (byte, mask) in container.iter_mut().rev().zip(damage) {
+        *byte ^= mask;
+    }
     container
 }
 
