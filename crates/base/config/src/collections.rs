@@ -1,4 +1,4 @@
-//! Settings that hold several values: lists of texts, free maps, lists and maps of tables.
+//! Settings that hold several values: lists of strings, free maps, lists and maps of tables.
 
 use std::collections::BTreeMap;
 
@@ -9,32 +9,32 @@ use crate::environment::EnvWalk;
 use crate::file::FileWalk;
 use crate::setting::{Field, Setting, Shape, Table};
 
-/// Reads a list of texts. Reports anything else and returns `None`.
-fn read_texts(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<Vec<String>> {
+/// Reads a list of strings. Reports anything else and returns `None`.
+fn read_strings(value: &Spanned<DeValue<'_>>, walk: &mut FileWalk<'_>) -> Option<Vec<String>> {
     let DeValue::Array(items) = value.get_ref() else {
         walk.wrong_type(value.span(), "a list of strings", value.get_ref());
         return None;
     };
 
-    let mut texts = Vec::new();
+    let mut strings = Vec::new();
     for item in items.iter() {
         match item.get_ref().as_str() {
-            Some(text) => texts.push(text.to_owned()),
+            Some(text) => strings.push(text.to_owned()),
             None => {
                 walk.wrong_type(item.span(), "a list of strings", item.get_ref());
                 return None;
             }
         }
     }
-    Some(texts)
+    Some(strings)
 }
 
-fn split_at_commas(all: &str) -> Vec<String> {
-    all.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
+fn split_at_commas(list: &str) -> Vec<String> {
+    list.split(',').map(str::trim).filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
-fn texts_value(texts: &[String]) -> Value {
-    Value::Array(texts.iter().cloned().map(Value::String).collect())
+fn strings_value(strings: &[String]) -> Value {
+    Value::Array(strings.iter().cloned().map(Value::String).collect())
 }
 
 impl Setting for Vec<String> {
@@ -47,10 +47,10 @@ impl Setting for Vec<String> {
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
-        if let Some(all) = value.get_ref().as_str().filter(|_| field.commas) {
-            *self = split_at_commas(all);
-        } else if let Some(texts) = read_texts(value, walk) {
-            *self = texts;
+        if let Some(list) = value.get_ref().as_str().filter(|_| field.commas) {
+            *self = split_at_commas(list);
+        } else if let Some(strings) = read_strings(value, walk) {
+            *self = strings;
         }
     }
 
@@ -72,7 +72,7 @@ impl Setting for Vec<String> {
     }
 
     fn shape(&self) -> Shape<'_> {
-        Shape::Plain(texts_value(self))
+        Shape::Plain(strings_value(self))
     }
 }
 
@@ -130,8 +130,8 @@ impl Setting for BTreeMap<String, Vec<String>> {
         };
         for (key, item) in entries {
             walk.inside(key.get_ref(), |walk| {
-                if let Some(texts) = read_texts(item, walk) {
-                    self.insert(key.get_ref().to_string(), texts);
+                if let Some(strings) = read_strings(item, walk) {
+                    self.insert(key.get_ref().to_string(), strings);
                 }
             });
         }
@@ -152,7 +152,7 @@ impl Setting for BTreeMap<String, Vec<String>> {
     }
 
     fn shape(&self) -> Shape<'_> {
-        Shape::Map(self.iter().map(|(key, texts)| (key.clone(), texts_value(texts))).collect())
+        Shape::Map(self.iter().map(|(key, strings)| (key.clone(), strings_value(strings))).collect())
     }
 }
 
@@ -209,7 +209,9 @@ impl<T: Table + Setting> Setting for Vec<T> {
     }
 
     fn fill(&mut self) {
-        self.iter_mut().for_each(T::fill);
+        for table in self.iter_mut() {
+            T::fill(table);
+        }
     }
 
     fn tables_mut(&mut self) -> Vec<&mut dyn Table> {
@@ -259,7 +261,9 @@ impl<T: Table + Setting + Default> Setting for BTreeMap<String, T> {
     }
 
     fn fill(&mut self) {
-        self.values_mut().for_each(T::fill);
+        for table in self.values_mut() {
+            T::fill(table);
+        }
     }
 
     fn shape(&self) -> Shape<'_> {

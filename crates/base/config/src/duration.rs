@@ -23,8 +23,7 @@ const UNITS: [(&str, u128); 10] = [
     ("w", 604_800_000_000_000),
 ];
 
-/// Reads a duration such as `10s`, `1h30m` or `1.5s`; `0` needs no unit. The error says what is
-/// wrong with the text.
+/// Parses a duration such as `10s`, `1h30m` or `1.5s`; `0` needs no unit.
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     if text.starts_with('-') {
         return Err("a duration must not be negative");

@@ -1,9 +1,10 @@
-//! Applies `KAPACITOR_*` variables to the tables. The name of a variable is built from the schema
-//! and never parsed, because `_` separates parts and also stands inside them.
+//! Applies `KAPACITOR_*` environment variables. A variable's name is built from the schema and never
+//! parsed, because `_` both separates keys and occurs inside them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::problem::{Origin, Problem};
+use crate::scalars::ValueError;
 use crate::setting::Table;
 use crate::suggest::nearest;
 
@@ -57,7 +58,7 @@ impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Environment {
 pub struct EnvWalk<'a> {
     environment: &'a Environment,
     /// Names that the schema has, for suggestions.
-    asked: BTreeSet<String>,
+    known_names: BTreeSet<String>,
     /// Names of the variables that were applied.
     used: BTreeSet<String>,
     path: String,
@@ -71,7 +72,7 @@ pub(crate) fn apply_environment(
 ) -> (Vec<Problem>, Vec<Problem>) {
     let mut walk = EnvWalk {
         environment,
-        asked: BTreeSet::new(),
+        known_names: BTreeSet::new(),
         used: BTreeSet::new(),
         path: String::new(),
         problems: Vec::new(),
@@ -110,7 +111,7 @@ impl EnvWalk<'_> {
 
     /// The value of `name`, if it is set and not empty.
     pub(crate) fn take(&mut self, name: &str) -> Option<String> {
-        self.asked.insert(name.to_owned());
+        self.known_names.insert(name.to_owned());
         let value = self.environment.get(name)?.to_owned();
         self.used.insert(name.to_owned());
         Some(value)
@@ -139,8 +140,8 @@ impl EnvWalk<'_> {
         entries
     }
 
-    /// All `name_KEY_INDEX` variables by KEY and INDEX, the case of KEY kept. The index tells them from settings whose
-    /// names also begin with `name`, such as `subscriptions-sync-interval`.
+    /// All `name_KEY_INDEX` variables by KEY and INDEX, preserving the case of KEY. The index distinguishes them from
+    /// settings whose names also begin with `name`, such as `subscriptions-sync-interval`.
     pub(crate) fn take_indexed_entries(&mut self, name: &str) -> BTreeMap<(String, usize), String> {
         let prefix = format!("{name}_");
         let mut entries = BTreeMap::new();
@@ -152,16 +153,18 @@ impl EnvWalk<'_> {
                     self.used.insert(full.clone());
                     entries.insert((key.to_owned(), index), value.clone());
                 }
-                // For the suggestion.
-                None => self.asked.extend([format!("{full}_0")]),
+                // The warning about this unused variable can then suggest the name with an index.
+                None => {
+                    self.known_names.insert(format!("{full}_0"));
+                }
             }
         }
         entries
     }
 
-    pub(crate) fn wrong_value(&mut self, name: &str, wanted: &str, value: &str, why: &str) {
+    pub(crate) fn wrong_value(&mut self, name: &str, wanted: &str, value: &str, error: ValueError) {
         let mut message = format!("cannot apply {name} to {}: {value:?} is not {wanted}", self.path);
-        if !why.is_empty() {
+        if let ValueError::Invalid(why) = error {
             message.push_str(&format!(": {why}"));
         }
 
@@ -189,13 +192,14 @@ impl EnvWalk<'_> {
 
     fn help_for(&self, name: &str) -> Option<String> {
         let wanted = without_indexes(name);
-        if self.asked.iter().any(|known| without_indexes(known) == wanted) {
+        if self.known_names.iter().any(|known| without_indexes(known) == wanted) {
             return Some(
                 "the list has no such element; variables add elements one after the other, without a gap"
                     .to_owned(),
             );
         }
-        nearest(name, self.asked.iter().map(String::as_str)).map(|known| format!("did you mean {known}?"))
+        nearest(name, self.known_names.iter().map(String::as_str))
+            .map(|known| format!("did you mean {known}?"))
     }
 }
 

@@ -24,13 +24,12 @@ pub struct FileWalk<'a> {
 pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<Problem>) {
     let mut walk = FileWalk { text, path: String::new(), problems: Vec::new(), warnings: Vec::new() };
     let (parsed, errors) = DeTable::parse_recoverable(text);
-    for error in errors {
-        // A broken line often causes errors in the next ones, so only the first is reported.
-        if walk.problems.is_empty() {
-            let span = error.span().unwrap_or(0..0);
-            let help = missing_quotes(text, span.start);
-            walk.problem(span, format!("not valid TOML: {}", error.message()), help);
-        }
+
+    // A broken line often causes errors in the next ones, so only the first is reported.
+    if let Some(error) = errors.first() {
+        let span = error.span().unwrap_or(0..0);
+        let help = missing_quotes(text, span.start);
+        walk.problem(span, format!("not valid TOML: {}", error.message()), help);
     }
 
     if walk.problems.is_empty() {
@@ -47,7 +46,7 @@ pub(crate) fn read_file(root: &mut dyn Table, text: &str) -> (Vec<Problem>, Vec<
     (walk.problems, walk.warnings)
 }
 
-/// Reads a value that does not come from a file, in the same way. The error says what is wrong with it.
+/// Reads a value that does not come from a file, by the same rules.
 pub(crate) fn read_value(setting: &mut dyn Setting, field: &Field, value: toml::Value) -> Result<(), String> {
     let text = toml::Table::from_iter([(field.key.to_owned(), value)]).to_string();
     let mut walk = FileWalk { text: &text, path: String::new(), problems: Vec::new(), warnings: Vec::new() };
@@ -146,7 +145,7 @@ impl FileWalk<'_> {
         self.problem(span, message, help);
     }
 
-    /// Reports a value that is used, but is probably a mistake. The message follows the key.
+    /// Reports a value that is used, but is probably unintended. The message follows the key.
     pub(crate) fn warn(&mut self, span: Range<usize>, message: &str, help: String) {
         let origin = Origin::Line(self.line(span.start));
         let key = self.path.clone();
@@ -172,7 +171,7 @@ fn missing_quotes(text: &str, offset: usize) -> Option<String> {
     let line = text[before.rfind('\n').map_or(0, |at| at + 1)..].lines().next()?;
     let (key, value) = line.split_once('=')?;
 
-    // The mistake may be another one: a key that is there twice, or `True`.
+    // Quotes would not fix a duplicate key, or a misspelled Boolean such as `True`.
     let (_, errors) = DeTable::parse_recoverable(line);
     let flag = ["true", "false"].iter().any(|word| value.trim().eq_ignore_ascii_case(word));
     if errors.is_empty() || flag {
@@ -194,7 +193,7 @@ fn find_field(fields: &[Field], name: &str) -> Option<usize> {
         })
 }
 
-/// A found value in words, for messages. Texts are not shown: they may be secrets.
+/// Describes a value for messages. Strings are not shown: they may be secrets.
 fn describe(value: &DeValue<'_>) -> String {
     match value {
         DeValue::String(_) => "a string".to_owned(),

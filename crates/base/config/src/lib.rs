@@ -1,11 +1,11 @@
 //! The configuration of a member: Kapacitor's TOML file and `KAPACITOR_*` variables, typed.
 //!
 //! [`Config::load`] finds the file, reads it over the defaults, applies the environment and the
-//! server's flags, and checks the result. Everything wrong is reported at once, each with its
-//! line or variable, the dotted key and, where a name is misspelt, the one that was meant.
+//! server's flags, and validates the result. All problems are reported together, each with its line or
+//! environment variable, the dotted key and, for a misspelled name, a suggestion.
 //! [`to_toml`] prints a configuration so that it loads again; [`sample`] prints the annotated
-//! defaults. [`Overrides`] are what the API sets in place of all that. All of this walks one declaration of each table,
-//! in `tables`.
+//! defaults. [`Overrides`] are set through the API and take precedence. All of these use the single
+//! declaration of each section in `tables`.
 
 mod collections;
 mod duration;
@@ -32,7 +32,7 @@ pub use overrides::{Change, Overrides, Shown};
 pub use print::{sample, to_toml};
 pub use problem::{Error, Origin, Problem};
 pub use search::{Flags, Loaded, Search};
-pub use setting::{Field, Retired, Setting, Shape, Table};
+pub use setting::{Field, RetiredKey, Setting, Shape, Table};
 pub use size::Size;
 pub use tables::Config;
 pub use url_password::replace_password;

@@ -15,7 +15,7 @@ pub enum Kind {
     Template,
     Task,
     Handler,
-    /// A Flux task, in the folder of the tasks.
+    /// A Flux task, in the `tasks` directory.
     Flux,
     /// The routing tree.
     Routes,
@@ -29,14 +29,14 @@ pub enum Kind {
 pub enum Format {
     Tick,
     Flux,
-    /// Also YAML, of which JSON is a part.
+    /// Includes JSON, which is a subset of YAML.
     Yaml,
     /// Also with tabs or semicolons.
     Csv,
 }
 
-/// The folders in the order in which they are loaded, with the formats of their files.
-const FOLDERS: [(&str, Kind, &[Format]); 6] = [
+/// The subdirectories in the order in which they are loaded, with the formats of their files.
+const SUBDIRECTORIES: [(&str, Kind, &[Format]); 6] = [
     ("tables", Kind::Table, &[Format::Yaml, Format::Csv]),
     ("silences", Kind::Silence, &[Format::Yaml]),
     ("routes", Kind::Routes, &[Format::Yaml]),
@@ -51,33 +51,33 @@ pub struct File {
     pub path: String,
     pub kind: Kind,
     pub format: Format,
-    /// Its name without the ending.
+    /// Its name without the extension.
     pub stem: String,
     pub text: String,
 }
 
 impl File {
-    /// `None` if a load directory has no such file: it is hidden, or its folder or ending is another one.
+    /// `None` if the path is hidden, or has a subdirectory or extension that is not loaded.
     pub fn new(path: &str, text: String) -> Option<File> {
-        let (folder, name) = path.split_once('/')?;
-        let (_, kind, formats) = FOLDERS.iter().find(|(known, ..)| *known == folder)?;
-        let (stem, ending) = name.rsplit_once('.')?;
-        let format = match ending.to_ascii_lowercase().as_str() {
+        let (directory, name) = path.split_once('/')?;
+        let (_, kind, formats) = SUBDIRECTORIES.iter().find(|(known, ..)| *known == directory)?;
+        let (stem, extension) = name.rsplit_once('.')?;
+        let format = match extension.to_ascii_lowercase().as_str() {
             "tick" => Format::Tick,
             "flux" => Format::Flux,
             "yaml" | "yml" | "json" => Format::Yaml,
             "csv" | "tsv" => Format::Csv,
             _ => return None,
         };
-        let counts = !name.starts_with('.') && !name.contains('/') && formats.contains(&format);
+        let is_loadable = !name.starts_with('.') && !name.contains('/') && formats.contains(&format);
 
         let kind = if format == Format::Flux { Kind::Flux } else { *kind };
         let path = path.to_owned();
         let stem = stem.to_owned();
-        counts.then_some(File { path, kind, format, stem, text })
+        is_loadable.then_some(File { path, kind, format, stem, text })
     }
 
-    /// True for the tests of a script, which may lie beside it. A task or handler may be called `load_test` too: an error
+    /// True for the tests of a script, which may be stored next to it. A task or handler may be called `load_test` too: an error
     /// in its file must be reported, whereas skipping the file would delete it.
     pub fn is_rule_test(&self) -> bool {
         let has_tests = || match Document::from_yaml(&self.text) {
@@ -91,46 +91,46 @@ impl File {
 #[derive(Default)]
 pub struct Contents {
     pub files: Vec<File>,
-    /// Files and folders that cannot be read, with the reason.
+    /// Files and directories that cannot be read, with the reason.
     pub unreadable: Vec<(String, String)>,
     /// Files and directories that look like definitions but are not loaded, with the reason.
     pub ignored: Vec<(String, String)>,
 }
 
 impl Contents {
-    /// True if there is no such file. It may still be there if it or its folder cannot be read.
+    /// True if the file was deleted. It may still exist if it or its directory cannot be read.
     pub fn is_gone(&self, path: &str) -> bool {
-        let folder = path.split('/').next().unwrap_or_default();
+        let directory = path.split('/').next().unwrap_or_default();
         self.files.iter().all(|file| file.path != path)
-            && self.unreadable.iter().all(|(unreadable, _)| unreadable != path && unreadable != folder)
+            && self.unreadable.iter().all(|(unreadable, _)| unreadable != path && unreadable != directory)
     }
 }
 
-/// Reads all files but hidden ones, rule tests and those with other extensions. A directory without any of these folders is an
-/// error: a volume that is not mounted must not delete all tasks.
+/// Reads all files except hidden ones, rule tests and those with other extensions. A directory without any of the
+/// known subdirectories is an error: a volume that is not mounted must not delete all tasks.
 pub fn read(root: &Path) -> Result<Contents, String> {
     let mut contents = Contents::default();
     let mut missing = 0;
-    for (folder, ..) in FOLDERS {
-        match fs::read_dir(root.join(folder)).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+    for (directory, ..) in SUBDIRECTORIES {
+        match fs::read_dir(root.join(directory)).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
             Ok(entries) => {
                 let mut names: Vec<_> = entries.iter().map(fs::DirEntry::file_name).collect();
                 names.sort();
                 for name in names {
                     let Some(name) = name.to_str() else {
-                        let path = format!("{folder}/{}", name.display());
+                        let path = format!("{directory}/{}", name.display());
                         contents.unreadable.push((path, "its name is not UTF-8".to_owned()));
                         continue;
                     };
-                    contents.add(root, &format!("{folder}/{name}"));
+                    contents.add(root, &format!("{directory}/{name}"));
                 }
             }
             Err(error) if error.kind() == ErrorKind::NotFound => missing += 1,
-            Err(error) => contents.unreadable.push((folder.to_owned(), error.to_string())),
+            Err(error) => contents.unreadable.push((directory.to_owned(), error.to_string())),
         }
     }
 
-    if missing == FOLDERS.len() {
+    if missing == SUBDIRECTORIES.len() {
         return Err("it has none of the folders templates, tasks and handlers".to_owned());
     }
     if contents.files.len() > FILES_MAX {
@@ -142,11 +142,18 @@ pub fn read(root: &Path) -> Result<Contents, String> {
 impl Contents {
     fn add(&mut self, root: &Path, path: &str) {
         let Some(file) = File::new(path, String::new()) else {
-            return self.ignored.extend(why_ignored(root, path).map(|why| (path.to_owned(), why.to_owned())));
+            if let Some(reason) = why_ignored(root, path) {
+                self.ignored.push((path.to_owned(), reason.to_owned()));
+            }
+            return;
         };
+
         match text(&root.join(path)) {
             Ok(Some(text)) => {
-                self.files.extend(Some(File { text, ..file }).filter(|file| !file.is_rule_test()))
+                let file = File { text, ..file };
+                if !file.is_rule_test() {
+                    self.files.push(file);
+                }
             }
             Ok(None) => {}
             Err(error) => self.unreadable.push((path.to_owned(), error)),
@@ -156,12 +163,13 @@ impl Contents {
 
 /// Why an entry is not loaded, if its author probably expects that it is.
 fn why_ignored(root: &Path, path: &str) -> Option<&'static str> {
-    let (folder, name) = path.split_once('/').filter(|(_, name)| !name.starts_with('.'))?;
+    let (directory, name) = path.split_once('/').filter(|(_, name)| !name.starts_with('.'))?;
     let is_script = |path: &Path| matches!(files::extension(path).as_str(), "tick" | "flux");
     if let Ok(entries) = fs::read_dir(root.join(path)) {
         let mut names = entries.flatten().map(|entry| entry.path());
-        let is_handler =
-            |path: &Path| folder == "handlers" && matches!(files::extension(path).as_str(), "yaml" | "yml");
+        let is_handler = |path: &Path| {
+            directory == "handlers" && matches!(files::extension(path).as_str(), "yaml" | "yml")
+        };
         return names
             .any(|path| is_script(&path) || is_handler(&path))
             .then_some("subdirectories are not loaded: move its files up one level");
@@ -176,14 +184,14 @@ fn why_ignored(root: &Path, path: &str) -> Option<&'static str> {
     }
 }
 
-/// The text of a file, also behind a link. `None` if it is no file.
+/// Reads a file, following symbolic links. `None` if it is not a regular file.
 pub fn text(path: &Path) -> Result<Option<String>, String> {
-    let about = fs::metadata(path).map_err(|error| error.to_string())?;
-    if !about.is_file() {
+    let metadata = fs::metadata(path).map_err(|error| error.to_string())?;
+    if !metadata.is_file() {
         return Ok(None);
     }
-    if about.len() > FILE_BYTES_MAX {
-        return Err(format!("it has {} bytes, at most {FILE_BYTES_MAX} can be loaded", about.len()));
+    if metadata.len() > FILE_BYTES_MAX {
+        return Err(format!("it has {} bytes, at most {FILE_BYTES_MAX} can be loaded", metadata.len()));
     }
     files::read_text(path, FILE_BYTES_MAX).map(Some).map_err(|error| error.to_string())
 }
@@ -231,11 +239,11 @@ mod tests {
     }
 
     #[test]
-    fn only_plain_files_with_a_known_ending_count() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn only_regular_files_with_a_known_extension_are_loaded() {
+        let dir = tempfile::tempdir().expect("a directory");
         let write = |path: &str, text: &[u8]| {
             let path = dir.path().join(path);
-            fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+            fs::create_dir_all(path.parent().expect("a directory")).expect("made");
             fs::write(path, text).expect("written");
         };
 
@@ -250,7 +258,7 @@ mod tests {
             "tasks/below/c.tick",
             "tasks/d.flux",
             "templates/d.flux",
-            "tasks/folder.tick/x",
+            "tasks/directory.tick/x",
             "templates/t.tick",
             "templates/t.yaml",
             "handlers/h.json",

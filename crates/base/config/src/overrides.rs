@@ -1,5 +1,5 @@
-//! Overrides: what the API sets in place of file and environment, in the tables that are overridable. The texts of errors
-//! are Kapacitor's, because clients show parts of them.
+//! Overrides that the API applies on top of the file and the environment. The error messages are Kapacitor's,
+//! because clients show parts of them.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +14,13 @@ use crate::validate::{Findings, validate};
 
 type Options = BTreeMap<String, Value>;
 
-/// Stands for a secret in texts and maps.
+/// Replaces a secret in strings and maps.
 const HIDDEN: &str = "(hidden)";
 
-/// Shorter ones are parts of common words. Hiding them would make a text unreadable, and show where they are.
+/// Shorter secrets occur in common words. Hiding them would garble a message, and reveal them by their context.
 const SECRET_BYTES_MIN: usize = 4;
 
-/// All overrides by section and name of the element. The element of a section that is no list has an empty name.
+/// All overrides by section and name of the element. The element of a section that is not a list has an empty name.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Overrides(BTreeMap<String, BTreeMap<String, Override>>);
 
@@ -43,9 +43,10 @@ pub struct Change {
 
 /// An element of a section, without its secrets.
 #[derive(Clone, Debug, PartialEq)]
+#[deprecated = "RENAME Shown RedactedElement"]
 pub struct Shown {
     pub name: String,
-    /// Of a secret it says only whether it is set, and of a map of secrets the names. URLs have no passwords.
+    /// A secret shows only whether it is set, and a map of secrets only its keys. URLs have no passwords.
     pub options: BTreeMap<&'static str, Value>,
     pub redacted: Vec<&'static str>,
 }
@@ -61,7 +62,7 @@ impl Overrides {
         Overrides(wanted.map(|(section, elements)| (section.clone(), elements.clone())).collect())
     }
 
-    /// The bytes of each element in JSON, by its place.
+    /// The size of each element as JSON, by `section/name`.
     pub fn sizes(&self) -> impl Iterator<Item = (String, usize)> {
         let elements =
             self.0.iter().flat_map(|(section, elements)| elements.iter().map(move |e| (section, e)));
@@ -91,9 +92,10 @@ impl Overrides {
         let delete = change.delete.unwrap_or_default();
         let add = change.add.unwrap_or_default();
         let remove = change.remove.unwrap_or_default();
-        let changes_options = !set.is_empty() || !delete.is_empty();
 
+        let changes_options = !set.is_empty() || !delete.is_empty();
         let changes_list = !add.is_empty() || !remove.is_empty();
+
         match element {
             _ if section.is_empty() => invalid("must provide section name"),
             _ if changes_options && changes_list => {
@@ -243,21 +245,27 @@ impl Config {
         shown.filter(|(_, elements)| !elements.is_empty()).collect()
     }
 
-    /// Hides the secrets of the sections that the API may change in a text.
-    pub fn without_secrets(&self, text: String) -> String {
+    /// Redacts the secrets of all overridable sections from a message.
+    pub fn without_secrets(&self, mut text: String) -> String {
         let sections = self.fields().iter().zip(self.settings()).filter(|(field, _)| field.overridable);
         let tables = sections.flat_map(|(_, setting)| tables(setting.shape()));
         let settings = tables.flat_map(|table| table.fields().iter().zip(table.settings()));
-        settings.fold(text, |text, (field, setting)| {
+
+        for (field, setting) in settings {
             if field.redacted {
-                let secrets = texts(setting.shape());
-                let secrets = secrets.iter().filter(|secret| secret.len() >= SECRET_BYTES_MIN);
-                return secrets.fold(text, |text, secret| text.replace(&**secret, HIDDEN));
+                for secret in strings(setting.shape()) {
+                    if secret.len() >= SECRET_BYTES_MIN {
+                        text = text.replace(secret.as_str(), HIDDEN);
+                    }
+                }
+            } else {
+                let mut value = json(setting.shape());
+                for url in url_password::strings(&mut value) {
+                    text = text.replace(url.as_str(), &url_password::redacted(url));
+                }
             }
-            let mut value = json(setting.shape());
-            let urls = url_password::texts(&mut value);
-            urls.iter().fold(text, |text, url| text.replace(&***url, &url_password::redacted(url)))
-        })
+        }
+        text
     }
 }
 
@@ -274,10 +282,10 @@ impl Override {
             None if self.added => tables.pop().expect("it was added"),
             None => return Ok(()),
         };
+
         let fields = table.fields();
         let is_unknown = |option: &&str| fields.iter().all(|field| field.option() != *option);
         let unknown: Vec<&str> = self.options.keys().map(String::as_str).filter(is_unknown).collect();
-
         if !unknown.is_empty() {
             return Err(format!("unknown options [{}] in section {}", unknown.join(" "), section.key));
         }
@@ -297,7 +305,7 @@ fn set(setting: &mut dyn Setting, field: &Field, value: &Value) -> Result<(), St
         (_, Value::Null) => {
             return Err("must not be null; delete it to get back the value of the file".into());
         }
-        // Forms send numbers as texts.
+        // Forms send numbers as strings.
         (Shape::Plain(toml::Value::Integer(_)), Value::String(text)) => {
             text.parse::<i64>().map_or_else(|_| value.clone(), Value::from)
         }
@@ -312,7 +320,7 @@ impl Shown {
     fn of(section: &Field, table: &dyn Table) -> Shown {
         // Farad's own secrets appear only when set, so that `redacted` is otherwise the list that Kapacitor's clients know.
         let listed = |(field, setting): &(&Field, &dyn Setting)| {
-            !(field.own && field.redacted && texts(setting.shape()).is_empty())
+            !(field.own && field.redacted && strings(setting.shape()).is_empty())
         };
         let settings = || table.fields().iter().zip(table.settings()).filter(listed);
 
@@ -322,10 +330,10 @@ impl Shown {
                     entries.into_iter().map(|(key, _)| (key, Value::from(HIDDEN))).collect()
                 }
                 (false, shape) | (true, shape @ Shape::Map(_)) => json(shape),
-                (true, shape) => Value::Bool(!texts(shape).is_empty()),
+                (true, shape) => Value::Bool(!strings(shape).is_empty()),
             };
 
-            for text in url_password::texts(&mut value) {
+            for text in url_password::strings(&mut value) {
                 *text = url_password::redacted(text);
             }
             (field.option(), value)
@@ -342,8 +350,8 @@ impl Shown {
     }
 }
 
-/// Puts back the secrets of maps and URLs into options that were made from an answer. `shown` is the configuration that it
-/// showed.
+/// Restores the secrets in maps and URLs that a client copied from a redacted response. `shown` is the
+/// configuration from which that response was made.
 fn restore_hidden(options: &mut Options, shown: &Config, section: &str, name: &str) -> Result<(), String> {
     let Some((field, setting)) = shown.section(section) else { return Ok(()) };
     let Some(table) = tables(setting.shape()).into_iter().find(|table| name_of(field, *table) == name) else {
@@ -372,25 +380,25 @@ fn tables(shape: Shape<'_>) -> Vec<&dyn Table> {
     }
 }
 
-/// Empty for sections that are no list.
+/// Empty for sections that are not lists.
 fn name_of(section: &Field, table: &dyn Table) -> String {
     let mut settings = table.fields().iter().zip(table.settings());
     let key = settings.find(|(field, _)| section.element_key == Some(field.key));
-    key.and_then(|(_, setting)| texts(setting.shape()).pop()).unwrap_or_default()
+    key.and_then(|(_, setting)| strings(setting.shape()).pop()).unwrap_or_default()
 }
 
-/// The texts of a setting that are not empty.
-fn texts(shape: Shape<'_>) -> Vec<String> {
+/// The non-empty strings of a setting.
+fn strings(shape: Shape<'_>) -> Vec<String> {
     match shape {
         Shape::Plain(toml::Value::String(text)) if !text.is_empty() => vec![text],
         Shape::Table(table) => {
-            table.settings().into_iter().flat_map(|setting| texts(setting.shape())).collect()
+            table.settings().into_iter().flat_map(|setting| strings(setting.shape())).collect()
         }
         _ => Vec::new(),
     }
 }
 
-/// As Go writes it: what is empty is null, and the names of nested tables are in lower case.
+/// As Go writes it: empty lists and maps are null, and the names of nested tables are in lower case.
 fn json(shape: Shape<'_>) -> Value {
     let plain = |value| serde_json::to_value::<toml::Value>(value).unwrap_or_default();
     match shape {

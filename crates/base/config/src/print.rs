@@ -22,7 +22,7 @@ pub fn sample() -> String {
     printer.out
 }
 
-/// True if the configuration has an element of this list unless it says otherwise.
+/// True if this list has an element by default.
 fn has_element(list: &str) -> bool {
     let config = Config::default();
     let mut all = config.fields().iter().zip(config.settings());

@@ -53,7 +53,7 @@ pub enum Error {
     },
 }
 
-/// One problem per line, each with the file's name in front when it stands in the file.
+/// One problem per line. Those that come from the file are prefixed with its name.
 fn list_problems(path: Option<&Path>, problems: &[Problem]) -> String {
     let lines: Vec<String> = problems
         .iter()

@@ -1,4 +1,4 @@
-//! Settings that are one value: texts, booleans, numbers, durations, sizes, choices.
+//! Scalar settings: strings, booleans, numbers, durations, sizes, choices.
 
 use std::time::Duration;
 
@@ -11,19 +11,26 @@ use crate::file::FileWalk;
 use crate::setting::{Field, Setting, Shape};
 use crate::size::Size;
 
-/// A value that can be read from a TOML value and from a text.
+/// Why a value is rejected.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ValueError {
+    WrongType,
+    /// The type is right, but the value is unusable for this reason.
+    Invalid(&'static str),
+}
+
+/// A value that can be read from TOML and from a string.
 pub(crate) trait Plain: Clone + std::fmt::Debug {
     /// The name of the type in messages, with its article.
     const WANTED: &'static str;
 
     fn plain_zero() -> Self;
 
-    /// Reads a TOML value. `Ok(None)` keeps what is there; an error says why the value cannot be
-    /// used, and is empty when only the type is wrong.
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str>;
+    /// Reads a TOML value. `Ok(None)` keeps the current value.
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError>;
 
-    /// Reads the text of a variable. The error says why not, and may be empty.
-    fn from_text(text: &str) -> Result<Self, &'static str>;
+    /// Parses the value of an environment variable.
+    fn from_text(text: &str) -> Result<Self, ValueError>;
 
     fn to_value(&self) -> Value;
 }
@@ -38,22 +45,25 @@ impl<P: Plain> Setting for P {
     }
 
     fn read(&mut self, value: &Spanned<DeValue<'_>>, field: &Field, walk: &mut FileWalk<'_>) {
-        let with_unit = match value.get_ref() {
-            DeValue::Integer(number) if field.nanoseconds => integer(number).map(|nanoseconds| {
-                if (1..1_000_000).contains(&nanoseconds) {
-                    let help = format!("add a unit, as in {} = \"{nanoseconds}s\"", field.key);
-                    walk.warn(value.span(), &format!("is {nanoseconds} nanoseconds"), help);
-                }
-                DeValue::String(format!("{nanoseconds}ns").into())
-            }),
-            _ => None,
-        };
+        let mut with_unit = None;
+        if field.nanoseconds
+            && let DeValue::Integer(number) = value.get_ref()
+            && let Some(nanoseconds) = integer(number)
+        {
+            if (1..1_000_000).contains(&nanoseconds) {
+                let help = format!("add a unit, as in {} = \"{nanoseconds}s\"", field.key);
+                walk.warn(value.span(), &format!("is {nanoseconds} nanoseconds"), help);
+            }
+            with_unit = Some(DeValue::String(format!("{nanoseconds}ns").into()));
+        }
 
         match P::from_toml(with_unit.as_ref().unwrap_or(value.get_ref())) {
             Ok(Some(read)) => *self = read,
             Ok(None) => {}
-            Err("") => walk.wrong_type(value.span(), P::WANTED, value.get_ref()),
-            Err(why) => walk.wrong_value(value.span(), &shown(value.get_ref(), field), why),
+            Err(ValueError::WrongType) => walk.wrong_type(value.span(), P::WANTED, value.get_ref()),
+            Err(ValueError::Invalid(why)) => {
+                walk.wrong_value(value.span(), &shown(value.get_ref(), field), why)
+            }
         }
     }
 
@@ -92,11 +102,11 @@ impl Plain for String {
         String::new()
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
-        value.as_str().map(|text| Some(text.to_owned())).ok_or("")
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
+        value.as_str().map(|text| Some(text.to_owned())).ok_or(ValueError::WrongType)
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
+    fn from_text(text: &str) -> Result<Self, ValueError> {
         Ok(text.to_owned())
     }
 
@@ -112,16 +122,16 @@ impl Plain for bool {
         false
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
-        value.as_bool().map(Some).ok_or("")
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
+        value.as_bool().map(Some).ok_or(ValueError::WrongType)
     }
 
     // The spellings of Go's ParseBool.
-    fn from_text(text: &str) -> Result<Self, &'static str> {
+    fn from_text(text: &str) -> Result<Self, ValueError> {
         match text {
             "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
             "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),
-            _ => Err(""),
+            _ => Err(ValueError::WrongType),
         }
     }
 
@@ -137,20 +147,22 @@ impl Plain for i64 {
         0
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
         match value {
-            DeValue::Integer(number) => integer(number).map(Some).ok_or("the number is too large"),
-            // Programs write 10.0 for 10; Go's decoder takes it when nothing is lost.
+            DeValue::Integer(number) => {
+                integer(number).map(Some).ok_or(ValueError::Invalid("the number is too large"))
+            }
+            // Programs write 10.0 for 10; Go's decoder accepts it when nothing is lost.
             DeValue::Float(number) => match number.as_str().parse::<f64>() {
                 Ok(float) if float.fract() == 0.0 && float.abs() < 9.0e15 => Ok(Some(float as i64)),
-                _ => Err(""),
+                _ => Err(ValueError::WrongType),
             },
-            _ => Err(""),
+            _ => Err(ValueError::WrongType),
         }
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
-        parse_integer(text).ok_or("")
+    fn from_text(text: &str) -> Result<Self, ValueError> {
+        parse_integer(text).ok_or(ValueError::WrongType)
     }
 
     fn to_value(&self) -> Value {
@@ -165,18 +177,18 @@ impl Plain for f64 {
         0.0
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
         match value {
-            DeValue::Float(number) => number.as_str().parse().map(Some).map_err(|_| ""),
+            DeValue::Float(number) => number.as_str().parse().map(Some).map_err(|_| ValueError::WrongType),
             DeValue::Integer(number) => {
-                integer(number).map(|n| Some(n as f64)).ok_or("the number is too large")
+                integer(number).map(|n| Some(n as f64)).ok_or(ValueError::Invalid("the number is too large"))
             }
-            _ => Err(""),
+            _ => Err(ValueError::WrongType),
         }
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
-        text.parse().map_err(|_| "")
+    fn from_text(text: &str) -> Result<Self, ValueError> {
+        text.parse().map_err(|_| ValueError::WrongType)
     }
 
     fn to_value(&self) -> Value {
@@ -191,19 +203,21 @@ impl Plain for Duration {
         Duration::ZERO
     }
 
-    // A bare 0 stands in Kapacitor's own sample; an empty text keeps the default.
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
+    // Kapacitor's sample file has a bare 0. An empty string keeps the default.
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
         match value {
             DeValue::String(text) if text.is_empty() => Ok(None),
-            DeValue::String(text) => parse_duration(text).map(Some),
-            DeValue::Integer(number) => parse_duration(number.as_str()).map(Some),
+            DeValue::String(text) => parse_duration(text).map(Some).map_err(ValueError::Invalid),
+            DeValue::Integer(number) => {
+                parse_duration(number.as_str()).map(Some).map_err(ValueError::Invalid)
+            }
             DeValue::Float(number) if number.as_str() == "0.0" => Ok(Some(Duration::ZERO)),
-            _ => Err(""),
+            _ => Err(ValueError::WrongType),
         }
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
-        parse_duration(text)
+    fn from_text(text: &str) -> Result<Self, ValueError> {
+        parse_duration(text).map_err(ValueError::Invalid)
     }
 
     fn to_value(&self) -> Value {
@@ -218,16 +232,16 @@ impl Plain for Size {
         Size(0)
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
         match value {
-            DeValue::String(text) => Size::parse(text).map(Some),
-            DeValue::Integer(number) => Size::parse(number.as_str()).map(Some),
-            _ => Err(""),
+            DeValue::String(text) => Size::parse(text).map(Some).map_err(ValueError::Invalid),
+            DeValue::Integer(number) => Size::parse(number.as_str()).map(Some).map_err(ValueError::Invalid),
+            _ => Err(ValueError::WrongType),
         }
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
-        Size::parse(text)
+    fn from_text(text: &str) -> Result<Self, ValueError> {
+        Size::parse(text).map_err(ValueError::Invalid)
     }
 
     fn to_value(&self) -> Value {
@@ -322,14 +336,15 @@ macro_rules! choice {
                 [$(Self::$variant),+][0]
             }
 
-            fn from_toml(value: &toml::de::DeValue<'_>) -> Result<Option<Self>, &'static str> {
-                value.as_str().map_or(Err(""), |text| Self::from_text(text).map(Some))
+            fn from_toml(value: &toml::de::DeValue<'_>) -> Result<Option<Self>, $crate::scalars::ValueError> {
+                let text = value.as_str().ok_or($crate::scalars::ValueError::WrongType)?;
+                Self::from_text(text).map(Some)
             }
 
-            fn from_text(text: &str) -> Result<Self, &'static str> {
+            fn from_text(text: &str) -> Result<Self, $crate::scalars::ValueError> {
                 match text {
                     $($word => Ok(Self::$variant),)+
-                    _ => Err(concat!("it must be ", $wanted)),
+                    _ => Err($crate::scalars::ValueError::Invalid(concat!("it must be ", $wanted))),
                 }
             }
 

@@ -41,6 +41,7 @@ pub struct Flags<'a> {
 
 /// A configuration that passed every check.
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Loaded LoadedConfig"]
 pub struct Loaded {
     pub config: Config,
     /// `None` for built-in defaults.
@@ -101,7 +102,7 @@ impl Config {
         }
     }
 
-    /// Reads a configuration from a text, without environment, for tools and tests.
+    /// Reads a configuration from a string, without environment, for tools and tests.
     pub fn from_toml(text: &str) -> Result<(Config, Vec<Problem>), Error> {
         let completed = Config::default().complete(text, &Environment::default(), Flags::default());
         completed.map_err(|problems| Error::Invalid { path: None, problems })
@@ -161,7 +162,7 @@ impl Config {
         })
     }
 
-    /// Drops the tables that `kapacitord config` prints to be filled in, if there are others.
+    /// Drops the placeholder sections that `kapacitord config` prints, if their list has other elements.
     fn drop_blank_tables(&mut self) {
         fn drop<T: PartialEq>(tables: &mut Vec<T>, blank: &[T]) {
             if tables.iter().any(|table| !blank.contains(table)) {

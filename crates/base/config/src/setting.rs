@@ -38,7 +38,7 @@ pub struct Field {
     /// Kapacitor keeps this setting in a nameless nested struct, so that its variables carry
     /// a doubled `_`; both spellings count.
     pub(crate) nameless: bool,
-    /// A duration for which Kapacitor also takes a bare number of nanoseconds.
+    /// A duration for which Kapacitor also accepts a bare number of nanoseconds.
     pub(crate) nanoseconds: bool,
     /// Farad's own: Kapacitor does not know it.
     pub own: bool,
@@ -133,7 +133,7 @@ impl Field {
 
 /// A key that some Kapacitor release (or its sample file) knew and that means nothing any more.
 #[derive(Clone, Copy, Debug)]
-pub struct Retired {
+pub struct RetiredKey {
     pub key: &'static str,
     pub reason: &'static str,
 }
@@ -143,7 +143,7 @@ pub struct Retired {
 pub enum Shape<'a> {
     /// An optional setting that is not set; it is left out of the file.
     Absent,
-    /// A text, number, boolean or list of texts.
+    /// A string, number, boolean or list of strings.
     Plain(toml::Value),
     /// Free keys with plain values.
     Map(Vec<(String, toml::Value)>),
@@ -201,7 +201,7 @@ pub trait Table: std::fmt::Debug {
     fn fields(&self) -> &'static [Field];
 
     /// Keys that are accepted with a warning and do nothing.
-    fn retired(&self) -> &'static [Retired];
+    fn retired(&self) -> &'static [RetiredKey];
 
     /// The settings, parallel to [`Table::fields`].
     fn settings(&self) -> Vec<&dyn Setting>;
@@ -256,8 +256,8 @@ macro_rules! tables {
                 FIELDS
             }
 
-            fn retired(&self) -> &'static [$crate::setting::Retired] {
-                &[$($($crate::setting::Retired { key: $old, reason: $reason },)+)?]
+            fn retired(&self) -> &'static [$crate::setting::RetiredKey] {
+                &[$($($crate::setting::RetiredKey { key: $old, reason: $reason },)+)?]
             }
 
             fn settings(&self) -> Vec<&dyn $crate::setting::Setting> {
@@ -275,7 +275,8 @@ macro_rules! tables {
             }
 
             fn added() -> Self {
-                let (default, zero) = (Self::default(), Self::zero());
+                let default = Self::default();
+                let zero = Self::zero();
                 let mut presets = $crate::setting::Table::fields(&zero).iter().map(|field| field.preset);
                 Self { $($field: if presets.next() == Some(true) { default.$field } else { zero.$field },)* }
             }

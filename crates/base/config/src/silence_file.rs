@@ -10,7 +10,7 @@ pub const KEYS: [&str; 8] =
 /// Without a start and an interval, each load would create another silence.
 const REQUIRED: [&str; 4] = ["matchers", "start", "duration", "every"];
 
-/// Returns the members of the request that creates it, without the ID. An unknown key is an error: a misspelled `until`
+/// Returns the fields of the request that creates it, without the ID. An unknown key is an error: a misspelled `until`
 /// would silence alerts for good.
 pub fn read(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     let mut file = Document::from_yaml(text).map_err(|error| error.to_string())?;

@@ -17,7 +17,7 @@ const UNITS: [(&str, u64); 7] = [
 ];
 
 impl Size {
-    /// Reads `1048576`, `64MiB`, `1g`. The error says what is wrong.
+    /// Parses sizes such as `1048576`, `64MiB` and `1g`.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let lower = text.trim().to_ascii_lowercase();
         let (digits, unit) = UNITS

@@ -47,7 +47,7 @@ mod tests {
     use super::nearest;
 
     #[test]
-    fn finds_slips_and_nothing_else() {
+    fn suggests_only_for_typos() {
         let names = ["bind-address", "enabled", "urls", "url", "https-enabled"];
         for (name, expected) in [
             ("bind_adress", Some("bind-address")),

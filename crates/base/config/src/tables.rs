@@ -1,4 +1,4 @@
-//! All tables of the configuration: one list, in the order in which they are printed.
+//! All sections of the configuration: one list, in the order in which they are printed.
 
 mod discovery;
 mod events;
@@ -211,6 +211,6 @@ const fn days(count: u64) -> Duration {
     Duration::from_secs(24 * 3600 * count)
 }
 
-fn texts(items: &[&str]) -> Vec<String> {
+fn strings(items: &[&str]) -> Vec<String> {
     items.iter().map(|&item| item.to_owned()).collect()
 }

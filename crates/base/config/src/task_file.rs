@@ -15,7 +15,9 @@ pub fn read(mut file: Document) -> Document {
             file.warnings.extend(read_vars(value, &file.spelling[key]));
         } else if key.eq_ignore_ascii_case("status") {
             let warning = "the key \"status\" is ignored: to disable the task, remove the file or run kapacitor disable";
-            file.warnings.extend((value.as_str() != Some("enabled")).then(|| warning.to_owned()));
+            if value.as_str() != Some("enabled") {
+                file.warnings.push(warning.to_owned());
+            }
         } else if !KEYS.iter().any(|known| known.eq_ignore_ascii_case(key)) {
             file.warnings
                 .push(format!("the key {key:?} is ignored: a task has id, template-id, dbrps and vars"));

@@ -1,4 +1,4 @@
-//! Passwords in the URLs of the configuration. The API shows `xxxxx` in their place, and takes the URLs back so.
+//! Passwords in the URLs of the configuration. The API shows `xxxxx` instead, and accepts such URLs in updates.
 
 use serde_json::Value;
 
@@ -13,7 +13,7 @@ fn password(url: &str) -> Option<&str> {
     user.split_once(':').map(|(_, password)| password).filter(|password| !password.is_empty())
 }
 
-/// The URL with another password in place of its own, if it has one.
+/// Replaces the URL's password, if it has one.
 pub fn replace_password(url: &str, by: &str) -> String {
     match password(url) {
         Some(password) => url.replace(&format!(":{password}@"), &format!(":{by}@")),
@@ -25,10 +25,10 @@ pub(crate) fn redacted(url: &str) -> String {
     replace_password(url, REDACTED)
 }
 
-/// Puts back the passwords into URLs that are those of `present` otherwise.
+/// Restores the password of each URL that is the redacted form of a URL in `present`.
 pub(crate) fn restore(given: &mut Value, mut present: Value) -> Result<(), String> {
-    let present = texts(&mut present);
-    for url in texts(given) {
+    let present = strings(&mut present);
+    for url in strings(given) {
         if let Some(present) = present.iter().find(|present| redacted(present) == *url) {
             url.clone_from(present);
         } else if password(url) == Some(REDACTED) {
@@ -40,12 +40,12 @@ pub(crate) fn restore(given: &mut Value, mut present: Value) -> Result<(), Strin
     Ok(())
 }
 
-/// All texts in a value.
-pub(crate) fn texts(value: &mut Value) -> Vec<&mut String> {
+/// All strings in a value.
+pub(crate) fn strings(value: &mut Value) -> Vec<&mut String> {
     match value {
         Value::String(text) => vec![text],
-        Value::Array(items) => items.iter_mut().flat_map(texts).collect(),
-        Value::Object(entries) => entries.values_mut().flat_map(texts).collect(),
+        Value::Array(items) => items.iter_mut().flat_map(strings).collect(),
+        Value::Object(entries) => entries.values_mut().flat_map(strings).collect(),
         _ => Vec::new(),
     }
 }

@@ -67,7 +67,7 @@ pub(crate) struct Checks {
 }
 
 impl Checks {
-    /// Notes a problem with `key` unless `good`. The message says what must hold.
+    /// Records a problem with `key` unless `good`. The message states the requirement.
     fn require(&mut self, good: bool, key: &str, message: impl Into<String>) {
         if !good {
             self.problems.push(Problem {
@@ -79,7 +79,7 @@ impl Checks {
         }
     }
 
-    /// Notes a problem if the check gave one.
+    /// Records a problem if the check failed.
     fn accept(&mut self, key: &str, result: Result<(), String>) {
         if let Err(message) = result {
             self.require(false, key, message);

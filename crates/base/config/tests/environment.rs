@@ -79,7 +79,7 @@ fn variables_override() {
             &[("kubernetes[0].enabled", "true"), ("kubernetes[0].in-cluster", "true")],
         ),
         ("", &[("KAPACITOR_KUBERNETES_0_TOKEN", "t")], &[("kubernetes[0].token", "\"t\"")]),
-        // Tables that the file does not have.
+        // Sections that the file does not have.
         (
             "",
             &[
@@ -103,7 +103,7 @@ fn variables_override() {
             &[("KAPACITOR_INFLUXDB_1_NAME", "b"), ("KAPACITOR_INFLUXDB_1_URLS_0", "http://b")],
             &[("influxdb[0].name", "\"a\""), ("influxdb[1].name", "\"b\""), ("influxdb[1].enabled", "false")],
         ),
-        // The only table needs no number, but one with a number counts more.
+        // A single section needs no index, but a variable with an index takes precedence.
         (
             "",
             &[
@@ -219,7 +219,7 @@ fn wrong_values_are_errors() {
 }
 
 #[test]
-fn a_table_among_others_needs_its_number() {
+fn a_section_among_others_needs_its_index() {
     let loaded = load(TWO, &[("KAPACITOR_INFLUXDB_PASSWORD", "p")]).unwrap();
     let warnings: Vec<String> = loaded.warnings.iter().map(ToString::to_string).collect();
     let expected = "environment variable KAPACITOR_INFLUXDB_PASSWORD matches no setting and is ignored (did you mean KAPACITOR_INFLUXDB_0_PASSWORD?)";
@@ -256,7 +256,7 @@ fn variables_that_match_nothing_are_warnings() {
     }
 }
 
-/// Every plain setting of the schema answers to the variable that its key spells.
+/// Every plain setting can be set by the environment variable derived from its key.
 #[test]
 fn every_setting_has_its_variable() {
     let mut names = Vec::new();
@@ -268,11 +268,11 @@ fn every_setting_has_its_variable() {
         let search = Search::new(Some(Path::new("/dev/null")), &env, Some(Path::new("/h")));
         let set = match Config::load(&search) {
             Ok(loaded) => {
-                // In a disabled section, a value that breaks a rule of its own is a warning of the checks.
+                // In a disabled section, a value that fails validation is only a warning.
                 assert!(loaded.warnings.iter().all(|warning| warning.origin == Origin::Check), "{name}");
                 loaded.config
             }
-            // The value has the right type but breaks a rule of its own: it was taken.
+            // The value was applied: it has the right type, but fails validation.
             Err(Error::Invalid { problems, .. }) => {
                 assert!(
                     problems.iter().all(|problem| !problem.message.contains("cannot apply")),
@@ -287,7 +287,7 @@ fn every_setting_has_its_variable() {
     }
 }
 
-/// Names, paths and a fitting value for every plain setting under a table.
+/// Names, paths and a valid value for every plain setting under a table.
 fn collect(table: &dyn Table, name: &str, path: &str, out: &mut Vec<(String, String, String)>) {
     for (field, setting) in table.fields().iter().zip(table.settings()) {
         let name = format!("{name}_{}", field.key.replace('-', "_").to_uppercase());

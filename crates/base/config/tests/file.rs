@@ -1,4 +1,4 @@
-//! Reading files: shapes that Kapacitor takes, unknown keys, wrong values, checks.
+//! Reading files: shapes that Kapacitor accepts, unknown keys, wrong values, checks.
 
 use crate::probe::probe;
 use config::{Config, Error};
@@ -190,7 +190,7 @@ fn problems_in_a_file() {
             ],
         ),
         ("[telegram]\ntoken = 5", &["line 3: telegram.token must be a string, found the number 5"]),
-        // All problems at once.
+        // All problems are reported together.
         (
             "a = 1\n[http]\nb = 2\nlog-enabled = 3",
             &[

@@ -108,7 +108,7 @@ fn options_are_set_and_deleted() {
             "channel",
             json!("#b"),
         ),
-        // What is left out has the default where an empty value makes no sense.
+        // An omitted option has the default where an empty value makes no sense.
         (
             vec![("scraper", json!({"add": {"name": "s", "db": "d", "rp": "r"}}))],
             "scraper",
@@ -132,7 +132,7 @@ fn elements_that_were_added_can_be_removed() {
 }
 
 #[test]
-fn refusals_say_why() {
+fn rejections_give_the_reason() {
     for (place, change, expected) in [
         (
             "smtp/",
@@ -181,7 +181,7 @@ fn refusals_say_why() {
 }
 
 #[test]
-fn overrides_of_what_is_gone_do_no_harm() {
+fn overrides_of_removed_elements_are_ignored() {
     let mut overrides = Overrides::default();
     let change = serde_json::from_value(json!({"set": {"channel": "#a"}})).expect("a change");
     overrides.change(&file(), "slack", Some("one"), change).expect("it is there");
@@ -201,7 +201,7 @@ fn secrets_are_hidden() {
     assert_eq!(option(&config, "httppost", "ep", "basic-auth"), json!(true));
     assert_eq!(option(&config, "httppost", "ep", "headers"), json!({"a": "(hidden)"}));
 
-    // Who sends back what was shown keeps the secret.
+    // A client that sends back a redacted value keeps the secret.
     let headers = json!({"a": "(hidden)", "c": "d"});
     let config = overridden(&[("httppost/ep", json!({"set": {"headers": headers}}))]).expect("it is taken");
     let headers: Vec<_> =
@@ -214,8 +214,8 @@ fn passwords_in_urls_are_hidden() {
     let config = file();
     let shown = json!(["http://eve:xxxxx@a:8086", "http://eve:xxxxx@b:8086", "http://c:8086"]);
     assert_eq!(option(&config, "influxdb", "db", "urls"), shown);
-    let error = "no answer of http://eve:zwei@b:8086".to_owned();
-    assert_eq!(config.without_secrets(error), "no answer of http://eve:xxxxx@b:8086");
+    let error = "no response from http://eve:zwei@b:8086".to_owned();
+    assert_eq!(config.without_secrets(error), "no response from http://eve:xxxxx@b:8086");
 }
 
 #[test]

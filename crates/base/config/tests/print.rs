@@ -17,7 +17,7 @@ fn defaults_are_unchanged() {
 }
 
 #[test]
-fn tables_can_be_added_to_what_is_printed() {
+fn sections_can_be_added_to_a_printed_configuration() {
     let printed = to_toml(&Config { data_dir: "/d".into(), ..Config::default() });
     let added = "[[udp]]\n[[slack]]\nenabled=true\nurl='http://s'\n[[mqtt]]\nname='m'\nenabled=true\nurl='tcp://m:1'\n";
     let (config, _) = Config::from_toml(&(printed + added)).unwrap_or_else(|error| panic!("{error}"));
@@ -26,7 +26,7 @@ fn tables_can_be_added_to_what_is_printed() {
 }
 
 #[test]
-fn what_is_printed_loads_again() {
+fn a_printed_configuration_loads_again() {
     for text in [
         "data_dir='/d'",
         "data_dir='/d'\nmqtt=[]\nslack=[]\nhttppost=[]\ndiscord=[]\nkafka=[]\ninfluxdb=[]",
@@ -58,7 +58,7 @@ fn the_sample_is_the_defaults() {
 }
 
 proptest! {
-    // A failing case belongs into a test of its own, not into a file of seeds.
+    // A failing case belongs in a separate test, not in a file of seeds.
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
@@ -68,7 +68,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_makes_the_reader_fall(text in "\\PC{0,200}", at in 0..20_000_usize, key in "[a-z-]{1,12}") {
+    fn no_input_makes_the_reader_panic(text in "\\PC{0,200}", at in 0..20_000_usize, key in "[a-z-]{1,12}") {
         // Alone, as a duration, and in the middle of a good file.
         let _ = Config::from_toml(&text);
         let _ = parse_duration(&text);

@@ -37,7 +37,7 @@ fn the_first_file_found_is_read() {
 }
 
 #[test]
-fn without_a_file_everything_lies_at_home() {
+fn without_a_file_all_paths_are_in_the_home_directory() {
     let env = Environment::default();
     let search = Search::new(Some(Path::new("/dev/null")), &env, Some(Path::new("/h")));
     let config = Config::load(&search).unwrap().config;
@@ -76,7 +76,7 @@ fn errors_name_the_file() {
 }
 
 #[test]
-fn flags_go_over_everything() {
+fn flags_take_precedence() {
     let env: Environment = [("KAPACITOR_HOSTNAME", "env")].into_iter().collect();
     let mut search = Search::new(Some(Path::new("/dev/null")), &env, Some(Path::new("/h")));
     search.flags = Flags { hostname: Some("flag"), log_file: Some(""), log_level: Some("error") };

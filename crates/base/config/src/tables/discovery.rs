@@ -1,4 +1,4 @@
-//! Tables of service discovery, for scrape targets, and of autoscaled clusters.
+//! Sections for service discovery, for scrape targets, and of autoscaled clusters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

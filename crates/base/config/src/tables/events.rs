@@ -1,4 +1,4 @@
-//! Tables of the handlers that send events to other systems: HTTP, queues, monitoring.
+//! Sections of the handlers that send events to other systems: HTTP, queues, monitoring.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use toml::Value;
 use toml::de::DeValue;
 
 use super::seconds;
-use crate::scalars::Plain;
+use crate::scalars::{Plain, ValueError};
 use crate::setting::tables;
 
 tables! {
@@ -215,7 +215,7 @@ tables! {
     }
 }
 
-/// A severity: Zenoss takes a word or a number.
+/// A severity: Zenoss accepts a word or a number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Severity {
     /// A word such as Clear.
@@ -237,14 +237,14 @@ impl Plain for Severity {
         Severity::Word(String::new())
     }
 
-    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, &'static str> {
+    fn from_toml(value: &DeValue<'_>) -> Result<Option<Self>, ValueError> {
         match value {
             DeValue::String(word) => Ok(Some(Severity::Word(word.to_string()))),
             _ => i64::from_toml(value).map(|number| number.map(Severity::Number)),
         }
     }
 
-    fn from_text(text: &str) -> Result<Self, &'static str> {
+    fn from_text(text: &str) -> Result<Self, ValueError> {
         Ok(text.parse().map_or_else(|_| Severity::Word(text.to_owned()), Severity::Number))
     }
 

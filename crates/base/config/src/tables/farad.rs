@@ -1,4 +1,4 @@
-//! Tables that Kapacitor does not have: the engine's durability and limits, the cluster.
+//! Sections that Kapacitor does not have: the engine's durability and limits, the cluster.
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
-//! The `[[influxdb]]` tables.
+//! The `[[influxdb]]` sections.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{minutes, texts};
+use super::{minutes, strings};
 use crate::scalars::choice;
 use crate::setting::tables;
 
@@ -19,7 +19,7 @@ choice! {
 
 /// Points about the server itself are not fed back into it.
 fn excluded() -> BTreeMap<String, Vec<String>> {
-    BTreeMap::from([("_kapacitor".to_owned(), texts(&["autogen"]))])
+    BTreeMap::from([("_kapacitor".to_owned(), strings(&["autogen"]))])
 }
 
 tables! {
@@ -32,7 +32,7 @@ tables! {
         /// Makes this the InfluxDB for scripts that specify none.
         default "default": bool = false;
         /// URLs of the servers; the next one is tried when one does not respond.
-        urls "urls": Vec<String> = texts(&["http://localhost:8086"]), preset;
+        urls "urls": Vec<String> = strings(&["http://localhost:8086"]), preset;
         /// User name (InfluxDB 1.x).
         username "username": String = "";
         /// Password.

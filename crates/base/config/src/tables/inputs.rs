@@ -1,4 +1,4 @@
-//! Tables of the inputs beside HTTP: graphite, collectd, OpenTSDB, UDP.
+//! Sections of the inputs other than HTTP: graphite, collectd, OpenTSDB, UDP.
 
 use std::time::Duration;
 

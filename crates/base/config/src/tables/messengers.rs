@@ -1,4 +1,4 @@
-//! Tables of the handlers that send messages to people: chat and e-mail.
+//! Sections of the handlers that send messages to people: chat and e-mail.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tables of the handlers for on-call and incident services.
+//! Sections of the handlers for on-call and incident services.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The `[[scraper]]` tables.
+//! The `[[scraper]]` sections.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,9 +1,9 @@
-//! Tables of the server itself: HTTP, users, storage, log, statistics, user-defined functions.
+//! Sections of the server itself: HTTP, users, storage, log, statistics, user-defined functions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{minutes, seconds, texts};
+use super::{minutes, seconds, strings};
 use crate::setting::tables;
 use crate::size::Size;
 
@@ -73,7 +73,7 @@ tables! {
         /// is derived from the address that the browser uses.
         oidc_redirect_url "oidc-redirect-url": String = "", own;
         /// Scopes to request in addition to openid. Some providers send groups only for the scope "groups".
-        oidc_scopes "oidc-scopes": Vec<String> = texts(&["profile", "email"]), own, commas;
+        oidc_scopes "oidc-scopes": Vec<String> = strings(&["profile", "email"]), own, commas;
         /// Claim with the user's name. If it is missing, email is used, and then sub.
         oidc_user_claim "oidc-user-claim": String = "preferred_username", own, filled;
         /// Claim with the user's groups. Dots select a nested claim, as in realm_access.roles.

@@ -50,7 +50,7 @@ fn check_port(address: &str, port: &str) -> Result<(), String> {
     }
 }
 
-/// Accepts a URL that Go's parser would accept, and an empty text. Errors do not show it: webhooks are secrets, and others may
+/// Accepts a URL that Go's parser would accept, and an empty string. Errors do not show it: webhooks are secrets, and others may
 /// hold a password.
 pub(super) fn url(text: &str) -> Result<(), String> {
     let advice =
@@ -68,9 +68,9 @@ pub(super) fn url(text: &str) -> Result<(), String> {
     let Some((scheme, rest)) = text.split_once("://") else {
         return if text.starts_with(':') { invalid("it lacks a scheme such as http://") } else { Ok(()) };
     };
+
     let good_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
-
     if !good_scheme {
         return invalid("the part before :// is not a scheme");
     }

@@ -53,7 +53,7 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     }
 }
 
-/// Every discoverer must have an id, and no two that are switched on may have the same.
+/// Every discoverer must have an id, and those of enabled discoverers must be unique.
 fn names(config: &Config, checks: &mut Checks) {
     macro_rules! check {
         ($($section:literal $tables:ident),+) => {$(
@@ -105,10 +105,10 @@ fn kubernetes(clusters: &[Kubernetes], checks: &mut Checks) {
         }
 
         if cluster.in_cluster {
-            let alone =
+            let has_no_external_settings =
                 cluster.api_servers.is_empty() && cluster.token.is_empty() && cluster.ca_path.is_empty();
             checks.require(
-                alone,
+                has_no_external_settings,
                 &key("in-cluster"),
                 "cannot be combined with api-servers, token or ca-path",
             );
@@ -127,7 +127,7 @@ fn kubernetes(clusters: &[Kubernetes], checks: &mut Checks) {
     }
 }
 
-/// A path of targets: the right ending, and a `*` only in the last part.
+/// A target file has a known extension, and a `*` only in its file name.
 fn is_target_file(path: &str) -> bool {
     let ending = [".json", ".yml", ".yaml", ".JSON", ".YML", ".YAML"]
         .iter()

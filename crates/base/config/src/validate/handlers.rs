@@ -1,4 +1,4 @@
-//! Checks of the handlers' tables.
+//! Checks of the handlers' sections.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ pub(super) fn check(config: &Config, checks: &mut Checks) {
     smtp(&config.smtp, checks);
 }
 
-/// Checks that the settings are there that an enabled handler needs.
+/// Checks that each enabled handler has its required settings.
 fn needed(config: &Config, checks: &mut Checks) {
     let c = config;
     let needs: [(bool, &str, &str); 15] = [
@@ -44,7 +44,7 @@ fn needed(config: &Config, checks: &mut Checks) {
         checks.require(!enabled || !value.is_empty(), key, "must be set when the handler is enabled");
     }
 
-    // A file that a program wrote holds disabled tables with empty values, which Kapacitor refuses
+    // A file that a program wrote holds disabled sections with empty values, which Kapacitor refuses
     // for these; here they matter only once the handler is enabled.
     let defaults: [(bool, &str, &str); 9] = [
         (c.opsgenie.enabled, "opsgenie.url", &c.opsgenie.url),
@@ -139,7 +139,7 @@ fn check_workspaces(section: &str, list: &[Workspace<'_>], checks: &mut Checks) 
         );
 
         checks.accept(&key("url"), url(workspace.url));
-        // A lone workspace is the default without saying so.
+        // A single workspace is implicitly the default.
         let default = workspace.default || !several;
         checks.require(
             default || !workspace.name.is_empty(),
@@ -237,8 +237,12 @@ fn httppost(endpoints: &[Httppost], checks: &mut Checks) {
             ("alert-template", &endpoint.alert_template, &endpoint.alert_template_file),
             ("row-template", &endpoint.row_template, &endpoint.row_template_file),
         ] {
-            let one = text.is_empty() || file.is_empty();
-            checks.require(one, &key(name), format!("only one of {name} and {name}-file may be set"));
+            let is_unambiguous = text.is_empty() || file.is_empty();
+            checks.require(
+                is_unambiguous,
+                &key(name),
+                format!("only one of {name} and {name}-file may be set"),
+            );
             let absolute = file.is_empty() || Path::new(file).is_absolute();
             checks.require(absolute, &key(&format!("{name}-file")), "must be an absolute path");
         }
@@ -260,7 +264,7 @@ fn smtp(smtp: &Smtp, checks: &mut Checks) {
     }
 
     for address in &smtp.to {
-        let mut listed = address.split([',', ';']).filter(|one| !one.trim().is_empty());
+        let mut listed = address.split([',', ';']).filter(|part| !part.trim().is_empty());
         checks.accept("smtp.to", mail(address).or_else(|_| listed.try_for_each(mail)));
     }
 }

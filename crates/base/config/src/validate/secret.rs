@@ -1,12 +1,12 @@
-//! Checks that a secret is hard to guess. Whoever records one packet between members can try guesses offline.
+//! Checks that a secret is hard to guess. An attacker who records one packet between members can try guesses offline.
 
 use std::collections::BTreeSet;
 
 /// Characters of a secret: 128 bits when each is a random hexadecimal digit.
 const CHARACTERS_MIN: usize = 32;
 
-/// Different pairs of neighbouring characters. Random digits have some 27 of 31, a word that is repeated
-/// has as many as it has letters.
+/// Distinct pairs of adjacent characters. Random digits have about 27 of 31; a repeated word has only
+/// as many as it has letters.
 const PAIRS_MIN: usize = 16;
 
 /// Refuses a secret that is missing, short, or made of repetitions.

@@ -1,4 +1,4 @@
-//! Checks of the server's own tables, the inputs and the cluster.
+//! Checks of the server's own sections, the inputs and the cluster.
 
 use std::path::Path;
 use std::time::Duration;
