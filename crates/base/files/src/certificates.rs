@@ -12,18 +12,19 @@ use std::time::{Duration, Instant, SystemTime};
 /// Shortest time between two checks for changed files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Something that is made of files, such as the configuration of TLS, and made again when the files change.
+/// A value that is loaded from files, such as a TLS configuration, and reloaded when they change.
+#[deprecated = "RENAME Reloading Reloader"]
 pub struct Reloading<T, E> {
     /// The port, for the log.
     port: &'static str,
     files: Vec<PathBuf>,
     load: Box<dyn Fn() -> Result<T, E> + Send + Sync>,
     current: ArcSwap<T>,
-    seen: Mutex<Seen>,
+    last_check: Mutex<LastCheck>,
 }
 
 /// The stamps of the files that were loaded last, and the time of the last check for changes.
-struct Seen {
+struct LastCheck {
     stamps: Vec<Option<Stamp>>,
     checked: Instant,
 }
@@ -39,16 +40,16 @@ impl<T, E: Display> Reloading<T, E> {
         load: impl Fn() -> Result<T, E> + Send + Sync + 'static,
     ) -> Result<Self, E> {
         // Taken before the files are read, so that a change in between is noticed later.
-        let seen = Mutex::new(Seen { stamps: stamps(&files), checked: Instant::now() });
+        let last_check = Mutex::new(LastCheck { stamps: stamps(&files), checked: Instant::now() });
         let current = ArcSwap::from_pointee(load()?);
-        Ok(Reloading { port, files, load: Box::new(load), current, seen })
+        Ok(Reloading { port, files, load: Box::new(load), current, last_check })
     }
 
-    /// Loads the files again at once. If they cannot be used, the old content stays.
+    /// Reloads the files immediately. If they are unusable, the old content stays.
     pub fn reload(&self) -> Result<(), E> {
         let stamps = stamps(&self.files);
         self.current.store(Arc::new((self.load)()?));
-        *self.seen.lock() = Seen { stamps, checked: Instant::now() };
+        *self.last_check.lock() = LastCheck { stamps, checked: Instant::now() };
         Ok(())
     }
 
@@ -65,12 +66,12 @@ impl<T, E: Display> Reloading<T, E> {
     }
 
     fn changed(&self) -> bool {
-        let mut seen = self.seen.lock();
-        if seen.checked.elapsed() < CHECK_INTERVAL {
+        let mut last_check = self.last_check.lock();
+        if last_check.checked.elapsed() < CHECK_INTERVAL {
             return false;
         }
-        seen.checked = Instant::now();
-        stamps(&self.files) != seen.stamps
+        last_check.checked = Instant::now();
+        stamps(&self.files) != last_check.stamps
     }
 }
 
@@ -88,7 +89,7 @@ fn stamps(files: &[PathBuf]) -> Vec<Option<Stamp>> {
     files.iter().map(stamp).collect()
 }
 
-/// The certificates in a PEM file, at least one. What else the file has, such as a key, is skipped.
+/// The certificates in a PEM file, at least one. Other content, such as a key, is skipped.
 pub fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(path)?).collect();
     let all = all.map_err(|error| error.to_string())?;
@@ -110,8 +111,8 @@ mod tests {
 
     #[test]
     fn changed_files_are_noticed() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("cert");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("cert");
         let write = |text: &str| std::fs::write(&path, text).unwrap();
         write("one");
 

@@ -18,7 +18,9 @@ pub fn find(root: &Path, is_wanted: impl Fn(&Path) -> bool) -> io::Result<Vec<Pa
     let mut pending = vec![root.to_owned()];
     while let Some(path) = pending.pop() {
         if !path.is_dir() {
-            found.extend(is_wanted(&path).then_some(path));
+            if is_wanted(&path) {
+                found.push(path);
+            }
         } else if searched.insert(path.canonicalize()?) {
             let named =
                 |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));

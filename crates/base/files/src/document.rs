@@ -13,7 +13,7 @@ pub struct Document {
     pub values: Map<String, Value>,
     /// The same tree as it was written, for targets that are strings. See [`respell`].
     pub spelling: Value,
-    /// What is valid, but probably not what the author meant.
+    /// Input that is valid, but probably not what the author meant.
     pub warnings: Vec<String>,
 }
 
@@ -67,10 +67,14 @@ pub fn respell(value: &mut Value, spelling: &Value) {
 fn respell_if(value: &mut Value, spelling: &Value, is_wanted: fn(&Value, &str) -> bool) {
     match value {
         Value::Array(items) => {
-            items.iter_mut().enumerate().for_each(|(at, item)| respell_if(item, &spelling[at], is_wanted))
+            for (index, item) in items.iter_mut().enumerate() {
+                respell_if(item, &spelling[index], is_wanted);
+            }
         }
         Value::Object(members) => {
-            members.iter_mut().for_each(|(key, member)| respell_if(member, &spelling[key], is_wanted))
+            for (key, child) in members.iter_mut() {
+                respell_if(child, &spelling[key], is_wanted);
+            }
         }
         _ if spelling.as_str().is_some_and(|written| is_wanted(value, written)) => value.clone_from(spelling),
         _ => {}

@@ -18,6 +18,7 @@ pub fn explain(text: &[u8], error: &serde_json::Error) -> SyntaxError {
     let row = text.split(|byte| *byte == b'\n').nth(line.saturating_sub(1)).unwrap_or_default();
     let found =
         String::from_utf8_lossy(row.get(column.saturating_sub(1)..).unwrap_or_default()).chars().next();
+
     let original = error.to_string();
     let original = original.rsplit_once(" at line ").map_or(original.as_str(), |(message, _)| message);
     let is = |prefix: &str| original.starts_with(prefix);

@@ -24,7 +24,7 @@ use std::path::Path;
 /// Far above the longest certificate, key or template.
 pub const BYTES_MAX: u64 = 16 << 20;
 
-/// Opens a regular file, also behind a link.
+/// Opens a regular file, following symbolic links.
 pub fn open(path: impl AsRef<Path>) -> io::Result<File> {
     let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
     if file.metadata()?.is_file() { Ok(file) } else { Err(Error::other("it is not a regular file")) }
@@ -43,7 +43,7 @@ pub fn read_pem(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     Ok(to_utf8(&read(path, BYTES_MAX)?)?.into_owned())
 }
 
-/// Reads what somebody names on a command line. That may be a pipe, as shells make one for `<(…)`.
+/// Reads a path from the command line. It may be a pipe, such as the one that shells create for `<(…)`.
 pub fn read_given(path: impl AsRef<Path>) -> io::Result<String> {
     read_input(File::open(path)?)
 }
@@ -72,8 +72,8 @@ mod tests {
 
     #[test]
     fn only_regular_files_up_to_a_length_are_read() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = |name: &str| directory.path().join(name);
         std::fs::write(path("file"), "text").expect("written");
         std::fs::write(path("latin"), b"\xe4").expect("written");
         symlink(path("file"), path("link")).expect("a link");

@@ -89,7 +89,7 @@ impl Decoder {
         self.convert(chunk, false)
     }
 
-    /// Returns what was held back. Nothing may be fed afterwards.
+    /// Returns the bytes that are still buffered. Nothing may be fed afterwards.
     pub fn finish(&mut self) -> Result<Cow<'static, [u8]>, EncodingError> {
         self.convert(&[], true)
     }
@@ -157,10 +157,11 @@ impl<R: Read> Read for Utf8Reader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let count = self.decoded.read(buffer)?;
-            let Some(decoder) = self.decoder.as_mut().filter(|_| count == 0 && !buffer.is_empty()) else {
+            if count > 0 || buffer.is_empty() {
                 return Ok(count);
-            };
+            }
 
+            let Some(decoder) = self.decoder.as_mut() else { return Ok(0) };
             if let Some(Encoding::Utf8) = decoder.encoding {
                 return self.input.read(buffer);
             }
