@@ -14,14 +14,15 @@ pub struct Flag {
 pub enum Kind {
     /// Nothing, or `=true` and `=false`.
     Switch,
-    /// A text; given again, the last one counts.
+    /// A string. If it is repeated, the last value wins.
     Text,
-    /// A text that may be given several times, all of which count.
+    /// A string that may be repeated. All values are kept.
     Many,
 }
 
 /// Flags that were given, and the arguments after them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Parsed ParsedFlags"]
 pub struct Parsed {
     given: Vec<(&'static str, String)>,
     pub rest: Vec<String>,
@@ -62,7 +63,7 @@ pub fn parse(flags: &[Flag], args: &[String]) -> Result<Parsed, Refusal> {
     read(flags, args, false)
 }
 
-/// Reads flags before, between and behind the other arguments, for commands that Kapacitor does not have.
+/// Reads flags before, between and after the other arguments, for commands that Kapacitor does not have.
 pub fn parse_anywhere(flags: &[Flag], args: &[String]) -> Result<Parsed, Refusal> {
     read(flags, args, true)
 }
@@ -147,7 +148,7 @@ pub fn list(flags: &[Flag]) -> String {
             Kind::Text => " string",
             Kind::Many => " value",
         };
-        // A short line has room for the sentence; longer ones put it below.
+        // As in Go, only a one-letter switch has its description on the same line.
         let gap = if flag.name.len() + kind.len() <= 1 { "\t" } else { "\n    \t" };
         text.push_str(&format!("  -{}{kind}{gap}{}\n", flag.name, flag.doc));
     }
@@ -181,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_flags_behind_arguments() {
+    fn reads_flags_after_arguments() {
         let parsed = parse_anywhere(FLAGS, &words("a -tick x b -w -- -c")).unwrap();
         assert_eq!((parsed.text("tick"), parsed.on("w")), ("x", true));
         assert_eq!(parsed.rest, ["a", "b", "-c"]);

@@ -9,7 +9,7 @@ pub fn is_print(c: char) -> bool {
     }
 
     // `escape_debug` escapes a combining mark only at the start of a string, and Go never does. So
-    // `c` is tested behind another character.
+    // `c` is tested after another character.
     let mut buffer = [0; 8];
     buffer[0] = b'a';
 
