@@ -1,5 +1,5 @@
-//! Networks that HTTP requests must not reach (`kapacitord -blacklist-cidrs`): whoever may define tasks chooses URLs, and the
-//! server may reach services that the person cannot.
+//! Networks that HTTP requests must not reach (`kapacitord -blacklist-cidrs`). Users who define tasks choose URLs, and
+//! the server may reach services that those users cannot.
 
 use ipnet::IpNet;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
@@ -70,8 +70,11 @@ pub async fn send(request: RequestBuilder) -> reqwest::Result<Response> {
         // Cannot fail: the URL has a host already.
         let _ = request.url_mut().set_host(Some(BLOCKED_HOST));
     }
+
     crate::reachability::report_http(request.url());
-    client.execute(request).await.inspect(|_| crate::reachability::report_reached())
+    let response = client.execute(request).await?;
+    crate::reachability::report_reached();
+    Ok(response)
 }
 
 /// The system's resolver, without blocked addresses. Connections are made to what it returns, so a name cannot lead elsewhere a

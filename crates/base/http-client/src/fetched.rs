@@ -10,9 +10,10 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 const BODY_BYTES_MAX: usize = 16 << 20;
 
-/// Bytes of a text that are shown as the reason of a failure.
+/// How much of a response is quoted in an error.
 const REASON_BYTES_MAX: usize = 300;
 
+#[deprecated = "RENAME Fetched FetchedResponse"]
 pub struct Fetched {
     pub status: u16,
     pub headers: HeaderMap,
@@ -31,7 +32,7 @@ impl Fetched {
     pub fn json(&self) -> Result<Value, Failure> {
         let json = serde_json::from_slice::<Value>(&self.body);
         if (200..300).contains(&self.status) {
-            // Older versions of Docker confirm an update without a word.
+            // Older versions of Docker confirm an update with an empty body.
             let json = if self.body.is_empty() { Ok(Value::Null) } else { json };
             return json.map_err(|error| Failure::Permanent(format!("the response is not JSON: {error}")));
         }

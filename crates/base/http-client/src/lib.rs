@@ -1,4 +1,4 @@
-//! HTTP clients for everything that Farad calls: certificates, proxies, and what failed calls say.
+//! HTTP clients for everything that Farad calls: certificates, proxies, and error messages.
 
 mod blocked;
 mod connection;
@@ -46,8 +46,8 @@ pub fn client_for_receivers(connection: &Connection) -> Result<Client, String> {
     finish(builder.connector_layer(tower::util::MapFutureLayer::new(reachability::limit_http)))
 }
 
-/// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty for what the environment
-/// says (`HTTPS_PROXY`).
+/// Makes a client for requests without a body. It follows all redirects. `proxy` is a URL, or empty to use the
+/// environment (`HTTPS_PROXY`).
 pub fn get_client(tls: &Tls, proxy: &str) -> Result<Client, String> {
     let mut builder = builder(tls.config()?, Policy::custom(follow_all));
     if !proxy.is_empty() {
@@ -93,8 +93,8 @@ pub fn socket_client(path: &Path) -> Result<Client, String> {
     builder.build().map_err(|error| format!("cannot make an HTTP client: {}", root_cause(&error)))
 }
 
-/// Follows what keeps the method and the body. After a 301 or 302, a POST would go on as a GET without its body, and the
-/// answer to that would count.
+/// Follows only redirects that preserve the method and the body. After a 301 or 302, a POST would become a GET
+/// without a body, whose response would be taken for that of the POST.
 fn follow(attempt: Attempt<'_>) -> Action {
     match attempt.status().as_u16() {
         307 | 308 if attempt.previous().len() <= REDIRECTS_MAX => follow_all(attempt),
@@ -122,8 +122,8 @@ pub fn root_cause(error: &dyn Error) -> String {
 }
 
 /// How long the receiver asks to wait before the next attempt, in seconds or as a date.
-pub fn retry_after(answer: &Response) -> Option<Duration> {
-    let text = |name| Some(answer.headers().get(name)?.to_str().ok()?.trim());
+pub fn retry_after(response: &Response) -> Option<Duration> {
+    let text = |name| Some(response.headers().get(name)?.to_str().ok()?.trim());
     let date = |name| httpdate::parse_http_date(text(name)?).ok();
     let wait = match text(header::RETRY_AFTER)?.parse() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok()?,
@@ -137,9 +137,9 @@ pub fn retry_after(answer: &Response) -> Option<Duration> {
 }
 
 /// The whole body. Fails when it has more than `bytes_max` bytes.
-pub async fn body(mut answer: Response, bytes_max: usize) -> Result<Vec<u8>, String> {
+pub async fn body(mut response: Response, bytes_max: usize) -> Result<Vec<u8>, String> {
     let mut body = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(|error| root_cause(&error))? {
+    while let Some(chunk) = response.chunk().await.map_err(|error| root_cause(&error))? {
         body.extend_from_slice(&chunk);
         if body.len() > bytes_max {
             return Err(format!("the response has more than {bytes_max} bytes"));
@@ -149,11 +149,11 @@ pub async fn body(mut answer: Response, bytes_max: usize) -> Result<Vec<u8>, Str
 }
 
 /// The first `bytes_max` bytes of the body, or fewer if the connection breaks.
-pub async fn beginning(mut answer: Response, bytes_max: usize) -> Vec<u8> {
+pub async fn beginning(mut response: Response, bytes_max: usize) -> Vec<u8> {
     let mut body = Vec::new();
-    while let Ok(Some(chunk)) = answer.chunk().await {
-        let room = bytes_max.saturating_sub(body.len());
-        body.extend_from_slice(&chunk[..chunk.len().min(room)]);
+    while let Ok(Some(chunk)) = response.chunk().await {
+        let remaining = bytes_max.saturating_sub(body.len());
+        body.extend_from_slice(&chunk[..chunk.len().min(remaining)]);
         if body.len() >= bytes_max {
             break;
         }
@@ -178,17 +178,17 @@ mod tests {
         rcgen::generate_simple_self_signed(["localhost".to_owned()]).expect("a certificate")
     }
 
-    fn file(folder: &TempDir, name: &str, text: &str) -> String {
-        let path = folder.path().join(name);
+    fn file(directory: &TempDir, name: &str, text: &str) -> String {
+        let path = directory.path().join(name);
         std::fs::write(&path, text).expect("it is written");
         path.to_str().expect("a path in UTF-8").to_owned()
     }
 
     #[test]
     fn files_are_checked() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let other = file(&folder, "other", "text");
-        let cert = file(&folder, "cert", &certificate().cert.pem());
+        let directory = tempfile::tempdir().expect("a directory");
+        let other = file(&directory, "other", "text");
+        let cert = file(&directory, "cert", &certificate().cert.pem());
         for (ca, cert, key, expected) in [
             (&*other, "", "", "other holds no certificate authority"),
             ("/none", "", "", "cannot read /none: No such file"),
@@ -201,7 +201,7 @@ mod tests {
         }
     }
 
-    /// Answers over TLS whoever shows the certificate `client`.
+    /// Serves TLS to clients that present the certificate `client`.
     async fn serve(server: &Signed, client: &Signed) -> String {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut clients = RootCertStore::empty();
@@ -238,20 +238,20 @@ mod tests {
     #[tokio::test]
     async fn a_listed_certificate_is_trusted_under_its_name() {
         let own = certificate();
-        let folder = tempfile::tempdir().expect("a folder");
-        let cert = file(&folder, "cert", &own.cert.pem());
-        let key = file(&folder, "key", &own.signing_key.serialize_pem());
+        let directory = tempfile::tempdir().expect("a directory");
+        let cert = file(&directory, "cert", &own.cert.pem());
+        let key = file(&directory, "key", &own.signing_key.serialize_pem());
         let [server, same_name, other_name] =
             ["localhost", "localhost", "elsewhere"].map(marked_as_authority);
 
         for (server, listed, good) in
             [(&server, &server, true), (&server, &same_name, false), (&other_name, &other_name, false)]
         {
-            let ca = file(&folder, "ca", &listed.cert.pem());
+            let ca = file(&directory, "ca", &listed.cert.pem());
             let tls = Tls { ca, cert: cert.clone(), key: key.clone(), ..Tls::default() };
             let url = serve(server, &own).await;
-            let answer = client(&tls, None).expect("good files").get(&url).send().await;
-            assert_eq!(answer.is_ok(), good, "{answer:?}");
+            let response = client(&tls, None).expect("good files").get(&url).send().await;
+            assert_eq!(response.is_ok(), good, "{response:?}");
         }
     }
 
@@ -260,12 +260,12 @@ mod tests {
         let server = certificate();
         let own = certificate();
         let url = serve(&server, &own).await;
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
 
         let tls = Tls {
-            ca: file(&folder, "ca", &server.cert.pem()),
-            cert: file(&folder, "cert", &own.cert.pem()),
-            key: file(&folder, "key", &own.signing_key.serialize_pem()),
+            ca: file(&directory, "ca", &server.cert.pem()),
+            cert: file(&directory, "cert", &own.cert.pem()),
+            key: file(&directory, "key", &own.signing_key.serialize_pem()),
             ..Tls::default()
         };
         let unknown = Tls { ca: tls.cert.clone(), ..tls.clone() };
@@ -282,8 +282,8 @@ mod tests {
             (named, true),
             (misnamed, false),
         ] {
-            let answer = client(&tls, None).expect("good files").get(&url).send().await;
-            assert_eq!(answer.is_ok(), good, "{tls:?}: {answer:?}");
+            let response = client(&tls, None).expect("good files").get(&url).send().await;
+            assert_eq!(response.is_ok(), good, "{tls:?}: {response:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The `ssl-*` settings of the configuration, as rustls takes them.
+//! Converts the `ssl-*` settings to a rustls configuration.
 
 use crate::listed;
 use rustls::client::WebPkiServerVerifier;
@@ -10,12 +10,12 @@ use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, Signatur
 use rustls_platform_verifier::Verifier;
 use std::sync::Arc;
 
-/// The `ssl-*` settings of a table of the configuration. The texts are paths of PEM files, their contents, or empty.
+/// The `ssl-*` settings of a section. `ca`, `cert` and `key` are paths of PEM files, inline PEM, or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tls {
     /// Certificate authorities to trust in place of the system's.
     pub ca: String,
-    /// Certificate and key by which the server knows us.
+    /// The client certificate and its key.
     pub cert: String,
     pub key: String,
     /// Accept any certificate. Insecure.
@@ -125,12 +125,12 @@ fn is_inline(source: &str) -> bool {
     source.contains("-----BEGIN")
 }
 
-/// What errors call a source, which may be a private key.
+/// Names a source in errors. Inline PEM is not quoted, because it may be a private key.
 fn label(source: &str) -> &str {
     if is_inline(source) { "the inline PEM" } else { source }
 }
 
-/// The PEM that one of the texts in [`Tls`] stands for.
+/// Reads a PEM setting of [`Tls`], which is a path or inline PEM.
 pub fn read(path: &str) -> Result<Vec<u8>, String> {
     if is_inline(path) {
         return Ok(path.into());

@@ -1,4 +1,4 @@
-//! In a process of its own: what is blocked is blocked for all clients.
+//! Runs in a separate process, because blocked networks apply to all clients.
 
 use http_client::{Tls, block, client, root_cause, send};
 use tokio::net::TcpListener;
