@@ -37,7 +37,8 @@ impl MemoryBudget {
 
     /// The budget of a share, minus `less` bytes that another consumer accounts for itself.
     pub fn of(plan: &MemoryPlan, share: Share, less: u64) -> Arc<MemoryBudget> {
-        let [reserved, max] = [plan.reserved(share), plan.max(share)].map(|bytes| bytes.saturating_sub(less));
+        let reserved = plan.reserved(share).saturating_sub(less);
+        let max = plan.max(share).saturating_sub(less);
         Arc::new(MemoryBudget { used: AtomicU64::new(0), reserved, max, is_memory_short })
     }
 
@@ -75,9 +76,10 @@ impl Reservation {
         let bytes = bytes as u64;
         let used = self.budget.used.fetch_add(bytes, Relaxed) + bytes;
 
-        // Only what the others use counts. Otherwise a large body would be refused for as long as memory is short.
-        let borrows = used - self.bytes - bytes > self.budget.reserved;
-        if used > self.max || borrows && (self.budget.is_memory_short)() {
+        // Only other reservations count. Otherwise a large body would be refused for as long as memory is short.
+        let used_by_others = used - self.bytes - bytes;
+        let is_borrowing = used_by_others > self.budget.reserved;
+        if used > self.max || (is_borrowing && (self.budget.is_memory_short)()) {
             self.budget.used.fetch_sub(bytes, Relaxed);
             return false;
         }
@@ -113,6 +115,7 @@ impl Reservation {
     }
 
     /// The error for a body that could not reserve `more` bytes.
+    #[deprecated = "RENAME no_room exhausted_error"]
     pub fn no_room(&self, more: usize) -> NoRoom {
         let max = self.max;
         if self.bytes + more as u64 > max { NoRoom::Ever { max } } else { NoRoom::Now }
@@ -138,15 +141,18 @@ impl Drop for Reservation {
 
 /// Why there is no memory for a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated = "RENAME NoRoom BudgetError"]
 pub enum NoRoom {
     #[error(
         "too many concurrent requests, or too large ones: there is no memory for this body now; try again, or send smaller batches"
     )]
+    #[deprecated = "RENAME Now Exhausted"]
     Now,
     /// The body exceeds the whole budget.
     #[error(
         "the body takes more memory than the {max} bytes that this server has for all bodies: send smaller batches, or give the server more memory (up to a quarter of it is for bodies)"
     )]
+    #[deprecated = "RENAME Ever TooLarge"]
     Ever { max: u64 },
 }
 
@@ -157,13 +163,13 @@ mod tests {
     #[test]
     fn memory_is_released() {
         let budget = MemoryBudget::new(10);
-        let mut one = budget.reserve();
+        let mut first = budget.reserve();
         let mut other = budget.reserve();
-        assert!(one.grow(6) && !other.grow(5) && other.grow(4) && !one.grow(1));
-        assert_eq!((one.bytes(), other.bytes()), (6, 4));
-        assert_eq!((one.no_room(4), one.no_room(5)), (NoRoom::Now, NoRoom::Ever { max: 10 }));
+        assert!(first.grow(6) && !other.grow(5) && other.grow(4) && !first.grow(1));
+        assert_eq!((first.bytes(), other.bytes()), (6, 4));
+        assert_eq!((first.no_room(4), first.no_room(5)), (NoRoom::Now, NoRoom::Ever { max: 10 }));
 
-        drop(one);
+        drop(first);
         assert!(!budget.reserve_half().grow(2) && budget.reserve_half().grow(1));
 
         other.shrink(1);
@@ -174,11 +180,11 @@ mod tests {
     fn nothing_is_borrowed_for_a_second_user_while_memory_is_short() {
         for (is_memory_short, is_lent) in [((|| false) as fn() -> bool, true), (|| true, false)] {
             let budget = Arc::new(MemoryBudget { used: 0.into(), reserved: 4, max: 10, is_memory_short });
-            let mut one = budget.reserve();
+            let mut first = budget.reserve();
             let mut other = budget.reserve();
-            assert!(one.grow(6));
+            assert!(first.grow(6));
             assert_eq!(other.grow(1), is_lent);
-            one.shrink(2);
+            first.shrink(2);
             assert!(other.grow(1));
         }
     }

@@ -40,7 +40,7 @@ impl ConnectionLimit {
     /// Marks a connection as idle while it awaits `wait`. Returns `None` if it is evicted.
     pub async fn idle<T>(&self, wait: impl Future<Output = T>) -> Option<T> {
         let (sender, evicted) = oneshot::channel();
-        let idle = Idle { limit: self, number: self.next.fetch_add(1, Relaxed) };
+        let idle = IdleGuard { limit: self, number: self.next.fetch_add(1, Relaxed) };
         self.idle.lock().insert(idle.number, sender);
         tokio::select! {
             biased;
@@ -51,12 +51,12 @@ impl ConnectionLimit {
 }
 
 /// Marks a connection as idle until dropped.
-struct Idle<'l> {
+struct IdleGuard<'l> {
     limit: &'l ConnectionLimit,
     number: u64,
 }
 
-impl Drop for Idle<'_> {
+impl Drop for IdleGuard<'_> {
     fn drop(&mut self) {
         self.limit.idle.lock().remove(&self.number);
     }

@@ -1,16 +1,16 @@
-//! A limit on the long requests that use the processor at the same time, so that short ones get by. A few hundred
-//! kilobytes of gzip can stand for hundreds of megabytes of lines.
+//! Limits concurrent CPU-heavy requests, so that short ones are not starved. A few hundred kilobytes of gzip can
+//! expand to hundreds of megabytes of lines.
 
 use crate::fair_queue::FairQueue;
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
-/// Processor time that a body may take before it lets others go first.
+/// CPU time after which a request yields.
 const SLICE_MAX: Duration = Duration::from_millis(1);
 
-/// Lets as many long requests run at once as there are processors. The others wait outside of the runtime's queue, and for
-/// those of the same client first.
+/// Runs at most one long request per processor. The others wait outside of the runtime's queue: first in their
+/// client's queue, then in the shared one.
 pub struct CpuLimiter {
     clients: FairQueue,
     permits: Semaphore,
@@ -23,7 +23,7 @@ impl Default for CpuLimiter {
 }
 
 impl CpuLimiter {
-    /// A limit of one in so many of the processors.
+    /// A limit of `1 / part` of the processors.
     pub fn part(part: usize) -> CpuLimiter {
         CpuLimiter::at_most(processors() / part)
     }
@@ -36,9 +36,9 @@ impl CpuLimiter {
 
     /// Waits for a processor, for work that cannot be cut into steps.
     pub async fn acquire(&self) -> CpuPermit<'_> {
-        let own = self.clients.enter(usize::MAX).await;
+        let client_permit = self.clients.enter(usize::MAX).await;
         // The semaphore is never closed.
-        CpuPermit { _own: own, _permit: self.permits.acquire().await.ok() }
+        CpuPermit { _client_permit: client_permit, _permit: self.permits.acquire().await.ok() }
     }
 
     /// Begins to work on a body, in steps.
@@ -53,7 +53,7 @@ fn processors() -> usize {
 
 /// A processor for one piece of work.
 pub struct CpuPermit<'t> {
-    _own: Option<OwnedSemaphorePermit>,
+    _client_permit: Option<OwnedSemaphorePermit>,
     _permit: Option<SemaphorePermit<'t>>,
 }
 
@@ -72,7 +72,7 @@ pub struct CpuSlice<'t> {
 }
 
 impl CpuSlice<'_> {
-    /// Lets others go first when the time is over. To be called between two steps.
+    /// Yields if the time slice is used up. Call it between steps.
     pub async fn yield_if_due(&mut self) {
         if self.since.elapsed() < SLICE_MAX {
             return;
@@ -83,7 +83,7 @@ impl CpuSlice<'_> {
         self.since = Instant::now();
     }
 
-    /// Waits for something else, and leaves the processor to others meanwhile.
+    /// Awaits `wait` without holding a permit. That time does not count towards the slice.
     pub async fn idle<T>(&mut self, wait: impl Future<Output = T>) -> T {
         self.permit = None;
         let spent = self.since.elapsed();

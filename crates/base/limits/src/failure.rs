@@ -1,4 +1,4 @@
-//! The error of an operation, which says whether a retry can succeed.
+//! The error of an operation, classified by whether a retry can succeed.
 
 use std::fmt::Display;
 

@@ -42,7 +42,7 @@ impl FairQueue {
     }
 }
 
-/// A host has as many IPv6 addresses as it likes, all in one network of 64 bits.
+/// Identifies a client. IPv6 addresses are reduced to their /64 network, because a host can use any address in it.
 pub fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),

@@ -13,7 +13,7 @@ const SERVER_BYTES: u64 = 256 << 20;
 const INPUT_BYTES_MAX: u64 = 1 << 30;
 /// The end of a task waits for the events before it, so they must not take a minute to commit.
 const EVENTS_BYTES_MAX: u64 = 64 << 20;
-/// Bounds what they add to checkpoints.
+/// Bounds what charts add to checkpoints.
 const CHARTS_BYTES_MAX: u64 = 64 << 20;
 const SUMMARIES_BYTES_MAX: u64 = 256 << 20;
 const OUTBOX_BYTES_MIN: u64 = 128 << 20;

@@ -121,16 +121,13 @@ mod tests {
         let expected = ["/system.slice/kapacitor.service", "/system.slice", ""];
         assert_eq!(files[2..], expected.map(|group| format!("/sys/fs/cgroup{group}/memory.max")));
         assert_eq!(limit_files("")[1..], ["/sys/fs/cgroup/memory.max"]);
-        assert!(memory_bytes().is_some_and(|bytes| bytes > 1 << 20), "the machine says what it has");
+        assert!(memory_bytes().is_some_and(|bytes| bytes > 1 << 20), "the system reports its memory");
     }
 
     #[test]
     fn parses_proc_files() {
         assert_eq!(kilobytes("VmSize:\t  10 kB\nVmRSS:\t  7 kB\n", "VmRSS:"), Some(7168));
-        assert!(
-            open_files_max().is_some_and(|files| files > 10),
-            "the system says how many files may be open"
-        );
+        assert!(open_files_max().is_some_and(|files| files > 10), "the system reports the open file limit");
         assert_eq!(number("oom_kill_x 1\noom_kill 2\n", "oom_kill "), Some(2));
         assert_eq!(cpu("1 (a) b) S 1 1 1 0 -1 4194560 1 0 0 0 150 50 0 0 20"), Some(2.0));
         assert_eq!(cpu(""), None);

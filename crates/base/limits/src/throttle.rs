@@ -34,7 +34,8 @@ impl LogThrottle {
             if self.is_over(now) {
                 self.intervals.reset();
             }
-            (self.interval, self.lines) = (Some((now, self.intervals.fail())), 0);
+            self.interval = Some((now, self.intervals.fail()));
+            self.lines = 0;
         }
 
         if self.lines >= self.lines_max {
