@@ -1,9 +1,9 @@
 //! The binary encoding of log entries.
 //!
 //! An entry is a version byte, the clock, a dictionary of origins, the new series and the runs.
-//! Columns are copied as they are, little-endian, unless a quick look shows that they shrink:
+//! Columns are copied as they are, little-endian, unless a quick check shows that they shrink:
 //! repeated values (the times of a write), small offsets from a base (series), small steps
-//! (ordinals). No part of an entry takes more than some sixty times its bytes in memory, so that
+//! (ordinals). No part of an entry takes more than about sixty times its bytes in memory, so that
 //! damaged or hostile bytes cannot make the decoder allocate without bound.
 
 mod column;

@@ -30,7 +30,7 @@ const SPARSE: usize = 16;
 /// A sparse column becomes dense again when more than one in this many rows has a value.
 const CROWDED: usize = 4;
 
-/// A column can become sparse only when at least this many missing rows are added at once.
+/// A column can become sparse only when at least this many missing rows are added in one call.
 const GAP: usize = 64;
 
 impl Default for Data {
@@ -39,11 +39,11 @@ impl Default for Data {
     }
 }
 
-/// Many texts in one buffer.
+/// Many strings in one buffer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Strings {
     text: String,
-    /// End of each text in `text`; 32 bits bound one column of one run to 4 GiB.
+    /// End of each string in `text`; 32 bits bound one column of one run to 4 GiB.
     ends: Vec<u32>,
 }
 
@@ -68,7 +68,7 @@ impl Strings {
         self.ends.push(u32::try_from(self.text.len()).expect("a run's text stays below 4 GiB"));
     }
 
-    /// The concatenated texts, and the end offset of each.
+    /// The concatenated strings, and the end offset of each.
     pub fn parts(&self) -> (&str, &[u32]) {
         (&self.text, &self.ends)
     }
@@ -246,9 +246,10 @@ impl Column {
     pub fn pad_sparse(&mut self, rows: usize) {
         let dense = !matches!(self.data, Data::Sparse(_));
         if dense && rows >= self.len() + GAP && self.mask.count() * SPARSE < rows {
-            let there: Vec<u32> = (0..self.len() as u32).filter(|&row| self.mask.get(row as usize)).collect();
-            self.data = Data::Sparse(there.iter().map(|&row| self.data.get(row as usize)).collect());
-            self.mask = Mask::of_rows(there, self.len());
+            let present: Vec<u32> =
+                (0..self.len() as u32).filter(|&row| self.mask.get(row as usize)).collect();
+            self.data = Data::Sparse(present.iter().map(|&row| self.data.get(row as usize)).collect());
+            self.mask = Mask::of_rows(present, self.len());
         }
         self.pad(rows);
     }
@@ -335,7 +336,7 @@ impl Column {
         }
     }
 
-    /// Adds a value whose type does not fit `data`. A column without values takes the new type, any
+    /// Adds a value whose type does not match `data`. A column without values takes the new type, any
     /// other becomes mixed.
     #[cold]
     fn push_other(&mut self, value: Value) {
@@ -384,8 +385,14 @@ impl Column {
             (Data::Float(own), Data::Float(more)) => own.extend_from_slice(more),
             (Data::Int(own), Data::Int(more)) => own.extend_from_slice(more),
             (Data::Bool(own), Data::Bool(more)) => own.extend_from_slice(more),
-            _ => return (0..more.len()).for_each(|row| self.push_from(more, row)),
+            _ => {
+                for row in 0..more.len() {
+                    self.push_from(more, row);
+                }
+                return;
+            }
         }
+
         for row in 0..more.len() {
             self.mask.push(more.mask.get(row));
         }
@@ -478,8 +485,11 @@ impl Column {
             }
             Data::Mixed(v) => Data::Mixed(v[from..to].to_vec()),
             Data::Sparse(_) => {
-                let there = self.sparse().filter(|(row, _)| (from..to).contains(&(*row as usize)));
-                return Column::of_values(there.map(|(row, value)| (row as usize - from, value)), to - from);
+                let present = self.sparse().filter(|(row, _)| (from..to).contains(&(*row as usize)));
+                return Column::of_values(
+                    present.map(|(row, value)| (row as usize - from, value)),
+                    to - from,
+                );
             }
         };
 

@@ -4,7 +4,7 @@ use crate::{Level, Name, Row, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 
 /// Identifies an event forever. A replay of the shard's log makes the same event with the same
-/// identity, and the topics take each identity only once.
+/// identity, and the topics accept each identity only once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Identity {
     pub shard: u32,
@@ -55,7 +55,7 @@ pub enum Purpose {
     /// Brings the alert's topics to one level of the event's id, after the alert has continued from
     /// a level that they remembered. May also change what the alert inhibits.
     Restore,
-    /// Tells the topics of a recovery, but not their handlers.
+    /// Records a recovery in the topics without notifying their handlers.
     Recover,
 }
 

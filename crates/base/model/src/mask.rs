@@ -90,7 +90,11 @@ impl Mask {
                 }
                 words[self.len / 64] |= u64::from(present) << (self.len % 64);
             }
-            Present::Rows(rows) => rows.extend(present.then_some(self.len as u32)),
+            Present::Rows(rows) => {
+                if present {
+                    rows.push(self.len as u32);
+                }
+            }
         }
         self.len += 1;
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub struct Rows {
     pub origins: OriginColumn,
     pub times: Arc<Vec<Time>>,
-    /// Position of each point in the order in which the shard took the points of an entry. Empty on
+    /// Position of each point in the order in which the shard received the points of an entry. Empty on
     /// a batch edge, whose rows are in order.
     pub ordinals: Arc<Vec<u32>>,
     pub tags: TagColumn,

@@ -1,4 +1,4 @@
-//! The series of a shard, and the log entry that brings points to it.
+//! The series of a shard, and the log entry that carries points to it.
 
 use crate::{Column, Name, TagSet, Time};
 use std::ops::Range;
@@ -79,10 +79,10 @@ impl SourceRun {
     }
 }
 
-/// The points that one write brings to one shard, and the series that are new to it.
+/// The points of one write for one shard, and the series that are new to it.
 #[derive(Clone, Debug, Default)]
 pub struct Entry {
-    /// Wall clock of the member that took the write. `now()` returns it.
+    /// Wall clock of the member that accepted the write. `now()` returns it.
     pub clock: Time,
     /// Number of the first of `new_series`.
     pub first_series: u32,
@@ -92,7 +92,7 @@ pub struct Entry {
     pub named: Vec<NamedWrite>,
 }
 
-/// Lines that count only the first time that a shard sees their name.
+/// The lines of a write that has an identity. A shard ignores them if it has already seen `name`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedWrite {
     pub name: u64,
@@ -102,12 +102,13 @@ pub struct NamedWrite {
 impl Entry {
     pub fn remove_lines(&mut self, ordinals: &Range<u32>) {
         for run in std::mem::take(&mut self.runs) {
-            let [from, to] = [ordinals.start, ordinals.end]
-                .map(|bound| run.ordinals.partition_point(|ordinal| *ordinal < bound));
+            let from = run.ordinals.partition_point(|ordinal| *ordinal < ordinals.start);
+            let to = run.ordinals.partition_point(|ordinal| *ordinal < ordinals.end);
             if from >= to {
                 self.runs.push(run);
                 continue;
             }
+
             let rest = [run.slice(0, from), run.slice(to, run.times.len())];
             self.runs.extend(rest.into_iter().filter(|run| !run.times.is_empty()));
         }
@@ -117,7 +118,7 @@ impl Entry {
         self.runs.iter().map(|run| run.times.len()).sum()
     }
 
-    /// The points in parts of so many, in the order of their lines. The parts lack the new series.
+    /// Splits the entry into parts of `points` points, in line order. The parts omit the new series.
     pub fn parts(&self, points: usize) -> impl Iterator<Item = Entry> {
         let mut ordinals: Vec<u32> = self.runs.iter().flat_map(|run| run.ordinals.iter().copied()).collect();
         ordinals.sort_unstable();
@@ -125,13 +126,13 @@ impl Entry {
         let mut taken = vec![0; self.runs.len()];
 
         ends.map(move |end| {
-            let next = |(run, taken): (&SourceRun, &mut usize)| {
+            let mut runs = Vec::with_capacity(self.runs.len());
+            for (run, taken) in self.runs.iter().zip(&mut taken) {
                 let from = *taken;
                 let rest = &run.ordinals[from..];
                 *taken += end.map_or(rest.len(), |end| rest.partition_point(|ordinal| *ordinal < end));
-                run.slice(from, *taken)
-            };
-            let runs = self.runs.iter().zip(&mut taken).map(next).collect();
+                runs.push(run.slice(from, *taken));
+            }
             Entry { clock: self.clock, runs, ..Entry::default() }
         })
     }

@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::LazyLock;
 
 /// Tags sorted by key, in one shared allocation: for each tag the length of its key and value (as
-/// LEB128), then both texts. Cheap to clone, compare and hash.
+/// LEB128), then both strings. Cheap to clone, compare and hash.
 #[derive(Clone)]
 pub struct TagSet(Bytes);
 

@@ -33,7 +33,7 @@ impl Bytes {
         let len = u32::try_from(bytes.len()).expect("tags stay below 4 GiB");
         let layout = layout(bytes.len());
 
-        // SAFETY: the layout has the size of the header at least. The header and the bytes behind it
+        // SAFETY: the layout has the size of the header at least. The header and the bytes after it
         // are written before anybody can read them, and `bytes` cannot overlap a new allocation.
         unsafe {
             let Some(header) = NonNull::new(alloc(layout).cast::<Header>()) else {
@@ -57,7 +57,7 @@ impl Deref for Bytes {
     #[inline]
     fn deref(&self) -> &[u8] {
         let len = self.header().len as usize;
-        // SAFETY: `new` wrote that many bytes behind the header, in the same allocation.
+        // SAFETY: `new` wrote that many bytes after the header, in the same allocation.
         unsafe { std::slice::from_raw_parts(self.0.add(1).cast::<u8>().as_ptr(), len) }
     }
 }

@@ -55,9 +55,11 @@ fn data(rows: usize) -> impl Strategy<Value = Data> {
         floats.prop_map(Data::Float),
         ints(rows).prop_map(Data::Int),
         vec(any::<bool>(), rows).prop_map(Data::Bool),
-        vec("[a-é]{0,5}", rows).prop_map(|texts| {
+        vec("[a-é]{0,5}", rows).prop_map(|values| {
             let mut strings = Strings::default();
-            texts.iter().for_each(|text| strings.push(text));
+            for value in &values {
+                strings.push(value);
+            }
             Data::Str(strings)
         }),
         vec(value(), rows).prop_map(Data::Mixed),
@@ -70,7 +72,9 @@ fn column(rows: usize) -> impl Strategy<Value = Column> {
         Just(Mask::none(rows)),
         vec(any::<bool>(), rows).prop_map(|bits| {
             let mut mask = Mask::default();
-            bits.into_iter().for_each(|bit| mask.push(bit));
+            for bit in bits {
+                mask.push(bit);
+            }
             mask
         }),
     ];
@@ -173,7 +177,7 @@ fn sample() -> Entry {
 }
 
 #[test]
-fn mistakes_have_their_errors() {
+fn invalid_entries_have_specific_errors() {
     let good = bytes(&sample());
     assert!(decode(&good, 0).is_ok());
     assert_eq!(decode(&good, 3).unwrap_err(), CodecError::SeriesGap { expected: 3, found: 0 });
@@ -188,7 +192,7 @@ fn mistakes_have_their_errors() {
 }
 
 #[test]
-fn what_repeats_takes_little() {
+fn repeated_values_are_compact() {
     assert!(bytes(&sample()).len() < 100 * 2 + 120, "{} bytes", bytes(&sample()).len());
 }
 
@@ -202,7 +206,7 @@ fn names_are_shared_between_entries() {
 }
 
 #[test]
-fn a_few_bytes_cannot_ask_for_much() {
+fn a_few_bytes_cannot_cause_a_large_allocation() {
     let mut entry = sample();
     entry.runs[0].fields = vec![("v".into(), Column::of(Kind::Float))];
     entry.runs[0].times = Vec::new();
@@ -210,7 +214,7 @@ fn a_few_bytes_cannot_ask_for_much() {
     entry.runs[0].ordinals = Vec::new();
 
     let good = bytes(&entry);
-    // The number of rows stands behind the run's origin: make it four billion.
+    // The number of rows follows the run's origin: make it four billion.
     let at = good.len() - (1 + 5 + 5 + 9 + 1 + 2 + 1 + 1 + 1);
     assert_eq!(good[at], 0, "rows");
 

@@ -36,7 +36,7 @@ fn column(gaps: &[(usize, Value)], last: usize) -> (Column, Vec<Option<Value>>) 
 
 proptest! {
     #[test]
-    fn it_holds_what_a_list_holds(gaps in gaps(), last in 0..200usize, seed in any::<u32>(), cut in any::<(u16, u16)>()) {
+    fn a_sparse_column_behaves_like_a_list(gaps in gaps(), last in 0..200usize, seed in any::<u32>(), cut in any::<(u16, u16)>()) {
         let (column, list) = column(&gaps, last);
         prop_assert_eq!(values(&column), list.clone());
         prop_assert_eq!(values(&column.dense()), list.clone());
@@ -45,8 +45,10 @@ proptest! {
         let kinds: Vec<_> = (0..list.len()).map(|row| column.kind_at(row)).collect();
         prop_assert_eq!(kinds, list.iter().map(|v| v.as_ref().map(Value::kind)).collect::<Vec<_>>());
 
-        let (a, b) = (cut.0 as usize % (list.len() + 1), cut.1 as usize % (list.len() + 1));
-        let (from, to) = (a.min(b), a.max(b));
+        let a = cut.0 as usize % (list.len() + 1);
+        let b = cut.1 as usize % (list.len() + 1);
+        let from = a.min(b);
+        let to = a.max(b);
         prop_assert_eq!(values(&column.slice(from, to)), list[from..to].to_vec());
         let mut short = column.clone();
         short.truncate(to);
@@ -67,7 +69,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_missing_takes_nothing() {
+fn missing_values_use_no_memory() {
     let (mut column, _) = column(&[(100_000, Value::Int(7))], 1_000_000);
     assert!(matches!(column.data, Data::Sparse(_)));
     assert!(column.stored() < 10, "{}", column.stored());

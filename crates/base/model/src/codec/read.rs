@@ -37,19 +37,19 @@ impl Decoder {
 
     /// See [`decode`].
     pub fn decode(&mut self, bytes: &[u8], next_series: u32) -> Result<Entry, CodecError> {
-        self.whole(bytes, next_series, 0)
+        self.entry(bytes, next_series, 0)
     }
 
     /// Reads an entry from the middle of a log that defines `series` series by its end.
     pub fn decode_logged(&mut self, bytes: &[u8], series: u32) -> Result<Entry, CodecError> {
         let first =
             bytes.get(9..).and_then(|rest| rest.first_chunk()).map(|first| u32::from_le_bytes(*first));
-        self.whole(bytes, first.unwrap_or_default(), series)
+        self.entry(bytes, first.unwrap_or_default(), series)
     }
 
-    fn whole(&mut self, bytes: &[u8], next_series: u32, series: u32) -> Result<Entry, CodecError> {
+    fn entry(&mut self, bytes: &[u8], next_series: u32, series: u32) -> Result<Entry, CodecError> {
         let mut reader = Reader { rest: bytes };
-        let (mut entry, origins) = self.head(&mut reader, next_series)?;
+        let (mut entry, origins) = self.header(&mut reader, next_series)?;
         let known = series.max(next_series + entry.new_series.len() as u32);
         entry.runs = reader.list(4, |reader| self.run(reader, &origins, known))?;
         match reader.remaining() {
@@ -60,11 +60,11 @@ impl Decoder {
 
     /// Reads an entry without its points, which may be damaged. Later entries build on its new series.
     pub fn decode_series(&mut self, bytes: &[u8], next_series: u32) -> Result<Entry, CodecError> {
-        self.head(&mut Reader { rest: bytes }, next_series).map(|(entry, _)| entry)
+        self.header(&mut Reader { rest: bytes }, next_series).map(|(entry, _)| entry)
     }
 
     /// Reads what precedes the runs, and the origins that the runs refer to.
-    fn head(
+    fn header(
         &mut self,
         reader: &mut Reader<'_>,
         next_series: u32,

@@ -10,13 +10,14 @@ use std::sync::Arc;
 /// Appends an entry to `out`.
 pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     let mut origins = Origins::default();
-    let of_series: Vec<usize> = entry.new_series.iter().map(|s| origins.number(&s.origin)).collect();
-    let of_runs: Vec<usize> = entry.runs.iter().map(|run| origins.number(&run.origin)).collect();
+    let series_origins: Vec<usize> = entry.new_series.iter().map(|s| origins.number(&s.origin)).collect();
+    let run_origins: Vec<usize> = entry.runs.iter().map(|run| origins.number(&run.origin)).collect();
+
     out.push(if entry.named.is_empty() { VERSION } else { VERSION_NAMED });
     out.extend_from_slice(&entry.clock.to_le_bytes());
     out.extend_from_slice(&entry.first_series.to_le_bytes());
-    put_len(origins.list.len(), out);
 
+    put_len(origins.list.len(), out);
     for origin in origins.list {
         for text in [&origin.db, &origin.rp, &origin.name] {
             put_text(text, out);
@@ -24,7 +25,7 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     }
 
     put_len(entry.new_series.len(), out);
-    for (series, origin) in entry.new_series.iter().zip(of_series) {
+    for (series, origin) in entry.new_series.iter().zip(series_origins) {
         put_len(origin, out);
         let tags = series.tags.as_bytes();
         put_len(tags.len(), out);
@@ -42,7 +43,7 @@ pub fn encode(entry: &Entry, out: &mut Vec<u8>) {
     }
 
     put_len(entry.runs.len(), out);
-    for (run, origin) in entry.runs.iter().zip(of_runs) {
+    for (run, origin) in entry.runs.iter().zip(run_origins) {
         put_len(origin, out);
         put_run(run, out);
     }
@@ -78,8 +79,8 @@ fn put_run(run: &SourceRun, out: &mut Vec<u8>) {
     put_numbers(&run.ordinals, out);
     put_numbers(&run.series, out);
     put_ints(&run.times, out);
-    put_len(run.fields.len(), out);
 
+    put_len(run.fields.len(), out);
     for (name, values) in &run.fields {
         debug_assert!(values.len() == run.times.len(), "column {name}");
         put_text(name, out);
