@@ -8,7 +8,7 @@ use crate::schedule::duration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
     pub name: Option<String>,
-    /// Takes the place of a cron expression, and the other way round.
+    /// Replaces a cron expression, and vice versa.
     pub every: Option<String>,
     pub cron: Option<String>,
     /// Zero removes it.
@@ -29,8 +29,11 @@ impl Changes {
 
         let tokens = tokens(script)?;
         let (option, members) = record(&tokens)?;
+
         let mut new: Vec<(&str, Option<String>)> = Vec::new();
-        new.extend(self.name.as_ref().map(|name| ("name", Some(quote(name)))));
+        if let Some(name) = &self.name {
+            new.push(("name", Some(quote(name))));
+        }
 
         if let Some(every) = &self.every {
             duration(every).map_err(|why| format!("every: {why}"))?;
@@ -44,14 +47,17 @@ impl Changes {
         if let Some(offset) = &self.offset {
             let zero =
                 duration(offset.trim_start_matches('-')).map_err(|why| format!("offset: {why}"))? == (0, 0);
-            new.push(("offset", Some(offset.clone()).filter(|_| !zero)));
+            new.push(("offset", if zero { None } else { Some(offset.clone()) }));
         }
 
-        let numbers = [("concurrency", self.concurrency), ("retry", self.retry)];
-        new.extend(numbers.into_iter().filter_map(|(name, number)| Some((name, Some(number?.to_string())))));
+        for (name, number) in [("concurrency", self.concurrency), ("retry", self.retry)] {
+            if let Some(number) = number {
+                new.push((name, Some(number.to_string())));
+            }
+        }
+
         let mut kept: Vec<(&str, String)> =
             members.iter().map(|member| (member.name, script[member.value_range()].to_owned())).collect();
-
         for (name, value) in new {
             let place = kept.iter().position(|(known, _)| *known == name);
             match (place, value) {

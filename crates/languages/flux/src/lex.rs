@@ -1,10 +1,10 @@
-//! Cuts a script into tokens, and checks that its brackets match.
+//! Splits a script into tokens, and checks that its brackets match.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A name or a keyword.
     Word,
-    /// A text in double quotes.
+    /// A string in double quotes.
     Text,
     /// A number, a duration or a part of a time.
     Number,
@@ -19,11 +19,11 @@ const OPERATORS: [&str; 8] = ["and", "or", "not", "return", "if", "then", "else"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Token<'s> {
     pub kind: Kind,
-    /// As it stands in the script.
+    /// As written in the script.
     pub text: &'s str,
     /// Offset in bytes.
     pub start: usize,
-    /// Number of brackets around it. Brackets belong to what is around them.
+    /// The number of enclosing brackets. A bracket does not enclose itself.
     pub depth: usize,
 }
 
@@ -40,7 +40,7 @@ impl Token<'_> {
         self.kind == Kind::Sign(sign)
     }
 
-    /// The value of a text. `None` if it holds expressions, or is no text.
+    /// The value of a string literal. `None` if it has interpolations, or is not a string.
     pub fn value(&self) -> Option<String> {
         let quoted = self.text.strip_prefix('"')?.strip_suffix('"')?;
         let mut value = String::new();
@@ -66,7 +66,7 @@ impl Token<'_> {
     }
 }
 
-/// Writes a text so that Flux reads the same.
+/// Formats a Flux string literal.
 pub fn quote(text: &str) -> String {
     let mut quoted = String::from('"');
     for char in text.chars() {
@@ -144,9 +144,9 @@ pub(crate) fn tokens(script: &str) -> Result<Vec<Token<'_>>, String> {
     }
 }
 
-/// The place of the next byte that fits, or the end.
-fn find(bytes: &[u8], from: usize, fits: impl Fn(u8) -> bool) -> usize {
-    bytes[from..].iter().position(|byte| fits(*byte)).map_or(bytes.len(), |found| from + found)
+/// The offset of the next matching byte, or the end.
+fn find(bytes: &[u8], from: usize, is_match: impl Fn(u8) -> bool) -> usize {
+    bytes[from..].iter().position(|byte| is_match(*byte)).map_or(bytes.len(), |found| from + found)
 }
 
 /// Letters of other alphabets belong to words, too.
@@ -163,7 +163,7 @@ fn begins_value(before: Option<&Token<'_>>) -> bool {
     })
 }
 
-/// The place behind a text. It may hold expressions in `${}`, which may hold texts.
+/// The offset after a string literal. It may contain expressions in `${}`, which may contain strings.
 fn text_end(bytes: &[u8], start: usize) -> Option<usize> {
     // For each open expression, the number of open braces in it.
     let mut expressions: Vec<usize> = Vec::new();
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_are_cut() {
+    fn scripts_are_tokenized() {
         for (script, expected) in [
             (
                 "from(bucket:\"a b\")\n// x \" (\n|>range(start:-1h30m)",
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_end_is_told() {
+    fn unterminated_input_is_reported() {
         for (script, expected) in [
             ("a\n b(\"x", "error @2:4: unterminated string: add a closing \""),
             ("a(b]", "error @1:4: nothing is open that ] closes"),
@@ -242,17 +242,17 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_read_as_they_are_written() {
+    fn quoted_strings_round_trip() {
         let text = "a\"\\\n\t\r${b} $ é";
         let quoted = quote(text);
-        let read = tokens(&quoted).expect("one text");
+        let read = tokens(&quoted).expect("one string");
         assert_eq!((read.len(), read[0].value().as_deref()), (1, Some(text)));
-        assert_eq!(tokens(r#""a${b}""#).expect("one text")[0].value(), None);
+        assert_eq!(tokens(r#""a${b}""#).expect("one string")[0].value(), None);
     }
 
     proptest::proptest! {
         #[test]
-        fn any_script_is_cut_or_refused(text in ".*", script in "[\"${}()\\\\/a1µ\n :,]{0,30}") {
+        fn any_script_is_tokenized_or_refused(text in ".*", script in "[\"${}()\\\\/a1µ\n :,]{0,30}") {
             for script in [text, script] {
                 for token in tokens(&script).unwrap_or_default() {
                     let _ = token.value();

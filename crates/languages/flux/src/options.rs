@@ -20,7 +20,7 @@ pub struct Options {
     pub cron: String,
     /// Nanoseconds from the time of a run to its start.
     pub offset: i64,
-    /// Runs that may go on at the same time.
+    /// The maximum number of concurrent runs.
     pub concurrency: u32,
     /// Attempts before a run has failed.
     pub retry: u32,
@@ -51,7 +51,7 @@ pub(crate) fn record<'t, 's>(tokens: &'t [Token<'s>]) -> Result<(usize, Vec<Memb
 }
 
 impl Options {
-    /// Reads the options. Their errors have Kapacitor's texts.
+    /// Reads the options. The error messages are Kapacitor's.
     pub fn read(script: &str) -> Result<Options, String> {
         let tokens = tokens(script)?;
         let (_, members) = record(&tokens)?;
@@ -99,7 +99,7 @@ impl Options {
     }
 }
 
-/// Nanoseconds. `None` if it is no duration.
+/// Nanoseconds. `None` if it is not a duration.
 fn offset(value: &[Token<'_>]) -> Option<Result<i64, String>> {
     let (sign, value) = match value {
         [minus, value] if minus.is_sign(b'-') => (-1, value),

@@ -1,23 +1,24 @@
-//! Makes of a script what InfluxDB gets. Kapacitor runs Flux itself, so its scripts name the InfluxDB in each call, with
-//! `host` and `token`. Here that InfluxDB runs the whole script, and the calls mean its own data.
+//! Rewrites a script for InfluxDB. Kapacitor runs Flux itself, so its scripts name the InfluxDB in each call, with
+//! `host` and `token`. Here that InfluxDB runs the whole script, so the calls refer to its local data.
 
 use crate::lex::{Kind, Token, quote, tokens};
 use crate::record::members;
-use crate::written::Written;
+use crate::result_write::ResultWrite;
 use std::collections::BTreeMap;
 use template::number::format_time_rfc3339nano;
 
 /// Calls that read or write data of an InfluxDB.
 const CALLS: [&str; 6] = ["from", "to", "wideTo", "buckets", "cardinality", "databases"];
 
-/// Arguments that say which InfluxDB a call means.
-const PLACE: [&str; 4] = ["host", "token", "org", "orgID"];
+/// Arguments that select the InfluxDB of a call.
+const CONNECTION_ARGUMENTS: [&str; 4] = ["host", "token", "org", "orgID"];
 
 /// The package whose `lastSuccess()` a script may call.
 const TASKS: &str = "influxdata/influxdb/tasks";
 
 /// A script for InfluxDB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Sent PreparedScript"]
 pub struct Sent {
     pub query: String,
     /// The URL of the InfluxDB that the script names. Empty if it names none, or several.
@@ -27,10 +28,12 @@ pub struct Sent {
     pub org: String,
     pub org_id: String,
     /// For an InfluxDB that has no `to()`.
-    pub written: Option<Written>,
+    #[deprecated = "RENAME written result_write"]
+    pub written: Option<ResultWrite>,
 }
 
-/// `succeeded` is the time of the last run that did, in nanoseconds.
+/// `succeeded` is the time of the last successful run, in nanoseconds.
+#[deprecated = "RENAME sent prepare_script"]
 pub fn sent(
     script: &str,
     secrets: &BTreeMap<String, String>,
@@ -39,45 +42,47 @@ pub fn sent(
     let script = with_secrets(script, secrets)?;
     let tokens = tokens(&script)?;
     let mut edits: Vec<(usize, usize, String)> = Vec::new();
-    let mut places: Vec<[Option<String>; 4]> = Vec::new();
+    let mut connections: Vec<[Option<String>; 4]> = Vec::new();
     for (at, pair) in tokens.windows(2).enumerate() {
         if pair[0].kind != Kind::Word || !CALLS.contains(&pair[0].text) || !pair[1].is_sign(b'(') {
             continue;
         }
 
         let (arguments, close) = members(&tokens, at + 1);
-        let is_own = arguments.iter().any(|one| PLACE.contains(&one.name) || one.name.starts_with("bucket"));
+        let targets_influxdb = arguments.iter().any(|argument| {
+            CONNECTION_ARGUMENTS.contains(&argument.name) || argument.name.starts_with("bucket")
+        });
 
-        // Such as sql.from().
-        if !is_own {
+        // Other packages have functions of the same names, such as `sql.from()`.
+        if !targets_influxdb {
             continue;
         }
 
         let find = |name: &str| arguments.iter().find(|argument| argument.name == name);
-        places.push(PLACE.map(|name| match find(name) {
+        connections.push(CONNECTION_ARGUMENTS.map(|name| match find(name) {
             Some(argument) => text_of(argument.value, &tokens),
             None => Some(String::new()),
         }));
 
-        let kept = arguments.iter().filter(|argument| !PLACE.contains(&argument.name));
+        let kept = arguments.iter().filter(|argument| !CONNECTION_ARGUMENTS.contains(&argument.name));
         let kept: Vec<&str> = kept.map(|argument| &script[argument.start..argument.end()]).collect();
         edits.push((pair[1].end(), tokens[close].start, kept.join(", ")));
     }
 
-    let mut sent = Sent::default();
-    places.sort();
-    places.dedup();
-    match &places[..] {
+    let mut prepared = Sent::default();
+    connections.sort();
+    connections.dedup();
+    match &connections[..] {
         [[Some(host), Some(token), Some(org), Some(org_id)]] => {
-            sent = Sent {
+            prepared = Sent {
                 host: host.clone(),
                 token: token.clone(),
                 org: org.clone(),
                 org_id: org_id.clone(),
-                ..sent
+                ..prepared
             };
         }
-        // InfluxDB asks the others itself.
+        // Without a single known connection, the calls keep their arguments and InfluxDB resolves them.
         _ => edits.clear(),
     }
 
@@ -89,17 +94,17 @@ pub fn sent(
         if from < end {
             continue;
         }
-        sent.query.push_str(&script[end..from]);
-        sent.query.push_str(&text);
+        prepared.query.push_str(&script[end..from]);
+        prepared.query.push_str(&text);
         end = to;
     }
 
-    sent.query.push_str(&script[end..]);
-    sent.written = Written::of(&sent.query)?;
-    Ok(sent)
+    prepared.query.push_str(&script[end..]);
+    prepared.written = ResultWrite::of(&prepared.query)?;
+    Ok(prepared)
 }
 
-/// Puts the secrets of the configuration in the place of `secrets.get(key: "…")`. InfluxDB 1.x has none of its own.
+/// Replaces `secrets.get(key: "…")` with the configured secrets. InfluxDB 1.x has no secret store.
 fn with_secrets(script: &str, secrets: &BTreeMap<String, String>) -> Result<String, String> {
     let tokens = tokens(script)?;
     let mut out = String::new();
@@ -123,14 +128,14 @@ fn with_secrets(script: &str, secrets: &BTreeMap<String, String>) -> Result<Stri
     Ok(out)
 }
 
-/// The text that a value stands for: itself, or that of a variable. `None` if only InfluxDB can tell.
+/// Resolves a string literal, or a variable that holds one. `None` if the value needs evaluation.
 pub(crate) fn text_of(value: &[Token<'_>], tokens: &[Token<'_>]) -> Option<String> {
     let [value] = value else { return None };
     if value.kind == Kind::Text {
         return value.value();
     }
     let is_set = |set: &&[Token<'_>]| set[0].depth == 0 && set[0].is_word(value.text) && set[1].is_sign(b'=');
-    // Behind the text, another statement or the end.
+    // The literal must be the whole value, so only another statement may follow it.
     let ends = |at: usize| tokens.get(at).is_none_or(|next| next.kind == Kind::Word);
     let (at, set) = tokens.windows(3).enumerate().find(|(_, set)| is_set(set))?;
     set[2].value().filter(|_| ends(at + 3))
@@ -191,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_success_is_told_to_scripts_that_ask() {
+    fn the_last_success_is_passed_to_scripts_that_import_tasks() {
         let option = "option task = {name: \"a\", every: 1h}";
         let with =
             |import: &str| made(&format!("import {import}\"influxdata/influxdb/tasks\"\n{option}")).query;

@@ -3,7 +3,7 @@
 use crate::lex::Token;
 use std::ops::Range;
 
-/// One of them. It borrows the tokens of its value.
+/// One `name: value` pair. It borrows the tokens of its value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member<'t, 's> {
     /// The name, without quotes.
@@ -24,7 +24,8 @@ impl Member<'_, '_> {
     }
 }
 
-/// The members of the list that the bracket at `open` begins, and the place of its end. What is no member is left out.
+/// The pairs in the list that the bracket at `open` begins, and the index of its closing bracket. Anything else in
+/// the list is skipped.
 pub(crate) fn members<'t, 's>(tokens: &'t [Token<'s>], open: usize) -> (Vec<Member<'t, 's>>, usize) {
     let depth = tokens[open].depth;
     let inside = &tokens[open + 1..];

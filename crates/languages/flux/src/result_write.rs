@@ -1,20 +1,20 @@
-//! The end of a script that writes its result. InfluxDB before 1.9 has no `to()`, so that somebody else must write it.
+//! Splits off the final `to()` of a script. InfluxDB before 1.9 lacks that function, so Farad writes the result.
 
 use crate::lex::{Kind, Token, tokens};
+use crate::prepare::text_of;
 use crate::record::members;
-use crate::sent::text_of;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct ResultWrite {
     /// Bucket for the result.
     pub bucket: String,
     /// The script without its last call.
     pub query: String,
 }
 
-impl Written {
+impl ResultWrite {
     /// `None` if the script has more results than one, or writes it with other arguments than the bucket.
-    pub fn of(script: &str) -> Result<Option<Written>, String> {
+    pub fn of(script: &str) -> Result<Option<ResultWrite>, String> {
         let tokens = tokens(script)?;
         let is_call = |at: &usize| {
             tokens[*at].is_word("to") && tokens.get(at + 1).is_some_and(|next| next.is_sign(b'('))
@@ -28,14 +28,14 @@ impl Written {
         };
         let Some((bucket, pipe)) = bucket.zip(pipe(&tokens[..to])) else { return Ok(None) };
 
-        // Behind the call another statement may begin.
+        // Only another statement may follow the call.
         let is_last = tokens.get(close + 1).is_none_or(|next| next.kind == Kind::Word);
         if !is_last || tokens[to].depth > 0 || tokens.iter().any(|token| token.is_word("yield")) {
             return Ok(None);
         }
 
         let query = format!("{}{}", &script[..pipe.start], &script[tokens[close].end()..]);
-        Ok(Some(Written { bucket, query }))
+        Ok(Some(ResultWrite { bucket, query }))
     }
 }
 
@@ -56,12 +56,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_result_that_is_written_at_the_end_can_be_written_by_others() {
+    fn only_a_final_to_call_is_split_off() {
         let expected =
-            Written { bucket: "a/b".into(), query: "b = \"a/b\"\nfrom(bucket: \"x\") \nc = 1".into() };
+            ResultWrite { bucket: "a/b".into(), query: "b = \"a/b\"\nfrom(bucket: \"x\") \nc = 1".into() };
         for call in ["|> to(bucket: b)", "|> influxdb.to(bucket: \"a/b\")"] {
             let script = format!("b = \"a/b\"\nfrom(bucket: \"x\") {call}\nc = 1");
-            assert_eq!(Written::of(&script), Ok(Some(expected.clone())), "{call}");
+            assert_eq!(ResultWrite::of(&script), Ok(Some(expected.clone())), "{call}");
         }
 
         for script in [
@@ -73,7 +73,7 @@ mod tests {
             "f = () => { return from(bucket: \"x\") |> to(bucket: \"a\") }",
             "to(bucket: \"a\", tables: x)",
         ] {
-            assert_eq!(Written::of(script), Ok(None), "{script}");
+            assert_eq!(ResultWrite::of(script), Ok(None), "{script}");
         }
     }
 }

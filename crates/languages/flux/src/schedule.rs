@@ -5,7 +5,7 @@ use pipeline::nodes::query::schedule::{Schedule, Timing};
 const SECOND: i64 = 1_000_000_000;
 const MONTHS_OF_YEAR: i64 = 12;
 
-/// Units that are as long at all times, in nanoseconds.
+/// Units of constant length, in nanoseconds.
 const UNITS: [(&str, i64); 9] = [
     ("w", 7 * 86_400 * SECOND),
     ("d", 86_400 * SECOND),
