@@ -1,16 +1,16 @@
-//! Comments that switch warnings off: `// vet: allow V005 one alert for all hosts`.
+//! Comments that suppress warnings: `// vet: allow V005 one alert for all hosts`.
 
 use tick::ast::Span;
 
 const MARK: &str = "// vet: allow ";
 
-/// Codes that are not reported, and the bytes for which that holds.
-pub struct Allowed(Vec<(String, std::ops::Range<usize>)>);
+/// Suppressed codes, each with the byte range to which it applies.
+pub struct Suppressions(Vec<(String, std::ops::Range<usize>)>);
 
-impl Allowed {
-    /// A comment holds for its own line, or for the next one if it has a line to itself. Above the first line of code it
-    /// holds for the whole script.
-    pub fn of(text: &str) -> Allowed {
+impl Suppressions {
+    /// A comment applies to its line, or to the next one if it has a line to itself. Above the first line of code it
+    /// applies to the whole script.
+    pub fn of(text: &str) -> Suppressions {
         let mut allowed = Vec::new();
         let mut waiting = Vec::new();
         let mut start = 0;
@@ -33,7 +33,7 @@ impl Allowed {
                 allowed.extend(codes.map(|code| (code, 0..text.len())));
             }
         }
-        Allowed(allowed)
+        Suppressions(allowed)
     }
 
     pub fn has(&self, code: &str, span: Span) -> bool {

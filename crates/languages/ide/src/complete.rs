@@ -1,4 +1,4 @@
-//! Completions for a place in a script.
+//! Completions for a position in a script.
 
 use crate::cursor::{Cursor, Receiver};
 use crate::manual;
@@ -53,20 +53,20 @@ pub struct Measurement {
     pub tags: Vec<String>,
 }
 
-/// True if names of measurements, fields or tags may stand at a place. Only there [`complete`] looks at what arrives.
+/// True if a measurement, field or tag name is expected at `offset`. Only then does [`complete`] use `arriving`.
 pub fn is_name(text: &str, offset: usize) -> bool {
     let cursor = Cursor::at(text, offset);
     cursor.tokens.last().is_some_and(|last| quote(&cursor, *last).is_some())
 }
 
-/// The quote of a text or a reference whose end has not come yet.
+/// The opening quote of an unterminated string or reference.
 fn quote(cursor: &Cursor<'_>, last: Token) -> Option<char> {
     let first = cursor.word(last).chars().next().filter(|first| ['"', '\''].contains(first));
     first.filter(|_| last.kind == TokenKind::Error)
 }
 
-/// Returns what can stand at a place, whatever has been typed of it already. `arriving` is empty if nobody knows what
-/// arrives.
+/// Returns the completions at `offset`, without filtering them by the typed prefix. `arriving` is empty if the
+/// incoming measurements are unknown.
 pub fn complete(text: &str, offset: usize, arriving: &[Measurement]) -> Completions {
     let mut cursor = Cursor::at(text, offset);
     let here = text.floor_char_boundary(offset) as u32;
@@ -216,14 +216,15 @@ fn words(text: &str, cursor: &Cursor<'_>) -> Vec<Completion> {
 
 /// The ways to call a function of lambda expressions.
 pub fn signatures(function: &lambda::Function) -> String {
-    let of = |signature: &lambda::Signature| format!("{}{signature} {}", function.name, signature.result);
-    function.signatures.iter().map(of).collect::<Vec<_>>().join("\n")
+    let describe =
+        |signature: &lambda::Signature| format!("{}{signature} {}", function.name, signature.result);
+    function.signatures.iter().map(describe).collect::<Vec<_>>().join("\n")
 }
 
 /// More names than anybody looks through.
 const NAMES_MAX: usize = 500;
 
-/// Calls whose texts are names of fields or tags, beside those of the functions of InfluxQL.
+/// Calls whose string arguments name fields or tags, in addition to the InfluxQL functions.
 const NAMING: [&str; 10] =
     ["as", "groupBy", "field", "tag", "keep", "tags", "on", "derivative", "exclude", "changeDetect"];
 
@@ -252,26 +253,33 @@ fn names(
     };
 
     if is_measurement {
-        return arriving.iter().take(NAMES_MAX).map(|one| item((&one.name, String::new()))).collect();
+        return arriving
+            .iter()
+            .take(NAMES_MAX)
+            .map(|measurement| item((&measurement.name, String::new())))
+            .collect();
     }
 
-    // A quote without its end would turn what follows in the line inside out.
+    // An unterminated quote would pair with the next one, so the rest of its line is replaced.
     let (before, after) = text.split_at(open.start as usize);
     let script = format!("{before}x{}", after.find('\n').map_or("", |end| &after[end..]));
     let (known, measurements) = named(&script);
-    let is_read = |one: &&Measurement| measurements.contains(&*one.name);
-    let reads_any = arriving.iter().any(|one| is_read(&one));
-    let read = arriving.iter().filter(|one| !reads_any || is_read(one));
-    let of_data = read.flat_map(|one| {
-        let fields = one.fields.iter().map(move |name| (&**name, format!("field of {}", one.name)));
-        fields.chain(one.tags.iter().map(move |name| (&**name, format!("tag of {}", one.name))))
+
+    let is_read = |measurement: &&Measurement| measurements.contains(&*measurement.name);
+    let reads_any = arriving.iter().any(|measurement| is_read(&measurement));
+    let read = arriving.iter().filter(|measurement| !reads_any || is_read(measurement));
+    let from_data = read.flat_map(|measurement| {
+        let fields =
+            measurement.fields.iter().map(move |name| (&**name, format!("field of {}", measurement.name)));
+        fields
+            .chain(measurement.tags.iter().map(move |name| (&**name, format!("tag of {}", measurement.name))))
     });
 
     let mut seen = BTreeSet::new();
-    let of_script = known.iter().map(|name| (*name, String::new()));
-    let of_data: Vec<_> = of_data.filter(|(name, _)| seen.insert(*name)).collect();
-    let of_script = of_script.filter(|(name, _)| !seen.contains(name));
-    of_data.iter().cloned().chain(of_script).take(NAMES_MAX).map(item).collect()
+    let from_script = known.iter().map(|name| (*name, String::new()));
+    let from_data: Vec<_> = from_data.filter(|(name, _)| seen.insert(*name)).collect();
+    let from_script = from_script.filter(|(name, _)| !seen.contains(name));
+    from_data.iter().cloned().chain(from_script).take(NAMES_MAX).map(item).collect()
 }
 
 /// The fields and tags, and the measurements, that a script names anywhere.

@@ -1,4 +1,4 @@
-//! The statement before a place in a script.
+//! The statement before the cursor.
 
 use crate::recorder::{PROBE, Recorder};
 use crate::script::evaluate;
@@ -6,12 +6,12 @@ use crate::syntax::{self, statement_start};
 use tick::ast::Span;
 use tick::{MAX_SCRIPT_BYTES, ObjectId, TaskType, Token, TokenKind};
 
-/// The tokens of the statement that a place is in, up to that place.
+/// The tokens of the current statement, up to the cursor.
 pub struct Cursor<'a> {
     text: &'a str,
     /// Start of the statement.
     start: usize,
-    /// Without comments. Their places are those in the whole text.
+    /// Without comments. Their spans refer to the whole text.
     pub tokens: Vec<Token>,
     pub is_in_comment: bool,
 }
@@ -21,7 +21,7 @@ pub struct Cursor<'a> {
 pub struct OpenCall {
     /// Index of the token with its name.
     pub name: usize,
-    /// Index of the argument that the place is in.
+    /// Index of the argument that the cursor is in.
     pub argument: usize,
 }
 
@@ -64,7 +64,7 @@ impl<'a> Cursor<'a> {
         matches!(self.kind(index), Some(TokenKind::Dot | TokenKind::Pipe | TokenKind::At))
     }
 
-    /// The innermost call around the place, if the place is in one.
+    /// The innermost call around the cursor, if any.
     pub fn open_call(&self) -> Option<OpenCall> {
         let mut depth = 0;
         let mut argument = 0;
@@ -87,7 +87,7 @@ impl<'a> Cursor<'a> {
         None
     }
 
-    /// True if the place is in a lambda expression.
+    /// True if the cursor is in a lambda expression.
     pub fn is_in_lambda(&self) -> bool {
         let mut depth = 0;
         let mut is_other_argument = false;
@@ -111,9 +111,11 @@ impl<'a> Cursor<'a> {
         let from = self.tokens[chain].span.start;
         let to = self.tokens[link].span.start;
         let chain = self.text.get(from as usize..to as usize)?;
-        let mut parsed = syntax::parse(&format!("{}\n{chain}\n.{PROBE}()", &self.text[..self.start]));
+        let source = format!("{}\n{chain}\n.{PROBE}()", &self.text[..self.start]);
+
+        let mut parsed = syntax::parse(&source);
         let task_type = tick::task_type(&parsed.program).unwrap_or(TaskType::Stream);
-        let recorder = evaluate(&mut parsed, task_type);
+        let recorder = evaluate(&source, &mut parsed, task_type);
         let object = recorder.probed.get()?;
         Some(Receiver { recorder, object })
     }

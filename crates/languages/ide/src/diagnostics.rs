@@ -1,6 +1,6 @@
 //! Everything that is wrong with a script.
 
-use crate::allow::Allowed;
+use crate::allow::Suppressions;
 use crate::script::Script;
 use crate::vet;
 use tick::ast::Span;
@@ -9,7 +9,7 @@ use tick::ast::Span;
 pub enum Severity {
     /// The server refuses the script, or the task does not start.
     Error,
-    /// The script is valid and does something else than it seems.
+    /// The script is valid, but does not do what it appears to.
     Warning,
 }
 
@@ -18,17 +18,17 @@ pub struct Diagnostic {
     pub severity: Severity,
     /// Listed in the crates `tick`, `lambda` and `pipeline` for errors, and in [`vet::RULES`] for warnings.
     pub code: &'static str,
-    /// Empty for a mistake of the script as a whole.
+    /// Empty for an error in the script as a whole.
     pub span: Span,
     pub message: String,
-    /// What to do.
+    /// How to fix it.
     pub help: Option<String>,
 }
 
 /// More than anybody reads.
 const DIAGNOSTICS_MAX: usize = 200;
 
-/// Returns the mistakes of a script by their places. There are warnings only if there is no error.
+/// Returns the diagnostics of a script in source order. There are warnings only if there is no error.
 pub fn diagnostics(text: &str) -> Vec<Diagnostic> {
     let script = Script::read(text);
     let errors = script.errors.iter().map(|error| Diagnostic {
@@ -41,7 +41,7 @@ pub fn diagnostics(text: &str) -> Vec<Diagnostic> {
     let mut found: Vec<Diagnostic> = errors.collect();
 
     if found.is_empty() {
-        let allowed = Allowed::of(text);
+        let allowed = Suppressions::of(text);
         let warnings =
             vet::check(&script).into_iter().filter(|warning| !allowed.has(warning.code, warning.span));
         found.extend(warnings.map(|warning| Diagnostic {

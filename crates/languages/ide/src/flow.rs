@@ -59,10 +59,10 @@ pub fn inputs(script: &Script<'_>) -> Vec<Shape> {
         let parents: Vec<&Shape> = step.parents.iter().map(|&parent| &outputs[parent]).collect();
         let input = parents.first().map_or_else(Shape::any, |&first| first.clone());
         let by = script.groups[at].as_ref();
-        let output = Some(output(step, &input, &parents, by));
-        let output = output.filter(|shape| !is_open(step) && shape.bytes() < BYTES_MAX);
+        let output = output(step, &input, &parents, by);
+        let is_known = !is_open(step) && output.bytes() < BYTES_MAX;
         inputs.push(input);
-        outputs.push(output.unwrap_or_else(Shape::any));
+        outputs.push(if is_known { output } else { Shape::any() });
     }
     inputs
 }
@@ -70,7 +70,7 @@ pub fn inputs(script: &Script<'_>) -> Vec<Shape> {
 /// The lambda expressions of a step, each with the points that it sees.
 pub fn lambdas(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Vec<(Arc<Expr>, Shape)> {
     let mut seen = if step.kind == "deadman" { emitted(by) } else { input.clone() };
-    let names: Vec<&str> = step.property("as").into_iter().flat_map(|call| call.texts()).collect();
+    let names: Vec<&str> = step.property("as").into_iter().flat_map(|call| call.strings()).collect();
     let mut lambdas = Vec::new();
     for (at, arg) in step.calls().flat_map(|call| &call.args).enumerate() {
         if let Value::Lambda(expr) = &arg.value {
@@ -105,7 +105,7 @@ fn group_tags(by: Option<&GroupBy>) -> Names {
 fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) -> Shape {
     let mut shape = input.clone();
     let name = |otherwise: &str| step.text("as").unwrap_or(otherwise).to_owned();
-    let first = || step.call.texts().next().unwrap_or_default().to_owned();
+    let first = || step.call.strings().next().unwrap_or_default().to_owned();
 
     let float = Some(Type::new(Ty::Float));
     match step.kind {
@@ -114,7 +114,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
         "eval" => return evaluated(step, input, by),
         "default" | "sideload" => {
             for call in &step.properties {
-                let Some(name) = call.texts().next() else { continue };
+                let Some(name) = call.strings().next() else { continue };
                 if call.is("field") {
                     shape.set(name, None);
                 } else if call.is("tag") {
@@ -124,7 +124,7 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
         }
         "delete" => {
             for call in &step.properties {
-                let Some(name) = call.texts().next() else { continue };
+                let Some(name) = call.strings().next() else { continue };
                 if call.is("field") {
                     shape.remove(name);
                 } else {
@@ -133,9 +133,17 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
             }
         }
         "derivative" => shape.set(&name(&first()), float),
-        "increase" => step.call.texts().for_each(|field| shape.set(field, None)),
+        "increase" => {
+            for field in step.call.strings() {
+                shape.set(field, None);
+            }
+        }
         "markDuplicates" => shape.set("duplicate", None),
-        "copyTags" => parents[1..].iter().for_each(|source| shape.tags.join(source.tags.clone())),
+        "copyTags" => {
+            for source in &parents[1..] {
+                shape.tags.join(source.tags.clone());
+            }
+        }
         "sumSeries" => {
             shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
             shape.set("sum", float);
@@ -145,13 +153,13 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
         "stateDuration" => shape.set(&name("state_duration"), float),
         "alert" | "httpPost" => {
             for property in ["levelField", "idField", "messageField", "durationField", "codeField"] {
-                for field in step.text(property) {
+                if let Some(field) = step.text(property) {
                     shape.set(field, None);
                 }
             }
 
             for property in ["levelTag", "idTag"] {
-                for tag in step.text(property) {
+                if let Some(tag) = step.text(property) {
                     shape.tags.add(tag);
                 }
             }
@@ -186,9 +194,9 @@ fn output(step: &Step, input: &Shape, parents: &[&Shape], by: Option<&GroupBy>) 
                 ("risesTo", "time_to_threshold"),
                 ("fallsTo", "time_to_threshold"),
             ];
-            let asked = optional.into_iter().filter(|(property, _)| step.property(property).is_some());
+            let requested = optional.into_iter().filter(|(property, _)| step.property(property).is_some());
 
-            for field in asked.map(|(_, field)| field).chain(["value", "slope"]) {
+            for field in requested.map(|(_, field)| field).chain(["value", "slope"]) {
                 shape.set(field, Some(Type::new(Ty::Float)));
             }
         }
@@ -215,15 +223,16 @@ fn aggregate(function: &str, field: Option<Type>) -> Option<Type> {
 }
 
 fn evaluated(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Shape {
-    let texts = |property: &str| -> Option<Vec<&str>> { Some(step.property(property)?.texts().collect()) };
-    let names = texts("as").unwrap_or_default();
+    let strings =
+        |property: &str| -> Option<Vec<&str>> { Some(step.property(property)?.strings().collect()) };
+    let names = strings("as").unwrap_or_default();
     let mut seen = input.clone();
     for ((expr, shape), name) in lambdas(step, input, by).iter().zip(&names) {
         seen.set(name, type_of(expr, &shape.types, &mut Vec::new()));
     }
 
-    let tags = texts("tags").unwrap_or_default();
-    let kept = match texts("keep") {
+    let tags = strings("tags").unwrap_or_default();
+    let kept = match strings("keep") {
         // All fields.
         Some(kept) if kept.is_empty() => None,
         Some(kept) => Some(kept),
@@ -242,8 +251,8 @@ fn evaluated(step: &Step, input: &Shape, by: Option<&GroupBy>) -> Shape {
 }
 
 fn joined(step: &Step, parents: &[&Shape], by: Option<&GroupBy>) -> Shape {
-    let delimiter = step.property("delimiter").and_then(|call| call.texts().next()).unwrap_or(".");
-    let prefixes = step.property("as").into_iter().flat_map(|call| call.texts());
+    let delimiter = step.property("delimiter").and_then(|call| call.strings().next()).unwrap_or(".");
+    let prefixes = step.property("as").into_iter().flat_map(|call| call.strings());
     let mut shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
     for (parent, prefix) in parents.iter().zip(prefixes) {
         let prefix = format!("{prefix}{delimiter}");
@@ -258,13 +267,13 @@ fn joined(step: &Step, parents: &[&Shape], by: Option<&GroupBy>) -> Shape {
     shape
 }
 
-/// The columns of a query's answer.
+/// The columns of a query's result.
 fn queried(step: &Step, by: Option<&GroupBy>) -> Shape {
     const FUNCTIONS: [&str; 11] =
         ["count", "sum", "mean", "median", "mode", "spread", "stddev", "first", "last", "min", "max"];
 
     let mut shape = Shape { fields: Names::default(), tags: group_tags(by), types: Types::new() };
-    let select = step.call.texts().next().and_then(|text| influxql::parse(text).ok());
+    let select = step.call.strings().next().and_then(|text| influxql::parse(text).ok());
     let Some(select) = select else { return Shape::any() };
     for field in &select.fields {
         let function = match &field.expr {

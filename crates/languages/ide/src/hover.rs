@@ -19,12 +19,12 @@ pub struct Signature {
     pub call: String,
     /// Markdown.
     pub about: String,
-    /// Index of the argument that the place is in.
+    /// Index of the argument that the cursor is in.
     pub argument: usize,
 }
 
 /// A name, and all tokens of its statement up to it.
-struct Named<'a> {
+struct NameAtCursor<'a> {
     cursor: Cursor<'a>,
     name: &'a str,
     span: Span,
@@ -32,7 +32,7 @@ struct Named<'a> {
     is_call: bool,
 }
 
-fn named(text: &str, offset: usize) -> Option<Named<'_>> {
+fn named(text: &str, offset: usize) -> Option<NameAtCursor<'_>> {
     let offset = text.floor_char_boundary(offset);
     let mut cursor = Cursor::at(text, statement_end(text, offset));
     let is_here = |span: Span| (span.start as usize..=span.end as usize).contains(&offset);
@@ -41,7 +41,7 @@ fn named(text: &str, offset: usize) -> Option<Named<'_>> {
     let is_call = cursor.kind(index + 1) == Some(TokenKind::LParen);
     cursor.tokens.truncate(index + 1);
     let span = cursor.tokens[index].span;
-    Some(Named { name: cursor.word(cursor.tokens[index]), span, is_call, cursor })
+    Some(NameAtCursor { name: cursor.word(cursor.tokens[index]), span, is_call, cursor })
 }
 
 /// An example of the call whose name is the token `index`, and its description.
@@ -64,7 +64,7 @@ fn describe(cursor: &Cursor<'_>, index: usize) -> Option<(String, String)> {
     }
 }
 
-/// Describes the name at a place.
+/// Describes the name at `offset`.
 pub fn hover(text: &str, offset: usize) -> Option<Hover> {
     let named = named(text, offset)?;
     let index = named.cursor.tokens.len() - 1;
@@ -86,7 +86,7 @@ pub fn hover(text: &str, offset: usize) -> Option<Hover> {
     Some(Hover { span: named.span, text: format!("```tick\n{code}\n```\n{about}").trim_end().to_owned() })
 }
 
-/// Finds the declaration of the variable at a place.
+/// Finds the declaration of the variable at `offset`.
 pub fn definition(text: &str, offset: usize) -> Option<Span> {
     let named = named(text, offset)?;
     let is_member = named.cursor.tokens.len().checked_sub(2).is_some_and(|link| named.cursor.is_link(link));
@@ -95,7 +95,7 @@ pub fn definition(text: &str, offset: usize) -> Option<Span> {
     vars.iter().find(|var| !is_member && var.name.name == named.name).map(|var| var.name.span)
 }
 
-/// Describes the innermost call around a place.
+/// Describes the innermost call around `offset`.
 pub fn signature(text: &str, offset: usize) -> Option<Signature> {
     let cursor = Cursor::at(text, offset);
     let open = cursor.open_call().filter(|_| !cursor.is_in_comment)?;

@@ -1,4 +1,4 @@
-//! What an editor knows about a TICKscript: diagnostics, completion, hover, definitions, signatures and formatting. The
+//! Editor support for TICKscript: diagnostics, completion, hover, definitions, signatures and formatting. The
 //! language server, the console and `kapacitor vet` use it.
 //!
 //! All functions are pure functions of a text and a byte offset in it. They accept any text. Types of editors' protocols
@@ -25,7 +25,7 @@ pub use hover::{Hover, Signature, definition, hover, signature};
 /// Formats a script as `tickfmt` does.
 ///
 /// # Errors
-/// The first mistake of a text that is no TICKscript.
+/// The first syntax error.
 pub fn format(text: &str) -> Result<String, tick::Diagnostic> {
     tick::parse(text).map(|program| tick::format(&program))
 }

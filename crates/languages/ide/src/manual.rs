@@ -1,4 +1,4 @@
-//! The texts of the manual's page about nodes, which editors show. The page is the only place that has them.
+//! Reads the node descriptions that editors show from the manual, which is their only source.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    /// The nodes that are described, and their properties, are those that there are.
+    /// The page describes exactly the nodes and properties that exist.
     #[test]
     fn the_page_describes_every_property() {
         let mut wrong = Vec::new();

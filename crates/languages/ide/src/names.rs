@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default)]
 pub struct Names {
     known: BTreeSet<String>,
-    open: Vec<Open>,
+    open: Vec<OpenPrefix>,
 }
 
-/// Any name with a prefix, but for some.
+/// Any name with a prefix, with exceptions.
 #[derive(Clone, Debug, Default)]
-struct Open {
+struct OpenPrefix {
     prefix: String,
     /// Without the prefix.
     without: BTreeSet<String>,
@@ -20,7 +20,7 @@ struct Open {
 impl Names {
     /// Any names.
     pub fn any() -> Names {
-        Names { known: BTreeSet::new(), open: vec![Open::default()] }
+        Names { known: BTreeSet::new(), open: vec![OpenPrefix::default()] }
     }
 
     pub fn only<T: Into<String>>(names: impl IntoIterator<Item = T>) -> Names {
@@ -28,9 +28,10 @@ impl Names {
     }
 
     pub fn may_have(&self, name: &str) -> bool {
-        let fits =
-            |open: &Open| name.strip_prefix(&open.prefix).is_some_and(|rest| !open.without.contains(rest));
-        self.known.contains(name) || self.open.iter().any(fits)
+        let is_match = |open: &OpenPrefix| {
+            name.strip_prefix(&open.prefix).is_some_and(|rest| !open.without.contains(rest))
+        };
+        self.known.contains(name) || self.open.iter().any(is_match)
     }
 
     pub fn add(&mut self, name: &str) {
@@ -53,8 +54,10 @@ impl Names {
     }
 
     pub fn prefixed(&self, prefix: &str) -> Names {
-        let open =
-            self.open.iter().map(|open| Open { prefix: format!("{prefix}{}", open.prefix), ..open.clone() });
+        let open = self
+            .open
+            .iter()
+            .map(|open| OpenPrefix { prefix: format!("{prefix}{}", open.prefix), ..open.clone() });
         Names {
             known: self.known.iter().map(|name| format!("{prefix}{name}")).collect(),
             open: open.collect(),

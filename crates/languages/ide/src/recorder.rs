@@ -1,4 +1,4 @@
-//! Evaluates a script as the compiler does, and notes its calls with their places.
+//! Evaluates a script as the compiler does, and records its calls with their positions.
 
 use pipeline::args::upper_first;
 use pipeline::compile::Builder;
@@ -14,10 +14,10 @@ static HANDLERS: LazyLock<Vec<InlineKind>> = LazyLock::new(handler::inline_kinds
 static DEADMAN: LazyLock<Settings> = LazyLock::new(Settings::default);
 static FUNCTIONS: Functions = Functions::new();
 
-/// What a user-defined function gives. Only the server can ask its agent what the chain may do with that.
+/// The result of a user-defined function. Its methods are known only to its agent, which runs on the server.
 const UNKNOWN: ObjectId = ObjectId(u32::MAX);
 
-/// A script that calls this member tells the recorder what it calls it on.
+/// A placeholder method. Calling it stores its receiver in [`Recorder::probed`].
 pub const PROBE: &str = "theMemberAtTheCursor";
 
 /// A call of a node or of a property.
@@ -32,7 +32,7 @@ impl Call {
         self.name.name == name || upper_first(&self.name.name) == upper_first(name)
     }
 
-    pub fn texts(&self) -> impl Iterator<Item = &str> {
+    pub fn strings(&self) -> impl Iterator<Item = &str> {
         self.args.iter().filter_map(|arg| match &arg.value {
             Value::String(text) => Some(text.as_str()),
             _ => None,
@@ -74,7 +74,7 @@ impl Step {
     }
 
     pub fn text(&self, property: &str) -> Option<&str> {
-        self.property(property)?.texts().next().filter(|text| !text.is_empty())
+        self.property(property)?.strings().next().filter(|text| !text.is_empty())
     }
 
     /// Every call of the step, beginning with that of the node itself.
@@ -87,7 +87,7 @@ pub struct Recorder {
     pub builder: Builder<'static>,
     /// The first one is the source. Parents come before children.
     pub steps: Vec<Step>,
-    /// Mistakes in properties, after which the chain goes on.
+    /// Errors in properties. Evaluation continues after them.
     pub errors: Vec<Diagnostic>,
     /// The object on which [`PROBE`] was called.
     pub probed: Cell<Option<ObjectId>>,

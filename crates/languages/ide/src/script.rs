@@ -1,17 +1,17 @@
-//! A script as far as it can be understood, with all its mistakes.
+//! A script as far as it can be understood, with all its errors.
 
 use crate::recorder::{Recorder, Step};
-use crate::syntax::{self, ERRORS_MAX, Parsed};
+use crate::syntax::{self, ERRORS_MAX, ParsedScript};
 use lambda::{FunctionSet, Lambda};
 use model::Name;
 use pipeline::graph::GraphNode;
 use pipeline::group::GroupBy;
 use pipeline::node::{Build, Demand, Server};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use tick::ast::{Program, Span, StatementKind};
 use tick::{Diagnostic, Mode, TaskType, Value, codes};
 
-/// Codes of mistakes that the compiler reports without a place, or that the server finds when a task starts.
+/// Codes of errors that the compiler reports without a position, or that the server finds when a task starts.
 mod own_codes {
     /// The script as a whole does not describe a pipeline.
     pub const PIPELINE: &str = "P002";
@@ -28,9 +28,9 @@ pub struct Script<'a> {
     pub groups: Vec<Option<GroupBy>>,
 }
 
-/// Evaluates the statements that can be. Those with mistakes are removed from the program.
-pub fn evaluate(parsed: &mut Parsed, task_type: TaskType) -> Recorder {
-    let Parsed { program, errors, lost } = parsed;
+/// Evaluates the program that was parsed from `text`. Statements with errors are removed from it.
+pub fn evaluate(text: &str, parsed: &mut ParsedScript, task_type: TaskType) -> Recorder {
+    let ParsedScript { program, errors, lost } = parsed;
     loop {
         let mut recorder = Recorder::new(task_type);
         let result = tick::evaluate(program, &mut recorder, &BTreeMap::new(), Mode::Template);
@@ -46,9 +46,9 @@ pub fn evaluate(parsed: &mut Parsed, task_type: TaskType) -> Recorder {
         let within = |span: Span| span.start <= error.span.start && error.span.end <= span.end;
         let at = program.statements.iter().position(|statement| within(statement.span));
 
-        // Each statement after the last possible node has the same mistake.
+        // Beyond the node limit, every further statement would repeat the same error.
         let is_whole = error.code == own_codes::PIPELINE;
-        let is_consequence = error.code == codes::UNDEFINED && mentions(&error, lost);
+        let is_consequence = undefined_name(text, &error).is_some_and(|name| lost.contains(name));
         if !is_consequence {
             add(errors, error);
         }
@@ -62,9 +62,12 @@ pub fn evaluate(parsed: &mut Parsed, task_type: TaskType) -> Recorder {
     }
 }
 
-/// True if the name that is undefined belongs to a statement with a mistake of its own.
-fn mentions(error: &Diagnostic, lost: &BTreeSet<String>) -> bool {
-    lost.iter().any(|name| error.message.starts_with(&format!("name {} is undefined", tick::quote(name))))
+/// The name that `error` reports as undefined, if it is such an error.
+fn undefined_name<'t>(text: &'t str, error: &Diagnostic) -> Option<&'t str> {
+    if error.code != codes::UNDEFINED {
+        return None;
+    }
+    text.get(error.span.start as usize..error.span.end as usize)
 }
 
 fn add(errors: &mut Vec<Diagnostic>, error: Diagnostic) {
@@ -83,13 +86,13 @@ impl<'a> Script<'a> {
                 if parsed.errors.is_empty() {
                     parsed.errors.push(error);
                 }
-                let Parsed { program, errors, .. } = parsed;
+                let ParsedScript { program, errors, .. } = parsed;
                 return Script { text, program, errors, steps: Vec::new(), groups: Vec::new() };
             }
         };
-        let recorder = evaluate(&mut parsed, task_type);
+        let recorder = evaluate(text, &mut parsed, task_type);
 
-        let Parsed { program, mut errors, .. } = parsed;
+        let ParsedScript { program, mut errors, .. } = parsed;
         let steps = &recorder.steps;
         let nodes = recorder.builder.nodes();
         if nodes.len() <= 1 && !recorder.has_unknown && errors.is_empty() {
@@ -163,7 +166,7 @@ pub fn is_open(step: &Step) -> bool {
         _ => false,
     };
     let groups = |call: &&crate::recorder::Call| call.is("groupBy") && call.args.is_empty();
-    // The texts of an alert change no point.
+    // An alert's templates do not change points.
     !matches!(step.kind, "alert" | "deadman")
         && step.calls().any(|call| groups(&call) || call.args.iter().any(|arg| is_placeholder(&arg.value)))
 }
@@ -173,7 +176,7 @@ fn unbuildable(program: &Program, steps: &[Step], nodes: &[GraphNode], by: &[Gro
     let dbrps: Vec<(Name, Name)> =
         tick::dbrps(program).iter().map(|(db, rp)| (db.as_str().into(), rp.as_str().into())).collect();
     let has_endpoint = steps.iter().any(|step| {
-        // In a sideload, what is no URL is the name of an endpoint.
+        // In a sideload, a source that is not a URL is the name of an endpoint.
         step.property("endpoint").is_some() || step.text("source").is_some_and(|source| !source.contains(':'))
     });
 

@@ -1,27 +1,27 @@
-//! Reads scripts with mistakes in their syntax, as they are while somebody types.
+//! Parses scripts that have syntax errors, as they do while being typed.
 
 use std::collections::BTreeSet;
 use tick::Diagnostic;
 use tick::ast::Program;
 
-/// More mistakes than anybody reads.
+/// More errors than anybody reads.
 pub const ERRORS_MAX: usize = 20;
 
-/// The statements without mistakes, and the first mistake of each of the others.
+/// The valid statements, and the first error in each of the others.
 #[derive(Default)]
-pub struct Parsed {
+pub struct ParsedScript {
     pub program: Program,
     pub errors: Vec<Diagnostic>,
     /// Variables of the statements that were left out.
     pub lost: BTreeSet<String>,
 }
 
-pub fn parse(text: &str) -> Parsed {
+pub fn parse(text: &str) -> ParsedScript {
     let mut source = text.to_owned();
-    let mut parsed = Parsed::default();
+    let mut parsed = ParsedScript::default();
     while parsed.errors.len() < ERRORS_MAX {
         match tick::parse(&source) {
-            Ok(program) => return Parsed { program, ..parsed },
+            Ok(program) => return ParsedScript { program, ..parsed },
             Err(error) => {
                 let at = error.span.start as usize;
                 let is_too_long = error.code == tick::codes::TOO_LONG;
@@ -30,7 +30,7 @@ pub fn parse(text: &str) -> Parsed {
                     return parsed;
                 }
 
-                // A mistake at the start of a statement is often the missing end of the one before.
+                // An error at the start of a statement is often the missing end of the one before.
                 let start = statement_start(&source, at);
                 let before = start.checked_sub(1).map(|before| statement_start(&source, before));
                 let is_blank = |from: usize, to: usize| source[from..to].trim().is_empty();
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mistakes_leave_the_other_statements() {
+    fn syntax_errors_leave_other_statements_intact() {
         for (text, errors, statements) in [
             ("var a = 1\nvar b = )\nvar c = 3\n", 1, 2),
             ("var a =\nvar b = 2\n", 1, 1),

@@ -8,12 +8,12 @@ use tick::ast::{BinaryOp, Expr, ExprKind, Span, UnaryOp};
 pub struct Type {
     pub ty: Ty,
     /// It comes from a division of integers, which drops the fraction.
-    pub is_cut: bool,
+    pub is_truncated: bool,
 }
 
 impl Type {
     pub fn new(ty: Ty) -> Type {
-        Type { ty, is_cut: false }
+        Type { ty, is_truncated: false }
     }
 }
 
@@ -25,7 +25,7 @@ pub enum Flaw {
     /// The expression has no value for any point.
     NoValue { what: String },
     /// The fraction that was dropped matters.
-    Cut,
+    Truncation,
 }
 
 /// Returns the type of an expression if it is certain, and adds the flaws that it finds.
@@ -45,8 +45,8 @@ pub fn type_of(expr: &Expr, types: &Types, flaws: &mut Vec<(Span, Flaw)>) -> Opt
             return if *op == UnaryOp::Not { Some(Type::new(Ty::Bool)) } else { operand };
         }
         ExprKind::Binary { op, left, right, .. } => {
-            let of = [type_of(left, types, flaws), type_of(right, types, flaws)];
-            return binary(expr.span, *op, [left, right], of, types, flaws);
+            let operands = [type_of(left, types, flaws), type_of(right, types, flaws)];
+            return binary(expr.span, *op, [left, right], operands, types, flaws);
         }
         ExprKind::Call(call) => {
             let args: Vec<Option<Type>> = call.args.iter().map(|arg| type_of(arg, types, flaws)).collect();
@@ -61,7 +61,7 @@ fn binary(
     span: Span,
     op: BinaryOp,
     sides: [&Expr; 2],
-    of: [Option<Type>; 2],
+    operands: [Option<Type>; 2],
     types: &Types,
     flaws: &mut Vec<(Span, Flaw)>,
 ) -> Option<Type> {
@@ -70,22 +70,23 @@ fn binary(
     let is_math = matches!(op, Add | Sub | Mul | Div | Mod);
     let is_literal = |side: &Expr| matches!(side.kind, ExprKind::Int { .. });
     let has_fraction = |side: &Expr| matches!(side.kind, ExprKind::Float(value) if value.fract() != 0.0);
-    let is_cut = |at: usize| of[at].is_some_and(|side| side.is_cut);
+    let is_truncated = |at: usize| operands[at].is_some_and(|side| side.is_truncated);
 
-    // Only an integer can be multiplied by one, so a quotient of fields that is must be one.
-    let must_be_cut = |at: usize| {
-        of[at].is_none()
-            && of[1 - at].is_some_and(|other| other.ty == Ty::Int)
+    // Only an integer can be multiplied by an integer, so such a quotient of fields must be an integer division.
+    let must_be_truncated = |at: usize| {
+        operands[at].is_none()
+            && operands[1 - at].is_some_and(|other| other.ty == Ty::Int)
             && is_quotient(sides[at], types)
     };
 
-    if (op == Mul && (is_cut(0) || is_cut(1) || must_be_cut(0) || must_be_cut(1)))
-        || (!is_math && (is_cut(0) && has_fraction(sides[1]) || is_cut(1) && has_fraction(sides[0])))
+    if (op == Mul && (is_truncated(0) || is_truncated(1) || must_be_truncated(0) || must_be_truncated(1)))
+        || (!is_math
+            && (is_truncated(0) && has_fraction(sides[1]) || is_truncated(1) && has_fraction(sides[0])))
     {
-        flaws.push((span, Flaw::Cut));
+        flaws.push((span, Flaw::Truncation));
     }
 
-    let [Some(left), Some(right)] = of else {
+    let [Some(left), Some(right)] = operands else {
         return (!is_math).then_some(Type::new(Ty::Bool));
     };
     let Some(ty) = operator_result(op, left.ty, right.ty) else {
@@ -96,7 +97,7 @@ fn binary(
 
     let divides =
         op == Div && (left.ty, right.ty) == (Ty::Int, Ty::Int) && !sides.iter().all(|side| is_literal(side));
-    Some(Type { ty, is_cut: is_math && (divides || left.is_cut || right.is_cut) })
+    Some(Type { ty, is_truncated: is_math && (divides || left.is_truncated || right.is_truncated) })
 }
 
 /// True for one field divided by another, if both may be integers.
@@ -113,12 +114,12 @@ fn is_quotient(expr: &Expr, types: &Types) -> bool {
 
 fn function(span: Span, name: &str, args: &[Option<Type>], flaws: &mut Vec<(Span, Flaw)>) -> Option<Type> {
     let function = lambda::functions().find(|function| function.name == name)?;
-    let fits = |wanted: &[Ty]| {
+    let accepts = |wanted: &[Ty]| {
         wanted.len() == args.len()
             && wanted.iter().zip(args).all(|(wanted, arg)| arg.is_none_or(|arg| arg.ty == *wanted))
     };
     let mut results =
-        function.signatures.iter().filter(|signature| fits(signature.args)).map(|found| found.result);
+        function.signatures.iter().filter(|signature| accepts(signature.args)).map(|found| found.result);
 
     let Some(ty) = results.next() else {
         let args: Vec<&str> = args.iter().map(|arg| arg.map_or("?", |arg| arg.ty.name())).collect();
@@ -126,6 +127,6 @@ fn function(span: Span, name: &str, args: &[Option<Type>], flaws: &mut Vec<(Span
         return None;
     };
 
-    let is_cut = name == "float" && args.iter().flatten().any(|arg| arg.is_cut);
-    results.all(|other| other == ty).then_some(Type { ty, is_cut })
+    let is_truncated = name == "float" && args.iter().flatten().any(|arg| arg.is_truncated);
+    results.all(|other| other == ty).then_some(Type { ty, is_truncated })
 }

@@ -18,7 +18,7 @@ pub struct Rule {
     /// The meaning of a released code never changes.
     pub code: &'static str,
     pub about: &'static str,
-    check: fn(&Flow<'_>, &mut Found),
+    check: fn(&Flow<'_>, &mut Findings),
 }
 
 pub static RULES: &[Rule] = &[
@@ -32,11 +32,11 @@ pub static RULES: &[Rule] = &[
     Rule {
         code: "V004",
         about: "an alert template that refers to a missing field or tag",
-        check: fields::texts,
+        check: fields::templates,
     },
     Rule { code: "V005", about: "groups that share the id of an alert", check: alerts::shared_id },
     Rule { code: "V006", about: "alerts that share topic and id", check: alerts::same_id },
-    Rule { code: "V007", about: "a join whose groups never match", check: groups::never_meet },
+    Rule { code: "V007", about: "a join whose groups never match", check: groups::mismatched_join },
     Rule { code: "V008", about: "groups by a tag named `*`", check: groups::star },
     Rule { code: "V009", about: "gaps between windows", check: rhythm::gaps },
     Rule {
@@ -50,7 +50,7 @@ pub static RULES: &[Rule] = &[
         about: "a deadman that alerts although points arrive",
         check: rhythm::false_deadman,
     },
-    Rule { code: "V013", about: "an alert without a handler", check: alerts::nobody },
+    Rule { code: "V013", about: "an alert without a handler", check: alerts::no_handler },
     Rule { code: "V014", about: "an alert without a level", check: alerts::no_level },
     Rule { code: "V015", about: "a level that a higher one hides", check: alerts::hidden_level },
     Rule { code: "V016", about: "a notification for every point", check: alerts::repeated },
@@ -96,7 +96,7 @@ impl Flow<'_> {
         }
     }
 
-    /// The steps above, nearest first, up to one with several inputs or with points of its own.
+    /// The steps above, nearest first, up to one with several inputs or that generates points.
     fn above(&self, at: usize) -> impl Iterator<Item = &Step> {
         let parent = |at: usize| match self.script.steps[at].parents[..] {
             [parent] => Some(parent),
@@ -118,19 +118,19 @@ impl Flow<'_> {
 pub struct Warning {
     pub code: &'static str,
     pub span: Span,
-    /// What will happen.
+    /// The consequence at run time.
     pub message: String,
-    /// What to do.
+    /// How to fix it.
     pub help: String,
 }
 
 /// The warnings of one rule.
-pub(crate) struct Found {
+pub(crate) struct Findings {
     code: &'static str,
     warnings: Vec<Warning>,
 }
 
-impl Found {
+impl Findings {
     fn add(&mut self, span: Span, message: impl Into<String>, help: impl Into<String>) {
         self.warnings.push(Warning { code: self.code, span, message: message.into(), help: help.into() });
     }
@@ -150,7 +150,7 @@ pub(crate) fn check(script: &Script<'_>) -> Vec<Warning> {
 
     let flow = Flow { script, inputs: flow::inputs(script) };
     let of_rule = |rule: &Rule| {
-        let mut found = Found { code: rule.code, warnings: Vec::new() };
+        let mut found = Findings { code: rule.code, warnings: Vec::new() };
         (rule.check)(&flow, &mut found);
         found.warnings
     };

@@ -7,7 +7,7 @@ use std::path::Path;
 /// Longer lists are cut.
 const ITEMS_MAX: usize = 12;
 
-fn folder() -> std::path::PathBuf {
+fn directory() -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("cases")
 }
 
@@ -97,7 +97,7 @@ fn run(text: &str) -> String {
 
 #[test]
 fn cases() {
-    for entry in std::fs::read_dir(folder()).unwrap() {
+    for entry in std::fs::read_dir(directory()).unwrap() {
         let path = entry.unwrap().path();
         if path.file_name().unwrap() == "proof.md" {
             continue;
@@ -117,7 +117,7 @@ fn cases() {
 /// Each warning has a script with it and one without, and the manual explains it.
 #[test]
 fn every_warning_has_both_cases() {
-    let cases = std::fs::read_to_string(folder().join("vet.md")).unwrap();
+    let cases = std::fs::read_to_string(directory().join("vet.md")).unwrap();
     let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/manual/rules/vet.md");
     let manual = std::fs::read_to_string(manual).unwrap();
     for rule in ide::vet::RULES {
@@ -133,11 +133,11 @@ fn every_warning_has_both_cases() {
     }
 }
 
-/// What the warnings say is what happens.
+/// The scripts behave as their warnings predict.
 #[test]
 fn proofs() {
     let update = std::env::var_os("UPDATE").is_some();
-    let checked = pipeline_cases::check_file(&folder().join("proof.md"), update).unwrap();
+    let checked = pipeline_cases::check_file(&directory().join("proof.md"), update).unwrap();
     assert!(checked.failures.is_empty(), "{}", checked.failures.join("\n"));
     assert!(checked.cases > 5, "cases were lost");
 }

@@ -8,8 +8,8 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
 }
 
-fn files(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
+fn files(directory: &Path, found: &mut Vec<PathBuf>) {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
         if path.is_dir() && !name.starts_with('.') && name != "target" && name != "node_modules" {
@@ -52,7 +52,7 @@ fn errors(script: &str) -> Vec<ide::Diagnostic> {
     found.into_iter().filter(|found| found.severity == ide::Severity::Error).collect()
 }
 
-/// What starts has no error, and what does not start has one. User-defined functions are known to the server only.
+/// A script has errors exactly if its task does not start. Only the server knows user-defined functions.
 #[test]
 fn errors_are_those_of_the_server() {
     let mut wrong = String::new();

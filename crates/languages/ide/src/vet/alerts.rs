@@ -1,7 +1,7 @@
 //! Alerts that do not arrive, arrive too often, or are taken for each other.
 
 use super::rhythm;
-use super::{Flow, Found};
+use super::{Findings, Flow};
 use crate::recorder::Step;
 use std::collections::BTreeSet;
 use tick::Value;
@@ -32,10 +32,10 @@ fn alerts<'a>(flow: &'a Flow<'_>) -> impl Iterator<Item = (usize, &'a Step)> {
     flow.steps().filter(|(_, step)| matches!(step.kind, "alert" | "deadman"))
 }
 
-pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
+pub fn shared_id(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in alerts(flow) {
         let (Some(id), Some(by)) = (step.text("id"), flow.input_groups(at)) else { continue };
-        let tells_apart =
+        let distinguishes_groups =
             ["Group", "Tags", "Fields", "Time", "{{ . }}", "{{.}}"].iter().any(|part| id.contains(part));
         let fixed = fixed_tags(flow, at);
         let tags: Vec<&str> = by.tags.iter().map(|tag| &**tag).filter(|tag| !fixed.contains(*tag)).collect();
@@ -46,7 +46,7 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
             (step.property("id").filter(|_| !tags.is_empty()), tags.join(", "))
         };
 
-        if let Some(call) = call.filter(|_| !tells_apart) {
+        if let Some(call) = call.filter(|_| !distinguishes_groups) {
             found.at(
                 call,
                 format!("All groups by {groups} share this id, so the topic treats them as one alert: it resolves when any of them recovers."),
@@ -56,7 +56,7 @@ pub fn shared_id(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-/// Tags that have one value only, because a condition above says so.
+/// Tags that an upstream condition restricts to a single value.
 fn fixed_tags(flow: &Flow<'_>, at: usize) -> BTreeSet<String> {
     let mut fixed = BTreeSet::new();
     let calls = flow.above(at).flat_map(Step::calls).filter(|call| call.is("where"));
@@ -86,7 +86,7 @@ fn equalities(expr: &Expr, fixed: &mut BTreeSet<String>) {
     }
 }
 
-pub fn same_id(flow: &Flow<'_>, found: &mut Found) {
+pub fn same_id(flow: &Flow<'_>, found: &mut Findings) {
     let with_topic: Vec<(&str, &Step)> =
         alerts(flow).filter_map(|(_, step)| Some((step.text("topic")?, step))).collect();
     for (at, (topic, step)) in with_topic.iter().enumerate() {
@@ -109,7 +109,7 @@ pub fn same_id(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn nobody(flow: &Flow<'_>, found: &mut Found) {
+pub fn no_handler(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in alerts(flow).filter(|(_, step)| !step.is_read && step.text("topic").is_none()) {
         let opens = |method: &str| step.property(method).is_some();
         // A topic may be a variable without a value.
@@ -126,7 +126,7 @@ pub fn nobody(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn unrendered(flow: &Flow<'_>, found: &mut Found) {
+pub fn unrendered(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in alerts(flow) {
         let mut options: &[handler::OptionDef] = &[];
         for call in &step.properties {
@@ -144,7 +144,7 @@ pub fn unrendered(flow: &Flow<'_>, found: &mut Found) {
                 }),
             };
 
-            if is_literal && call.texts().any(handler::definition::looks_like_template) {
+            if is_literal && call.strings().any(handler::definition::looks_like_template) {
                 found.at(
                     call,
                     format!(
@@ -158,7 +158,7 @@ pub fn unrendered(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn no_level(flow: &Flow<'_>, found: &mut Found) {
+pub fn no_level(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "alert") {
         if LEVELS.iter().all(|level| step.property(level).is_none()) {
             found.at(
@@ -170,7 +170,7 @@ pub fn no_level(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
+pub fn hidden_level(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "alert") {
         // Levels with a reset depend on the points before.
         if LEVELS.iter().any(|level| step.property(&format!("{level}Reset")).is_some()) {
@@ -180,17 +180,17 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
         let levels: Vec<_> =
             LEVELS.iter().filter_map(|level| Some((*level, step.property(level)?))).collect();
         for pair in levels.windows(2) {
-            let [(low, of_low), (high, of_high)] = pair else { continue };
-            let limit = |call: &crate::recorder::Call| match &call.args.first()?.value {
-                Value::Lambda(expr) => Limit::of(flow, expr),
+            let [(low, low_call), (high, high_call)] = pair else { continue };
+            let threshold = |call: &crate::recorder::Call| match &call.args.first()?.value {
+                Value::Lambda(expr) => Threshold::of(flow, expr),
                 _ => None,
             };
 
-            if let (Some(of_low_limit), Some(of_high_limit)) = (limit(of_low), limit(of_high))
-                && of_low_limit.is_within(&of_high_limit)
+            if let (Some(low_threshold), Some(high_threshold)) = (threshold(low_call), threshold(high_call))
+                && low_threshold.is_within(&high_threshold)
             {
                 found.at(
-                    of_low,
+                    low_call,
                     format!("Whenever {low} is true, {high} is too, so the alert never has the level {low}."),
                     format!("Make the threshold of {high} the more extreme one."),
                 );
@@ -200,18 +200,18 @@ pub fn hidden_level(flow: &Flow<'_>, found: &mut Found) {
 }
 
 /// A comparison of something with a number.
-struct Limit {
-    what: String,
+struct Threshold {
+    operand: String,
     number: f64,
     is_upper: bool,
-    /// The number itself is beyond the limit.
+    /// The number itself is beyond the threshold.
     includes: bool,
 }
 
-impl Limit {
-    fn of(flow: &Flow<'_>, expr: &Expr) -> Option<Limit> {
+impl Threshold {
+    fn of(flow: &Flow<'_>, expr: &Expr) -> Option<Threshold> {
         let ExprKind::Binary { op, left, right, .. } = &expr.kind else { return None };
-        let (what, number, is_flipped) = match (number(flow, left), number(flow, right)) {
+        let (operand, number, is_flipped) = match (number(flow, left), number(flow, right)) {
             (None, Some(number)) => (left, number, false),
             (Some(number), None) => (right, number, true),
             _ => return None,
@@ -224,14 +224,19 @@ impl Limit {
             BinaryOp::Le => (false, true),
             _ => return None,
         };
-        Some(Limit { what: tick::format_expr(what), number, is_upper: is_upper != is_flipped, includes })
+        Some(Threshold {
+            operand: tick::format_expr(operand),
+            number,
+            is_upper: is_upper != is_flipped,
+            includes,
+        })
     }
 
-    /// True if every value beyond this limit is beyond the other, too.
-    fn is_within(&self, other: &Limit) -> bool {
+    /// True if every value beyond this threshold is beyond the other, too.
+    fn is_within(&self, other: &Threshold) -> bool {
         let further = if self.is_upper { self.number > other.number } else { self.number < other.number };
         let same = self.number == other.number && (other.includes || !self.includes);
-        self.what == other.what && self.is_upper == other.is_upper && (further || same)
+        self.operand == other.operand && self.is_upper == other.is_upper && (further || same)
     }
 }
 
@@ -246,7 +251,7 @@ fn number(flow: &Flow<'_>, expr: &Expr) -> Option<f64> {
     (number != 0.0 || !flow.is_variable(expr.span)).then_some(number)
 }
 
-pub fn repeated(flow: &Flow<'_>, found: &mut Found) {
+pub fn repeated(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in alerts(flow).filter(|(_, step)| step.property("stateChangesOnly").is_none()) {
         let is_reminder = flow.above(at).find_map(rhythm::every).is_some_and(|every| every >= REMINDER);
         let changes_only = flow.above(at).any(|step| step.kind == "changeDetect");

@@ -1,12 +1,12 @@
 //! Fields and tags that are not there, or of another type.
 
-use super::{Flow, Found};
+use super::{Findings, Flow};
 use crate::flow::{self, Shape};
 use crate::types::{Flaw, type_of};
 use std::collections::BTreeSet;
 use tick::ast::{BinaryOp, Expr, ExprKind, Span, UnaryOp};
 
-/// Nodes whose first text is the name of a field.
+/// Nodes whose first string argument is the name of a field.
 const OF_FIELD: [&str; 23] = [
     "count",
     "distinct",
@@ -33,10 +33,10 @@ const OF_FIELD: [&str; 23] = [
     "changeDetect",
 ];
 
-pub fn missing(flow: &Flow<'_>, found: &mut Found) {
+pub fn missing(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in flow.steps() {
         for (expr, shape) in flow::lambdas(step, &flow.inputs[at], flow.input_groups(at)) {
-            let mut read = Read::default();
+            let mut read = References::default();
             read.collect(&expr, false);
             for (name, span, is_number) in &read.names {
                 let is_missing = shape.lacks(name) || (*is_number && !shape.fields.may_have(name));
@@ -48,7 +48,7 @@ pub fn missing(flow: &Flow<'_>, found: &mut Found) {
             }
         }
 
-        let field = OF_FIELD.contains(&step.kind).then(|| step.call.texts().next()).flatten();
+        let field = OF_FIELD.contains(&step.kind).then(|| step.call.strings().next()).flatten();
         if let Some(name) = field.filter(|name| !name.is_empty() && !flow.inputs[at].fields.may_have(name)) {
             let span = step.call.args.iter().find(|arg| arg.value == tick::Value::String(name.to_owned()));
             let message = format!("No point has a field {name:?} here, so {} has no result.", step.kind);
@@ -58,7 +58,7 @@ pub fn missing(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-/// Says where a name got lost, and how to keep it.
+/// Explains which node dropped a name, and how to keep it.
 fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> bool) -> String {
     if name.parse::<f64>().is_ok_and(f64::is_finite) {
         return format!("Double quotes make it a field name. Write the number without them: {name}.");
@@ -70,7 +70,7 @@ fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> b
     }
 
     let dropped = flow.dropped_by(at, is_missing);
-    match dropped.map(|step| (step.kind, step.property("as").and_then(|call| call.texts().next()))) {
+    match dropped.map(|step| (step.kind, step.property("as").and_then(|call| call.strings().next()))) {
         Some(("eval", _)) => {
             format!(
                 "The eval above drops all fields but its results. Add .keep() to it, or .keep('{name}', …)."
@@ -91,14 +91,14 @@ fn help(flow: &Flow<'_>, at: usize, name: &str, is_missing: impl Fn(&Shape) -> b
 
 /// The names that an expression reads.
 #[derive(Default)]
-struct Read {
-    /// With their places, and whether only a number makes sense there.
+struct References {
+    /// With their spans, and whether only a number makes sense there.
     names: Vec<(String, Span, bool)>,
-    /// Names that `isPresent` asks for.
+    /// Names that `isPresent` tests.
     tested: BTreeSet<String>,
 }
 
-impl Read {
+impl References {
     fn collect(&mut self, expr: &Expr, is_number: bool) {
         match &expr.kind {
             ExprKind::Reference(name) => self.names.push((name.clone(), expr.span, is_number)),
@@ -138,7 +138,7 @@ fn flaws(flow: &Flow<'_>) -> Vec<(Span, Flaw)> {
     flaws
 }
 
-pub fn types(flow: &Flow<'_>, found: &mut Found) {
+pub fn types(flow: &Flow<'_>, found: &mut Findings) {
     for (span, flaw) in flaws(flow) {
         if let Flaw::NoValue { what } = flaw {
             found.add(
@@ -150,9 +150,9 @@ pub fn types(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn fractions(flow: &Flow<'_>, found: &mut Found) {
+pub fn fractions(flow: &Flow<'_>, found: &mut Findings) {
     for (span, flaw) in flaws(flow) {
-        if matches!(flaw, Flaw::Cut) {
+        if matches!(flaw, Flaw::Truncation) {
             found.add(
                 span,
                 "Both sides of the division are integers, so the result has no fraction: 3 / 4 is 0.",
@@ -162,7 +162,7 @@ pub fn fractions(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn texts(flow: &Flow<'_>, found: &mut Found) {
+pub fn templates(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in flow.steps().filter(|(_, step)| step.kind == "alert") {
         let input = &flow.inputs[at];
         for call in step
@@ -170,7 +170,7 @@ pub fn texts(flow: &Flow<'_>, found: &mut Found) {
             .iter()
             .filter(|call| ["id", "message", "details"].iter().any(|name| call.is(name)))
         {
-            let Some(text) = call.texts().next() else { continue };
+            let Some(text) = call.strings().next() else { continue };
             for (part, names, kind) in [(".Tags", &input.tags, "tag"), (".Fields", &input.fields, "field")] {
                 if let Some(name) = shown(text, part).find(|name| !names.may_have(name)) {
                     let message = format!(

@@ -1,15 +1,15 @@
 //! Groups that are not what they seem.
 
-use super::{Flow, Found};
+use super::{Findings, Flow};
 use pipeline::group::GroupBy;
 use std::collections::BTreeSet;
 
-pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
+pub fn mismatched_join(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "join") {
         let groups: Option<Vec<&GroupBy>> =
             step.parents.iter().map(|&parent| flow.script.groups[parent].as_ref()).collect();
         let Some(groups) = groups.filter(|groups| groups.iter().all(|by| !by.all)) else { continue };
-        let on: Vec<&str> = step.property("on").into_iter().flat_map(|call| call.texts()).collect();
+        let on: Vec<&str> = step.property("on").into_iter().flat_map(|call| call.strings()).collect();
 
         // With `on`, only those tags must be the same.
         let tags = |by: &GroupBy| -> BTreeSet<String> {
@@ -43,7 +43,7 @@ pub fn never_meet(flow: &Flow<'_>, found: &mut Found) {
 /// Prometheus' conventions for the ends of metric names.
 const METRIC_SUFFIXES: [&str; 6] = ["_total", "_bytes", "_seconds", "_count", "_sum", "_bucket"];
 
-pub fn metric_names(flow: &Flow<'_>, found: &mut Found) {
+pub fn metric_names(flow: &Flow<'_>, found: &mut Findings) {
     let metric = |parent: &usize| {
         let by = flow.script.groups[*parent].as_ref()?;
         let mut steps = std::iter::once(&flow.script.steps[*parent]).chain(flow.above(*parent));
@@ -68,9 +68,9 @@ pub fn metric_names(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn star(flow: &Flow<'_>, found: &mut Found) {
+pub fn star(flow: &Flow<'_>, found: &mut Findings) {
     for call in flow.steps().flat_map(|(_, step)| step.calls()).filter(|call| call.is("groupBy")) {
-        if call.texts().any(|tag| tag == "*") {
+        if call.strings().any(|tag| tag == "*") {
             found.at(
                 call,
                 "This groups by a tag that is named *. No point has it, so all are in one group.",

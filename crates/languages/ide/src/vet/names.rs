@@ -1,10 +1,10 @@
 //! Variables and databases.
 
-use super::{Flow, Found};
+use super::{Findings, Flow};
 use std::collections::BTreeSet;
 use tick::ast::{Expr, ExprKind, StatementKind};
 
-pub fn unused(flow: &Flow<'_>, found: &mut Found) {
+pub fn unused(flow: &Flow<'_>, found: &mut Findings) {
     let mut used = BTreeSet::new();
     for statement in &flow.script.program.statements {
         if let StatementKind::Declaration { value: expr, .. } | StatementKind::Expression(expr) =
@@ -14,7 +14,7 @@ pub fn unused(flow: &Flow<'_>, found: &mut Found) {
         }
     }
 
-    // A chain has an effect of its own.
+    // A chain creates nodes even if its variable is unused.
     let values = tick::declared_vars(&flow.script.program).into_iter().filter(|var| var.value_type.is_some());
     for var in values.filter(|var| !used.contains(var.name.name.as_str())) {
         found.add(
@@ -51,13 +51,13 @@ fn collect<'a>(expr: &'a Expr, used: &mut BTreeSet<&'a str>) {
     }
 }
 
-pub fn foreign_database(flow: &Flow<'_>, found: &mut Found) {
+pub fn foreign_database(flow: &Flow<'_>, found: &mut Findings) {
     let dbrps = tick::dbrps(&flow.script.program);
     for (_, step) in flow.steps().filter(|(_, step)| step.kind == "from" && !dbrps.is_empty()) {
         let db = step.text("database");
         let rp = step.text("retentionPolicy");
-        let fits = |wanted: Option<&str>, given: &str| wanted.is_none_or(|wanted| wanted == given);
-        if !dbrps.iter().any(|(own_db, own_rp)| fits(db, own_db) && fits(rp, own_rp)) {
+        let is_match = |wanted: Option<&str>, given: &str| wanted.is_none_or(|wanted| wanted == given);
+        if !dbrps.iter().any(|(own_db, own_rp)| is_match(db, own_db) && is_match(rp, own_rp)) {
             let call = step.property("database").or(step.property("retentionPolicy")).unwrap_or(&step.call);
             let given: Vec<String> = dbrps.iter().map(|(db, rp)| format!("{db}.{rp}")).collect();
             found.at(

@@ -1,6 +1,6 @@
-//! Times that do not go together: windows, queries and deadmen.
+//! Inconsistent intervals of windows, queries and deadman nodes.
 
-use super::{Flow, Found};
+use super::{Findings, Flow};
 use crate::recorder::Step;
 use tick::Value;
 
@@ -13,7 +13,7 @@ pub fn every(step: &Step) -> Option<i64> {
     matches!(step.kind, "window" | "query" | "queryFlux").then(|| step.duration("every")).flatten()
 }
 
-pub fn gaps(flow: &Flow<'_>, found: &mut Found) {
+pub fn gaps(flow: &Flow<'_>, found: &mut Findings) {
     for (_, step) in flow.steps().filter(|(_, step)| matches!(step.kind, "window" | "query")) {
         let (Some(period), Some(every)) = (step.duration("period"), every(step)) else { continue };
         if period < every {
@@ -36,7 +36,7 @@ fn ends_groups(step: &Step) -> Option<(i64, bool)> {
     time.filter(|_| deletes && step.kind == "barrier")
 }
 
-pub fn ended_windows(flow: &Flow<'_>, found: &mut Found) {
+pub fn ended_windows(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in flow.steps().filter(|(_, step)| step.kind == "window") {
         let Some(every) = every(step) else { continue };
         // Another grouping has other groups.
@@ -67,7 +67,7 @@ fn limits(step: &Step) -> Option<(f64, i64)> {
     Some((threshold, step.call.duration()?))
 }
 
-pub fn silent_deadman(flow: &Flow<'_>, found: &mut Found) {
+pub fn silent_deadman(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in flow.steps().filter(|(_, step)| step.kind == "deadman") {
         let Some((threshold, interval)) = limits(step) else { continue };
         if threshold < 0.0 {
@@ -94,7 +94,7 @@ pub fn silent_deadman(flow: &Flow<'_>, found: &mut Found) {
     }
 }
 
-pub fn false_deadman(flow: &Flow<'_>, found: &mut Found) {
+pub fn false_deadman(flow: &Flow<'_>, found: &mut Findings) {
     for (at, step) in flow.steps().filter(|(_, step)| step.kind == "deadman" && step.call.args.len() == 2) {
         let Some((threshold, interval)) = limits(step) else { continue };
         if let Some(every) =
