@@ -1,4 +1,4 @@
-//! The error of a query that is refused, with the place of the mistake.
+//! The error for an invalid query, with its position.
 
 use thiserror::Error;
 

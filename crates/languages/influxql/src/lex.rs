@@ -24,7 +24,7 @@ const SYMBOLS: [&str; 24] = [
 
 pub(crate) struct Lexer<'a> {
     pub source: &'a str,
-    /// The offset behind the last token.
+    /// The offset after the last token.
     pub offset: usize,
 }
 

@@ -1,4 +1,4 @@
-//! The parser, a recursive descent: what all its parts share.
+//! The recursive descent parser's entry point and shared helpers.
 
 mod expression;
 mod select;
@@ -54,7 +54,7 @@ struct Parser<'a> {
 }
 
 impl<'a> Parser<'a> {
-    /// Returns the next token and reads the one behind it.
+    /// Returns the next token and reads the one after it.
     fn advance(&mut self) -> Result<Token<'a>, Error> {
         let (start, token) = self.lexer.next()?;
         self.start = start;

@@ -7,7 +7,7 @@ use tick::duration::format_influx;
 /// Whole numbers below it are printed without a fraction, as people write them.
 const WHOLE_MAX: f64 = 1e15;
 
-/// Writes a name, whose quotes are `"`, or a text, whose quotes are `'`.
+/// Writes a name, whose quotes are `"`, or a string, whose quotes are `'`.
 pub(crate) fn quote(text: &str, quote: char) -> String {
     let escaped = text.replace('\\', r"\\").replace('\n', r"\n").replace(quote, &format!("\\{quote}"));
     format!("{quote}{escaped}{quote}")
@@ -55,7 +55,7 @@ impl Display for Head<'_> {
     }
 }
 
-/// The part of a statement behind the time grouping.
+/// The part of a statement after the time grouping.
 pub(crate) struct Tail<'a>(pub &'a Select);
 
 impl Display for Tail<'_> {

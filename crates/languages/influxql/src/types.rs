@@ -1,4 +1,4 @@
-//! Infers which columns of a result are integers. InfluxDB's JSON writes the float 2.0 as `2`, so the values do not tell.
+//! Infers which columns of a result are integers. InfluxDB's JSON writes the float 2.0 as `2`, so the values are ambiguous.
 
 use crate::ast::{Expr, Select, Source};
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,18 +88,19 @@ fn column_name(expr: &Expr) -> String {
 
 /// `expanded` is the field that a wildcard stands for.
 fn is_integer(expr: &Expr, expanded: &str, is_field_integer: &dyn Fn(&str) -> bool) -> bool {
-    let of = |operand: &Expr| is_integer(operand, expanded, is_field_integer);
+    let is_integer_operand = |operand: &Expr| is_integer(operand, expanded, is_field_integer);
     match expr {
         Expr::Integer(_) | Expr::Column { cast: Some("integer" | "unsigned"), .. } => true,
         Expr::Column { name, cast: None | Some("field") } => is_field_integer(name),
         Expr::Wildcard { .. } | Expr::Regex(_) => is_field_integer(expanded),
         Expr::Call { name, args } => {
             let is_among = |names: &[&str]| names.iter().any(|known| name.eq_ignore_ascii_case(known));
-            is_among(&COUNTING) || is_among(&TYPE_PRESERVING) && args.first().is_some_and(of)
+            is_among(&COUNTING) || is_among(&TYPE_PRESERVING) && args.first().is_some_and(is_integer_operand)
         }
-        Expr::Negative(operand) => of(operand),
+        Expr::Negative(operand) => is_integer_operand(operand),
         Expr::Operation { first, rest, .. } => {
-            of(first) && rest.iter().all(|(operator, operand)| *operator != "/" && of(operand))
+            is_integer_operand(first)
+                && rest.iter().all(|(operator, operand)| *operator != "/" && is_integer_operand(operand))
         }
         _ => false,
     }

@@ -9,7 +9,7 @@ use std::mem;
 /// The row of [`OPERATORS`] with the weakest operators of a condition.
 pub(super) const CONDITION: usize = 0;
 
-/// The row with the weakest operators of a value: those behind the comparisons.
+/// The row with the weakest operators of a value: those after the comparisons.
 const VALUE: usize = 3;
 
 pub(super) const TOO_LARGE: &str = "the number is too large";
@@ -34,7 +34,7 @@ impl Parser<'_> {
         Ok(pattern.to_owned())
     }
 
-    /// Parses operands between operators of the row `weakest` and the rows behind it.
+    /// Parses operands between operators of the row `weakest` and the rows after it.
     pub(super) fn expression(&mut self, weakest: usize) -> Result<Expr, Error> {
         self.operation(weakest, weakest)
     }
@@ -145,7 +145,7 @@ impl Parser<'_> {
         Ok(Expr::Column { name, cast: self.cast(&CASTS)? })
     }
 
-    /// Parses the arguments of a call behind the opening parenthesis.
+    /// Parses the arguments of a call after the opening parenthesis.
     fn call(&mut self, name: String) -> Result<Expr, Error> {
         let args = if self.is(")") { Vec::new() } else { self.list(Self::value)? };
         self.expect(")")?;

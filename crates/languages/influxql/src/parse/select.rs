@@ -9,7 +9,7 @@ use crate::print::quote;
 use std::mem;
 
 impl Parser<'_> {
-    /// Parses a statement behind its `SELECT`.
+    /// Parses a statement after its `SELECT`.
     pub(super) fn select(&mut self) -> Result<Select, Error> {
         let fields = self.list(Self::field)?;
         let into = if self.clause("INTO")? { Some(self.target()?) } else { None };
