@@ -46,7 +46,7 @@ impl<'a> Input<'a> {
 pub trait States {
     fn state(&mut self, row: usize) -> &mut State;
 
-    /// Called before texts take so many bytes more. May unwind if that is too much.
+    /// Called before strings allocate this many more bytes. May unwind if that exceeds a limit.
     fn expect_bytes(&self, _bytes: usize) {}
 }
 

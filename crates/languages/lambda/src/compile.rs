@@ -1,4 +1,4 @@
-//! Turns the syntax tree into the checked tree and reports every mistake that does not depend on
+//! Turns the syntax tree into the checked tree and reports every error that does not depend on
 //! the points.
 
 use crate::error::EvalError;
@@ -42,7 +42,7 @@ pub enum FunctionSet {
     Match,
 }
 
-pub(crate) struct Compiled {
+pub(crate) struct CompiledLambda {
     pub root: Node,
     /// The referenced fields and tags, sorted.
     pub references: Arc<[Name]>,
@@ -56,7 +56,7 @@ pub(crate) struct Compiled {
     pub shares_slots: bool,
 }
 
-pub(crate) fn compile(expr: &Expr, set: FunctionSet) -> Result<Compiled, Diagnostic> {
+pub(crate) fn compile(expr: &Expr, set: FunctionSet) -> Result<CompiledLambda, Diagnostic> {
     let mut references = BTreeMap::new();
     collect(expr, set, 0, &mut references)?;
     for (number, slot) in references.values_mut().enumerate() {
@@ -81,7 +81,7 @@ pub(crate) fn compile(expr: &Expr, set: FunctionSet) -> Result<Compiled, Diagnos
         names.sort();
     }
 
-    Ok(Compiled {
+    Ok(CompiledLambda {
         root,
         references: sorted.into(),
         names: names.into(),
@@ -138,7 +138,7 @@ struct Compiler<'a> {
     shares_slots: bool,
 }
 
-/// Prefixes the message with the position of the mistake in the expression, as Kapacitor does.
+/// Prefixes the message with the position of the error in the expression, as Kapacitor does.
 fn within<T>(place: impl std::fmt::Display, result: Result<T, Diagnostic>) -> Result<T, Diagnostic> {
     result.map_err(|mut diagnostic| {
         if diagnostic.code == codes::OPERATOR {
@@ -283,7 +283,7 @@ impl Compiler<'_> {
     }
 }
 
-/// Suggests the quotes or slashes that were probably meant when a text meets an operand of another
+/// Suggests the quotes or slashes that were probably meant when a string meets an operand of another
 /// type.
 fn quotes_hint(op: BinaryOp, left: &Node, right: &Node) -> Option<String> {
     let text = |node: &Node| match node {

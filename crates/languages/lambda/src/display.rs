@@ -1,4 +1,4 @@
-//! Formats expressions as Kapacitor's error texts quote them: without the parentheses of the
+//! Formats expressions as Kapacitor's error messages quote them: without the parentheses of the
 //! source.
 
 use crate::node::{Const, Node};

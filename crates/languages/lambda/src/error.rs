@@ -12,7 +12,7 @@ use thiserror::Error;
 use tick::ast::BinaryOp;
 use tick::quote;
 
-/// The reason why an expression has no value for a point. The texts are those that Kapacitor's
+/// The reason why an expression has no value for a point. The messages are those that Kapacitor's
 /// users know.
 #[derive(Clone, Debug, PartialEq, Error)]
 #[non_exhaustive]

@@ -49,8 +49,8 @@ impl Lambda {
     /// Evaluates the condition once for all points of a series. This works if every name it reads
     /// is a tag of the series, and if it depends on neither time nor earlier points.
     ///
-    /// `is_field` tells which names may be fields of the series' points. If the lambda reads one of
-    /// them there is no common answer, because a name that is both tag and field is an error for
+    /// `is_field` reports which names may be fields of the series' points. If the lambda reads one of
+    /// them there is no common result, because a name that is both tag and field is an error for
     /// that point. The result is also `None` if the evaluation fails, so that each point reports
     /// its error.
     pub fn fold_tags(&self, is_field: &dyn Fn(&str) -> bool, tags: &TagSet) -> Option<bool> {

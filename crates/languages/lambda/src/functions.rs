@@ -97,7 +97,7 @@ pub(crate) enum Body {
     Match(MatchCall),
 }
 
-/// The arguments fit one of the function's signatures, and the function may take them out of the
+/// The arguments match one of the function's signatures, and the function may take them out of the
 /// slice.
 pub(crate) type Any = for<'a> fn(&mut [Val<'a>], &Env) -> Result<Val<'a>, CallError>;
 
@@ -109,7 +109,7 @@ impl Function {
 }
 
 impl Body {
-    /// Calls a function that has no state and needs no event. The arguments must fit a signature.
+    /// Calls a function that has no state and needs no event. The arguments must match a signature.
     pub(crate) fn call<'a>(self, args: &mut [Val<'a>], env: &Env) -> Result<Val<'a>, CallError> {
         Ok(match self {
             Body::Float1(f) => Val::Float(f(float(args, 0))),

@@ -1,7 +1,7 @@
 //! A compiled lambda.
 
 use crate::columns::{Binding, Errors, Input, Runner, States, TruthSink, ValueSink};
-use crate::compile::{Compiled, FunctionSet, compile};
+use crate::compile::{CompiledLambda, FunctionSet, compile};
 use crate::error::EvalError;
 use crate::row::{Evaluation, Point};
 use crate::scope::{Env, Lookup, MatchCall, Scope};
@@ -17,7 +17,7 @@ use tick::ast::Expr;
 /// [`State`] of each group and the [`Binding`] of a shard's series.
 #[derive(Clone)]
 pub struct Lambda {
-    pub(crate) compiled: Arc<Compiled>,
+    pub(crate) compiled: Arc<CompiledLambda>,
     set: FunctionSet,
     source: Arc<str>,
 }
@@ -39,7 +39,7 @@ impl Lambda {
     /// Compiles an expression whose variables are already replaced by their values.
     ///
     /// # Errors
-    /// Mistakes that do not depend on the points: an unknown function, operands that never go
+    /// Errors that do not depend on the points: an unknown function, operands that never go
     /// together, an invalid regular expression, or syntax that a lambda cannot contain.
     pub fn compile(expr: &Expr, set: FunctionSet) -> Result<Lambda, Diagnostic> {
         let compiled = Arc::new(compile(expr, set)?);

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use tick::ast::BinaryOp;
 
-/// Texts may not grow beyond this, because an expression can multiply its input.
+/// Strings may not grow beyond this, because an expression can multiply its input.
 pub(crate) const TEXT_BYTES_MAX: usize = 16 << 20;
 
 /// Returns the result type, or `None` if the operator does not accept these operands.

@@ -140,8 +140,8 @@ impl<'a> Evaluation<'a> {
             Body::Stateful(stateful) => {
                 Ok(remember(stateful, args, state.slot(self.layout, call.slot), self.env.seed))
             }
-            Body::Match(ask) => match value(self.point.call(ask)) {
-                Some(answer) if call.function.result(&[]) == Some(answer.ty()) => Ok(answer),
+            Body::Match(match_call) => match value(self.point.call(match_call)) {
+                Some(result) if call.function.result(&[]) == Some(result.ty()) => Ok(result),
                 _ => Err(EvalError::Call(call.function.name, CallError::NoEvent)),
             },
             body => body.call(args, self.env).map_err(|error| EvalError::Call(call.function.name, error)),

@@ -9,7 +9,7 @@ pub struct Env {
     pub now: Time,
     /// The server's time zone, which `hour()`, `day()` and similar functions use.
     pub zone: TimeZone,
-    /// Has tasks with the same lambda draw other random numbers.
+    /// Makes tasks with the same lambda draw different random numbers.
     pub seed: u64,
 }
 
@@ -59,9 +59,9 @@ pub enum MatchCall {
     Changed,
     /// `level()`: an integer, 0 for OK to 3 for CRITICAL.
     Level,
-    /// `name()`: a text, the measurement.
+    /// `name()`: a string, the measurement.
     Name,
-    /// `taskName()`: a text.
+    /// `taskName()`: a string.
     TaskName,
     /// `alertDuration()`: a duration, the time since the alert left OK.
     AlertDuration,

@@ -5,7 +5,7 @@ use crate::functions::Body;
 use crate::infer::{self, Types};
 use crate::node::{Binary, Call, Const, Node};
 use crate::ops;
-use crate::typed::{Kind, Program, Typed};
+use crate::typed::{Kind, Program, TypedExpr};
 use crate::types::Ty;
 use tick::ast::BinaryOp;
 
@@ -41,21 +41,23 @@ struct Specialiser<'a> {
 }
 
 impl Specialiser<'_> {
-    fn boolean(&self, node: &Node) -> Result<Typed, NoColumns> {
+    fn boolean(&self, node: &Node) -> Result<TypedExpr, NoColumns> {
         match infer::check_bool(node, self.types) {
             Ok(()) => self.node(node),
-            Err(error) => Ok(Typed::fail(Ty::Bool, error)),
+            Err(error) => Ok(TypedExpr::fail(Ty::Bool, error)),
         }
     }
 
-    fn node(&self, node: &Node) -> Result<Typed, NoColumns> {
+    fn node(&self, node: &Node) -> Result<TypedExpr, NoColumns> {
         Ok(match node {
-            Node::Const(constant) => Typed::leaf(constant.ty(), literal(constant)),
+            Node::Const(constant) => TypedExpr::leaf(constant.ty(), literal(constant)),
             Node::Ref(slot, _) => match self.types.ty(*slot) {
-                Some(ty @ (Ty::Float | Ty::Int | Ty::Bool | Ty::Str)) => Typed::leaf(ty, Kind::Ref(*slot)),
+                Some(ty @ (Ty::Float | Ty::Int | Ty::Bool | Ty::Str)) => {
+                    TypedExpr::leaf(ty, Kind::Ref(*slot))
+                }
                 _ => return Err(NoColumns),
             },
-            Node::Time => Typed::leaf(Ty::Time, Kind::Time),
+            Node::Time => TypedExpr::leaf(Ty::Time, Kind::Time),
             Node::Not(operand) => negation(self.boolean(operand)?),
             Node::Neg(operand) => self.sign(node, operand)?,
             Node::Lambda(body) => match infer::type_of(body, self.types) {
@@ -68,10 +70,10 @@ impl Specialiser<'_> {
         })
     }
 
-    fn sign(&self, node: &Node, operand: &Node) -> Result<Typed, NoColumns> {
+    fn sign(&self, node: &Node, operand: &Node) -> Result<TypedExpr, NoColumns> {
         let ty = infer::type_of(operand, self.types).map_err(|_| NoColumns)?;
         if let Err(error) = infer::check_sign(node, ty) {
-            return Ok(Typed::fail(ty, error));
+            return Ok(TypedExpr::fail(ty, error));
         }
         if ty == Ty::Missing {
             return Err(NoColumns);
@@ -84,16 +86,16 @@ impl Specialiser<'_> {
 
         let free = operand.free;
         let stateful = operand.stateful;
-        Ok(Typed { ty, free, stateful, kind: Kind::Neg(Box::new(operand)) })
+        Ok(TypedExpr { ty, free, stateful, kind: Kind::Neg(Box::new(operand)) })
     }
 
-    fn binary(&self, binary: &Binary) -> Result<Typed, NoColumns> {
+    fn binary(&self, binary: &Binary) -> Result<TypedExpr, NoColumns> {
         let logical = matches!(binary.op, BinaryOp::And | BinaryOp::Or);
         if binary.checked
             && !ops::is_math(binary.op)
             && let Err(error) = infer::operand_types(binary, self.types)
         {
-            return Ok(Typed::fail(Ty::Bool, error));
+            return Ok(TypedExpr::fail(Ty::Bool, error));
         }
 
         let side = |node| {
@@ -109,10 +111,10 @@ impl Specialiser<'_> {
         let free =
             left.free && right.free && numeric(left.ty) && numeric(right.ty) && !divides(binary.op, &right);
         let stateful = left.stateful || right.stateful;
-        Ok(Typed { ty, free, stateful, kind: Kind::Binary(binary.op, Box::new(left), Box::new(right)) })
+        Ok(TypedExpr { ty, free, stateful, kind: Kind::Binary(binary.op, Box::new(left), Box::new(right)) })
     }
 
-    fn call(&self, call: &Call) -> Result<Typed, NoColumns> {
+    fn call(&self, call: &Call) -> Result<TypedExpr, NoColumns> {
         let mut types = Vec::with_capacity(call.args.len());
         let mut args = Vec::with_capacity(call.args.len());
         for arg in &call.args {
@@ -129,19 +131,19 @@ impl Specialiser<'_> {
             return Err(NoColumns);
         }
         if matches!(call.function.body, Body::IsPresent) && args.is_empty() {
-            return Ok(Typed::leaf(Ty::Bool, Kind::Bool(false)));
+            return Ok(TypedExpr::leaf(Ty::Bool, Kind::Bool(false)));
         }
 
         let own = matches!(call.function.body, Body::Stateful(_));
         let stateful = own || args.iter().any(|arg| arg.stateful);
         let cheap = matches!(call.function.body, Body::Float1(_) | Body::Float2(_) | Body::IsPresent);
         let free = cheap && args.iter().all(|arg| arg.free);
-        Ok(Typed { ty, free, stateful, kind: Kind::Call(call.function, args, call.slot) })
+        Ok(TypedExpr { ty, free, stateful, kind: Kind::Call(call.function, args, call.slot) })
     }
 }
 
 /// Returns true for integer division by something that can be zero.
-fn divides(op: BinaryOp, divisor: &Typed) -> bool {
+fn divides(op: BinaryOp, divisor: &TypedExpr) -> bool {
     matches!(op, BinaryOp::Div | BinaryOp::Mod)
         && match divisor.kind {
             Kind::Int(v) | Kind::Duration(v) => v == 0,
@@ -149,10 +151,10 @@ fn divides(op: BinaryOp, divisor: &Typed) -> bool {
         }
 }
 
-fn negation(operand: Typed) -> Typed {
+fn negation(operand: TypedExpr) -> TypedExpr {
     let free = operand.free;
     let stateful = operand.stateful;
-    Typed { ty: Ty::Bool, free, stateful, kind: Kind::Not(Box::new(operand)) }
+    TypedExpr { ty: Ty::Bool, free, stateful, kind: Kind::Not(Box::new(operand)) }
 }
 
 fn literal(constant: &Const) -> Kind {

@@ -57,11 +57,11 @@ impl Stateful {
 }
 
 impl State {
-    /// Returns the memory of slot `number`. A state that does not fit the lambda, because it is new
+    /// Returns the memory of slot `number`. A state that does not match the lambda, because it is new
     /// or another lambda wrote it, is reset first.
     #[inline]
     pub(crate) fn slot(&mut self, layout: &[Stateful], number: usize) -> &mut Slot {
-        if !self.fits(layout, number) {
+        if !self.matches_layout(layout, number) {
             self.reset(layout);
         }
         match &mut self.0 {
@@ -72,7 +72,7 @@ impl State {
     }
 
     #[inline]
-    fn fits(&self, layout: &[Stateful], number: usize) -> bool {
+    fn matches_layout(&self, layout: &[Stateful], number: usize) -> bool {
         match &self.0 {
             Slots::None => false,
             Slots::One(slot) => layout.len() == 1 && layout[0].owns(slot),
@@ -83,7 +83,7 @@ impl State {
     #[cold]
     fn reset(&mut self, layout: &[Stateful]) {
         self.0 = match layout {
-            [one] => Slots::One(one.fresh(0)),
+            [only] => Slots::One(only.fresh(0)),
             many => Slots::Many(many.iter().enumerate().map(|(i, s)| s.fresh(i)).collect()),
         };
     }
@@ -128,7 +128,7 @@ impl Slot {
         *max - *min
     }
 
-    /// Draws a non-negative integer, which is below `n` if `n` is positive. Each `seed` has numbers of its own.
+    /// Draws a non-negative integer, which is below `n` if `n` is positive. Each `seed` gives a different sequence.
     #[inline]
     pub(crate) fn rand(&mut self, n: Option<i64>, seed: u64) -> i64 {
         let Slot::Rand(state) = self else { return 0 };
@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_state_of_another_layout_starts_anew() {
+    fn a_state_of_another_layout_is_reset() {
         let mut state = State::default();
         state.slot(&[Stateful::Count], 0).count();
         assert_eq!(state.slot(&[Stateful::Count], 0).count(), 2);

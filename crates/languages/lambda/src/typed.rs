@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tick::ast::BinaryOp;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Typed {
+pub(crate) struct TypedExpr {
     pub ty: Ty,
     /// Cheap, infallible and stateless, so it may also be evaluated for rows that are not selected.
     pub free: bool,
@@ -29,20 +29,20 @@ pub(crate) enum Kind {
     Regex(Regex),
     Ref(usize),
     Time,
-    Neg(Box<Typed>),
-    Not(Box<Typed>),
-    Binary(BinaryOp, Box<Typed>, Box<Typed>),
-    Call(&'static Function, Vec<Typed>, usize),
+    Neg(Box<TypedExpr>),
+    Not(Box<TypedExpr>),
+    Binary(BinaryOp, Box<TypedExpr>, Box<TypedExpr>),
+    Call(&'static Function, Vec<TypedExpr>, usize),
 }
 
-impl Typed {
+impl TypedExpr {
     /// An expression of type `ty` that fails for every row.
-    pub(crate) fn fail(ty: Ty, error: EvalError) -> Typed {
-        Typed { ty, free: false, stateful: false, kind: Kind::Fail(error) }
+    pub(crate) fn fail(ty: Ty, error: EvalError) -> TypedExpr {
+        TypedExpr { ty, free: false, stateful: false, kind: Kind::Fail(error) }
     }
 
-    pub(crate) fn leaf(ty: Ty, kind: Kind) -> Typed {
-        Typed { ty, free: true, stateful: false, kind }
+    pub(crate) fn leaf(ty: Ty, kind: Kind) -> TypedExpr {
+        TypedExpr { ty, free: true, stateful: false, kind }
     }
 }
 
@@ -51,7 +51,7 @@ impl Typed {
 pub(crate) enum Program {
     /// Every row fails with this error, and no state changes.
     Fail(EvalError),
-    Columns(Typed),
+    Columns(TypedExpr),
     /// Evaluate row by row, because a part of the expression has no columnar form.
     Rows,
 }

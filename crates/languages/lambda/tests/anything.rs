@@ -1,7 +1,7 @@
 //! Calls every function with arguments of every type and number. Both evaluators must return the
 //! same value or the same error.
 
-use crate::support::{How, Point, agree, compile};
+use crate::support::{Point, RunOptions, agree, compile};
 use lambda::{Binding, Env, FunctionSet, functions};
 use model::{TagSet, Value};
 use proptest::prelude::*;
@@ -116,7 +116,7 @@ fn evaluate(source: &str, points: &[Point], truth: bool) {
     };
     let groups = vec![0; points.len()];
     let env = Env::utc(i64::MAX);
-    let how = How { groups: &groups, active: None, truth, as_series: true, env: &env };
+    let how = RunOptions { groups: &groups, active: None, truth, as_series: true, env: &env };
     let outcomes = agree(&lambda, points, how, &mut Binding::default());
     assert_eq!(outcomes.len(), points.len());
 }

@@ -1,14 +1,14 @@
 //! Compares the columnar evaluator with the row evaluator on random expressions and runs. Fields
 //! change type, are missing or null, and names are sometimes tags and sometimes fields.
 
-use crate::support::{How, Point, agree, compile};
+use crate::support::{Point, RunOptions, agree, compile};
 use lambda::{Binding, Env, FunctionSet};
 use model::{Mask, TagSet, Value};
 use proptest::prelude::*;
 
 /// The type that a generated expression mostly has, so that most expressions have a result.
 #[derive(Clone, Copy, Debug)]
-enum Want {
+enum ResultType {
     Float,
     Int,
     Bool,
@@ -16,16 +16,16 @@ enum Want {
     Duration,
 }
 
-fn pick(texts: &'static [&'static str]) -> BoxedStrategy<String> {
-    prop::sample::select(texts).prop_map(str::to_owned).boxed()
+fn pick(strings: &'static [&'static str]) -> BoxedStrategy<String> {
+    prop::sample::select(strings).prop_map(str::to_owned).boxed()
 }
 
-fn leaf(want: Want) -> BoxedStrategy<String> {
+fn leaf(want: ResultType) -> BoxedStrategy<String> {
     match want {
-        Want::Float => {
+        ResultType::Float => {
             pick(&["\"f\"", "\"g\"", "\"f\"", "\"x\"", "\"sparse\"", "\"r\"", "1.5", "0.0", "-2.5"])
         }
-        Want::Int => pick(&[
+        ResultType::Int => pick(&[
             "\"i\"",
             "\"j\"",
             "\"i\"",
@@ -37,20 +37,21 @@ fn leaf(want: Want) -> BoxedStrategy<String> {
             "count()",
             "unixNano(\"time\")",
         ]),
-        Want::Bool => {
+        ResultType::Bool => {
             pick(&["\"b\"", "\"c\"", "TRUE", "FALSE", "isPresent(\"sparse\")", "isPresent(\"both\")"])
         }
-        Want::Str => pick(&["\"s\"", "\"t\"", "\"both\"", "\"x\"", "'a'", "''", "'10'"]),
-        Want::Duration => pick(&["5s", "1m", "0s", "\"d\""]),
+        ResultType::Str => pick(&["\"s\"", "\"t\"", "\"both\"", "\"x\"", "'a'", "''", "'10'"]),
+        ResultType::Duration => pick(&["5s", "1m", "0s", "\"d\""]),
     }
 }
 
-const WANTS: [Want; 5] = [Want::Float, Want::Int, Want::Bool, Want::Str, Want::Duration];
+const RESULT_TYPES: [ResultType; 5] =
+    [ResultType::Float, ResultType::Int, ResultType::Bool, ResultType::Str, ResultType::Duration];
 
-/// Builds expressions from the operands in `below`, which has one strategy for each of [`WANTS`].
-fn node(want: Want, below: &[BoxedStrategy<String>]) -> BoxedStrategy<String> {
-    let sub = |want: Want| below[want as usize].clone();
-    let two = |ops: &'static [&'static str], a: Want, b: Want| {
+/// Builds expressions from the operands in `below`, which has one strategy for each of [`RESULT_TYPES`].
+fn node(want: ResultType, below: &[BoxedStrategy<String>]) -> BoxedStrategy<String> {
+    let sub = |want: ResultType| below[want as usize].clone();
+    let two = |ops: &'static [&'static str], a: ResultType, b: ResultType| {
         (sub(a), prop::sample::select(ops), sub(b)).prop_map(|(a, op, b)| format!("({a} {op} {b})")).boxed()
     };
     let call = |name: &'static str, args: Vec<BoxedStrategy<String>>| {
@@ -60,77 +61,77 @@ fn node(want: Want, below: &[BoxedStrategy<String>]) -> BoxedStrategy<String> {
     const ORDER: &[&str] = &["==", "!=", "<", "<=", ">", ">="];
 
     match want {
-        Want::Float => prop_oneof![
+        ResultType::Float => prop_oneof![
             2 => leaf(want),
-            3 => two(&["+", "-", "*", "/"], Want::Float, Want::Float),
-            1 => sub(Want::Float).prop_map(|a| format!("(-{a})")),
-            1 => call("sigma", vec![sub(Want::Float)]),
-            1 => call("spread", vec![sub(Want::Float)]),
-            1 => call("abs", vec![sub(Want::Float)]),
-            1 => call("max", vec![sub(Want::Float), sub(Want::Float)]),
-            1 => call("float", vec![sub(Want::Int)]),
-            1 => call("float", vec![sub(Want::Str)]),
-            1 => call("if", vec![sub(Want::Bool), sub(Want::Float), sub(Want::Float)]),
+            3 => two(&["+", "-", "*", "/"], ResultType::Float, ResultType::Float),
+            1 => sub(ResultType::Float).prop_map(|a| format!("(-{a})")),
+            1 => call("sigma", vec![sub(ResultType::Float)]),
+            1 => call("spread", vec![sub(ResultType::Float)]),
+            1 => call("abs", vec![sub(ResultType::Float)]),
+            1 => call("max", vec![sub(ResultType::Float), sub(ResultType::Float)]),
+            1 => call("float", vec![sub(ResultType::Int)]),
+            1 => call("float", vec![sub(ResultType::Str)]),
+            1 => call("if", vec![sub(ResultType::Bool), sub(ResultType::Float), sub(ResultType::Float)]),
         ]
         .boxed(),
-        Want::Int => prop_oneof![
+        ResultType::Int => prop_oneof![
             2 => leaf(want),
-            3 => two(&["+", "-", "*", "/", "%"], Want::Int, Want::Int),
-            1 => two(&["/"], Want::Duration, Want::Duration),
-            1 => call("int", vec![sub(Want::Float)]),
-            1 => call("strLength", vec![sub(Want::Str)]),
-            1 => call("strIndex", vec![sub(Want::Str), sub(Want::Str)]),
-            1 => call("rand", vec![sub(Want::Int)]),
-            1 => call("if", vec![sub(Want::Bool), sub(Want::Int), sub(Want::Int)]),
+            3 => two(&["+", "-", "*", "/", "%"], ResultType::Int, ResultType::Int),
+            1 => two(&["/"], ResultType::Duration, ResultType::Duration),
+            1 => call("int", vec![sub(ResultType::Float)]),
+            1 => call("strLength", vec![sub(ResultType::Str)]),
+            1 => call("strIndex", vec![sub(ResultType::Str), sub(ResultType::Str)]),
+            1 => call("rand", vec![sub(ResultType::Int)]),
+            1 => call("if", vec![sub(ResultType::Bool), sub(ResultType::Int), sub(ResultType::Int)]),
         ]
         .boxed(),
-        Want::Bool => prop_oneof![
+        ResultType::Bool => prop_oneof![
             1 => leaf(want),
-            4 => two(&["AND", "OR"], Want::Bool, Want::Bool),
-            3 => two(ORDER, Want::Float, Want::Float),
-            2 => two(ORDER, Want::Float, Want::Int),
-            2 => two(ORDER, Want::Int, Want::Float),
-            2 => two(ORDER, Want::Int, Want::Int),
-            2 => two(ORDER, Want::Str, Want::Str),
-            1 => two(ORDER, Want::Duration, Want::Duration),
-            1 => two(ORDER, Want::Bool, Want::Bool),
-            1 => two(ORDER, Want::Int, Want::Str),
-            1 => sub(Want::Str).prop_map(|a| format!("({a} =~ /^[ab1]/)")),
-            1 => sub(Want::Str).prop_map(|a| format!("({a} !~ /b$/)")),
-            1 => sub(Want::Bool).prop_map(|a| format!("(!{a})")),
-            1 => sub(Want::Float).prop_map(|a| format!("(!{a})")),
-            1 => call("strContains", vec![sub(Want::Str), sub(Want::Str)]),
-            1 => call("bool", vec![sub(Want::Int)]),
-            1 => call("isPresent", vec![sub(Want::Float)]),
+            4 => two(&["AND", "OR"], ResultType::Bool, ResultType::Bool),
+            3 => two(ORDER, ResultType::Float, ResultType::Float),
+            2 => two(ORDER, ResultType::Float, ResultType::Int),
+            2 => two(ORDER, ResultType::Int, ResultType::Float),
+            2 => two(ORDER, ResultType::Int, ResultType::Int),
+            2 => two(ORDER, ResultType::Str, ResultType::Str),
+            1 => two(ORDER, ResultType::Duration, ResultType::Duration),
+            1 => two(ORDER, ResultType::Bool, ResultType::Bool),
+            1 => two(ORDER, ResultType::Int, ResultType::Str),
+            1 => sub(ResultType::Str).prop_map(|a| format!("({a} =~ /^[ab1]/)")),
+            1 => sub(ResultType::Str).prop_map(|a| format!("({a} !~ /b$/)")),
+            1 => sub(ResultType::Bool).prop_map(|a| format!("(!{a})")),
+            1 => sub(ResultType::Float).prop_map(|a| format!("(!{a})")),
+            1 => call("strContains", vec![sub(ResultType::Str), sub(ResultType::Str)]),
+            1 => call("bool", vec![sub(ResultType::Int)]),
+            1 => call("isPresent", vec![sub(ResultType::Float)]),
         ]
         .boxed(),
-        Want::Str => prop_oneof![
+        ResultType::Str => prop_oneof![
             2 => leaf(want),
-            2 => two(&["+"], Want::Str, Want::Str),
-            1 => call("string", vec![sub(Want::Float)]),
-            1 => call("string", vec![sub(Want::Int)]),
-            1 => call("strToUpper", vec![sub(Want::Str)]),
-            1 => call("strTrimLeft", vec![sub(Want::Str), sub(Want::Str)]),
-            1 => call("strSubstring", vec![sub(Want::Str), sub(Want::Int), sub(Want::Int)]),
-            1 => sub(Want::Str).prop_map(|a| format!("regexReplace(/a/, {a}, '<$0>')")),
-            1 => call("if", vec![sub(Want::Bool), sub(Want::Str), sub(Want::Str)]),
+            2 => two(&["+"], ResultType::Str, ResultType::Str),
+            1 => call("string", vec![sub(ResultType::Float)]),
+            1 => call("string", vec![sub(ResultType::Int)]),
+            1 => call("strToUpper", vec![sub(ResultType::Str)]),
+            1 => call("strTrimLeft", vec![sub(ResultType::Str), sub(ResultType::Str)]),
+            1 => call("strSubstring", vec![sub(ResultType::Str), sub(ResultType::Int), sub(ResultType::Int)]),
+            1 => sub(ResultType::Str).prop_map(|a| format!("regexReplace(/a/, {a}, '<$0>')")),
+            1 => call("if", vec![sub(ResultType::Bool), sub(ResultType::Str), sub(ResultType::Str)]),
         ]
         .boxed(),
-        Want::Duration => prop_oneof![
+        ResultType::Duration => prop_oneof![
             2 => leaf(want),
-            2 => two(&["+", "-"], Want::Duration, Want::Duration),
-            1 => two(&["*", "/"], Want::Duration, Want::Int),
-            1 => two(&["*", "/"], Want::Duration, Want::Float),
-            1 => two(&["*"], Want::Float, Want::Duration),
-            1 => call("duration", vec![sub(Want::Int), sub(Want::Duration)]),
+            2 => two(&["+", "-"], ResultType::Duration, ResultType::Duration),
+            1 => two(&["*", "/"], ResultType::Duration, ResultType::Int),
+            1 => two(&["*", "/"], ResultType::Duration, ResultType::Float),
+            1 => two(&["*"], ResultType::Float, ResultType::Duration),
+            1 => call("duration", vec![sub(ResultType::Int), sub(ResultType::Duration)]),
         ]
         .boxed(),
     }
 }
 
 fn expression() -> BoxedStrategy<String> {
-    let level = |below: &[BoxedStrategy<String>]| WANTS.map(|want| node(want, below));
-    let first = level(&WANTS.map(leaf));
+    let level = |below: &[BoxedStrategy<String>]| RESULT_TYPES.map(|want| node(want, below));
+    let first = level(&RESULT_TYPES.map(leaf));
     let second = level(&first);
     let third = level(&second);
     prop::strategy::Union::new([first, second, third].into_iter().flatten()).boxed()
@@ -228,7 +229,7 @@ proptest! {
         let active = left_out.is_some().then_some(&active);
         let mut binding = Binding::default();
         for truth in [false, true] {
-            let how = How { groups: &groups[..points.len()], active, truth, as_series, env: &env };
+            let how = RunOptions { groups: &groups[..points.len()], active, truth, as_series, env: &env };
             agree(&lambda, &points, how, &mut binding);
         }
     }
@@ -263,7 +264,7 @@ fn random_expressions_mostly_have_results() {
 
         compiled += 1;
         stateful += usize::from(lambda.is_stateful());
-        let how = How { groups: &[0; 8], active: None, truth: false, as_series: true, env: &env };
+        let how = RunOptions { groups: &[0; 8], active: None, truth: false, as_series: true, env: &env };
         let outcomes = agree(&lambda, &points, how, &mut Binding::default());
         with_result += usize::from(outcomes.iter().any(|outcome| matches!(outcome, Some(Ok(_)))));
         with_error += usize::from(outcomes.iter().any(|outcome| matches!(outcome, Some(Err(_)))));

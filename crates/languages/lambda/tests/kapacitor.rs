@@ -1,4 +1,4 @@
-//! Compares both evaluators with the recorded answers of kapacitord 1.5.7 to some 1600 expressions
+//! Compares both evaluators with the recorded results of kapacitord 1.5.7 for about 1600 expressions
 //! (`cases/kapacitor.md`).
 
 use crate::support::{Outcome, Point, compile, outcome};
@@ -31,10 +31,10 @@ fn point() -> Point {
     }
 }
 
-/// Answers that differ on purpose: a part of the expression or of Kapacitor's answer, and this
-/// crate's answer (`None` if it is not compared).
+/// Results that differ on purpose: a part of the expression or of Kapacitor's result, and this
+/// crate's result (`None` if it is not compared).
 const DIFFERENT: &[(&str, Option<&str>)] = &[
-    // Two runs of the recording overlapped, so the answer belongs to another expression.
+    // Two runs of the recording overlapped, so the result belongs to another expression.
     ("http: multiple registrations", None),
     // The grammar requires an operand here, which is a matter of the parser.
     ("define 400", None),
@@ -132,7 +132,7 @@ fn matches(got: &Result<Outcome, String>, want: &str) -> bool {
 }
 
 #[test]
-fn answers_are_those_of_kapacitor() {
+fn results_match_kapacitor() {
     let point = point();
     let env = Env::utc(1_700_000_001_000_000_000);
     let mut cases = 0;

@@ -1,7 +1,7 @@
-//! Tests what the recorded answers do not cover: filters, state, match expressions, names that are
+//! Tests what the recorded results do not cover: filters, state, match expressions, names that are
 //! both tag and field, time zones, limits, and errors when a task is defined.
 
-use crate::support::{How, Point, agree, compile, outcome};
+use crate::support::{Point, RunOptions, agree, compile, outcome};
 use jiff::tz::TimeZone;
 use lambda::{Binding, Env, FunctionSet, Lambda, Lookup, MatchCall, Scope, State};
 use model::{TagSet, Time, Value};
@@ -135,7 +135,7 @@ fn functions_remember_per_lambda() {
     for (source, want) in cases {
         let points: Vec<Point> = x.iter().map(|x| point(&[("x", x.clone())], &[])).collect();
         let env = Env::utc(0);
-        let how = How { groups: &[0; 4], active: None, truth: false, as_series: true, env: &env };
+        let how = RunOptions { groups: &[0; 4], active: None, truth: false, as_series: true, env: &env };
         let got = agree(&task(source), &points, how, &mut Binding::default());
         let got: Vec<String> =
             got.into_iter().map(|v| format!("{:?}", v.expect("active").expect("a value"))).collect();
@@ -148,7 +148,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
     let points: Vec<Point> =
         [Value::Float(1.0), Value::str("no"), Value::Float(2.0)].map(|x| point(&[("x", x)], &[])).into();
     let env = Env::utc(0);
-    let how = How { groups: &[0; 3], active: None, truth: false, as_series: false, env: &env };
+    let how = RunOptions { groups: &[0; 3], active: None, truth: false, as_series: false, env: &env };
     let counts = agree(&task("count() + int(\"x\" * 0.0)"), &points, how, &mut Binding::default());
     assert_eq!(counts[0], Some(Ok(Value::Int(1))));
     assert!(matches!(&counts[1], Some(Err(text)) if text.contains("operator * for type string")));
@@ -158,7 +158,7 @@ fn a_point_with_an_error_of_types_changes_no_state() {
     let counts = agree(
         &task("count() + if(\"x\" > 1.5, 0, 1 / 0)"),
         &points[..1],
-        How { groups: &[0], ..how },
+        RunOptions { groups: &[0], ..how },
         &mut Binding::default(),
     );
     assert!(matches!(&counts[0], Some(Err(_))));
@@ -182,7 +182,7 @@ fn nested_lambdas_count_for_themselves() {
 
     let points = vec![point(&[], &[]); 3];
     let env = Env::utc(0);
-    let how = How { groups: &[0; 3], active: None, truth: false, as_series: true, env: &env };
+    let how = RunOptions { groups: &[0; 3], active: None, truth: false, as_series: true, env: &env };
     let got = agree(&lambda, &points, how, &mut Binding::default());
     assert_eq!(got, [2, 4, 6].map(|n| Some(Ok(Value::Int(n)))));
 }
@@ -194,7 +194,7 @@ fn earlier_results_give_way_to_fields_and_tags() {
     let mut second = point(&[], &[]);
     second.results = first.results.clone();
     let env = Env::utc(0);
-    let how = How { groups: &[0; 2], active: None, truth: false, as_series: true, env: &env };
+    let how = RunOptions { groups: &[0; 2], active: None, truth: false, as_series: true, env: &env };
     let got = agree(&task("\"x\" * 10 + \"y\""), &[first, second], how, &mut Binding::default());
     assert_eq!(got, [13, 23].map(|n| Some(Ok(Value::Int(n)))));
 }
@@ -226,7 +226,7 @@ fn times_are_read_on_the_servers_clock() {
 }
 
 #[test]
-fn what_never_works_is_refused_with_the_task() {
+fn invalid_expressions_are_rejected_at_compile_time() {
     let cases: &[(&str, &str, &str)] = &[
         ("sgima(\"f\")", "undefined function: \"sgima\"; did you mean \"sigma\"?", "sgima(\"f\")"),
         ("level() > 1", "undefined function: \"level\"", "level()"),
@@ -284,7 +284,7 @@ impl Scope for Event {
 }
 
 #[test]
-fn match_expressions_ask_the_event() {
+fn match_expressions_read_the_event() {
     let cases: &[(&str, Result<bool, &str>)] = &[
         ("changed()", Ok(true)),
         ("!changed()", Ok(false)),
@@ -342,7 +342,7 @@ fn tags_alone_can_decide_a_filter() {
 }
 
 #[test]
-fn texts_cannot_grow_without_bound() {
+fn strings_cannot_grow_without_bound() {
     let big = "x".repeat(3 << 20);
     let point = point(&[("s", Value::str(&big))], &[]);
     let env = Env::utc(0);

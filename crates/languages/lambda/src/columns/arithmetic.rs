@@ -1,7 +1,7 @@
 //! `+ - * / %` on columns.
 
 use super::States;
-use super::buffer::{Buf, COLUMN_BYTES_MAX, Col, Texts, expect_text, zip};
+use super::buffer::{Buf, COLUMN_BYTES_MAX, Col, StringColumn, expect_text, zip};
 use super::select::Selection;
 use crate::error::EvalError;
 use crate::ops::{TEXT_BYTES_MAX, div, rem, scale, unscale};
@@ -41,7 +41,7 @@ pub(crate) fn math<'o>(
         (Mod, Col::Int(a), Col::Int(b)) => Col::Int(divide(&a, &b, rem, rows, fail)),
         (Div, Col::Duration(a), Col::Duration(b)) => Col::Int(divide(&a, &b, div, rows, fail)),
         (Div, Col::Duration(a), Col::Int(b)) => Col::Duration(divide(&a, &b, div, rows, fail)),
-        (Add, Col::Str(a), Col::Str(b)) => Col::Str(Texts::Owned(concat(&a, &b, rows, states, fail))),
+        (Add, Col::Str(a), Col::Str(b)) => Col::Str(StringColumn::Owned(concat(&a, &b, rows, states, fail))),
         _ => return None,
     })
 }
@@ -74,8 +74,8 @@ fn divide<'o>(
 }
 
 fn concat(
-    a: &Texts<'_>,
-    b: &Texts<'_>,
+    a: &StringColumn<'_>,
+    b: &StringColumn<'_>,
     rows: &mut Selection,
     states: &dyn States,
     fail: &mut dyn FnMut(usize, EvalError),

@@ -1,7 +1,7 @@
 //! Resolves the references of a lambda in a run: each is a field, a tag or an earlier result.
 
 use super::Input;
-use super::buffer::{Col, Tags, Texts};
+use super::buffer::{Col, StringColumn, Tags};
 use super::shape::{Code, Source};
 use crate::scope::{Lookup, field_at as at};
 use crate::specialise::Goal;
@@ -50,7 +50,7 @@ impl TagUse {
 }
 
 #[derive(Debug)]
-pub(super) struct Bound<'a> {
+pub(super) struct BoundReference<'a> {
     field: Option<&'a Column>,
     /// `None` if no row has the tag.
     tags: Option<Tags<'a>>,
@@ -58,13 +58,13 @@ pub(super) struct Bound<'a> {
 }
 
 impl Binding {
-    pub(super) fn bind<'a>(&mut self, references: &[Name], input: &Input<'a>) -> Vec<Bound<'a>> {
+    pub(super) fn bind<'a>(&mut self, references: &[Name], input: &Input<'a>) -> Vec<BoundReference<'a>> {
         if let TagColumn::Series(ids) = &input.rows.tags {
             self.learn(references, input.table, ids.len() * LEARNED_PER_ROW);
         }
 
         let present = |column: &&'a Column| column.mask.count() > 0;
-        let bound = |(slot, name): (usize, &Name)| Bound {
+        let bound = |(slot, name): (usize, &Name)| BoundReference {
             field: input.rows.column(name).map(|column| &**column).filter(present),
             tags: self.tags_of(slot, name, input),
             result: input
@@ -163,7 +163,7 @@ fn code_at(column: &Column, source: Source, row: usize) -> Option<Code> {
     column.kind_at(row).map(|kind| Ty::of_kind(kind).map_or(Code::NULL, |ty| Code::new(ty, source)))
 }
 
-impl<'a> Bound<'a> {
+impl<'a> BoundReference<'a> {
     /// The type and source of the reference, if they are the same for every row.
     pub(super) fn uniform(&self) -> Option<Code> {
         let full = |column: &Column| column.mask.is_full().then(|| typed(column)).flatten();
@@ -205,7 +205,7 @@ impl<'a> Bound<'a> {
     pub(super) fn column(&self, code: Code) -> Option<Col<'_>> {
         match code.source() {
             Source::Field => self.field.and_then(|field| Col::of_data(&field.data)),
-            Source::Tag => self.tags.as_ref().map(|tags| Col::Str(Texts::Tags(tags))),
+            Source::Tag => self.tags.as_ref().map(|tags| Col::Str(StringColumn::Tags(tags))),
             Source::Result => self.result.and_then(|result| Col::of_data(&result.data)),
         }
     }
@@ -234,8 +234,10 @@ impl Binding {
         make: impl FnOnce(&[Code]) -> Program,
     ) -> Arc<Program> {
         let key = || codes.iter().map(|code| code.without_source());
-        let known =
-            self.programs.iter().find(|(types, of, _)| *of == goal && types.iter().copied().eq(key()));
+        let known = self
+            .programs
+            .iter()
+            .find(|(types, cached_goal, _)| *cached_goal == goal && types.iter().copied().eq(key()));
         if let Some((_, _, program)) = known {
             return program.clone();
         }

@@ -7,16 +7,16 @@ use model::{Data, Strings};
 use regex::Regex;
 use std::borrow::Cow;
 
-/// The maximum size of all texts in one column.
+/// The maximum size of all strings in one column.
 pub(crate) const COLUMN_BYTES_MAX: usize = 1 << 28;
 
-/// The memory is looked at whenever the texts of a column fill another part of this size.
-const BYTES_UNSEEN_MAX: usize = 1 << 16;
+/// The memory limit is checked whenever the strings of a column cross a multiple of this size.
+const MEMORY_CHECK_BYTES: usize = 1 << 16;
 
-/// Must be called before a text is added to a column that has `held` bytes of texts.
+/// Must be called before a string is added to a column that has `held` bytes of strings.
 #[inline]
 pub(crate) fn expect_text(states: &dyn States, held: usize, text: usize) {
-    if held / BYTES_UNSEEN_MAX != (held + text) / BYTES_UNSEEN_MAX {
+    if held / MEMORY_CHECK_BYTES != (held + text) / MEMORY_CHECK_BYTES {
         states.expect_bytes(text);
     }
 }
@@ -75,15 +75,31 @@ impl<T: Copy> Buf<'_, T> {
         match (self, other) {
             (Buf::Owned(mut a), b) => {
                 match b.slice() {
-                    Ok(b) => a.iter_mut().zip(b).for_each(|(a, &b)| *a = f(*a, b)),
-                    Err(b) => a.iter_mut().for_each(|a| *a = f(*a, b)),
+                    Ok(b) => {
+                        for (a, &b) in a.iter_mut().zip(b) {
+                            *a = f(*a, b);
+                        }
+                    }
+                    Err(b) => {
+                        for a in &mut a {
+                            *a = f(*a, b);
+                        }
+                    }
                 }
                 Buf::Owned(a)
             }
             (a, Buf::Owned(mut b)) => {
                 match a.slice() {
-                    Ok(a) => a.iter().zip(&mut b).for_each(|(&a, b)| *b = f(a, *b)),
-                    Err(a) => b.iter_mut().for_each(|b| *b = f(a, *b)),
+                    Ok(a) => {
+                        for (&a, b) in a.iter().zip(&mut b) {
+                            *b = f(a, *b);
+                        }
+                    }
+                    Err(a) => {
+                        for b in &mut b {
+                            *b = f(a, *b);
+                        }
+                    }
                 }
                 Buf::Owned(b)
             }
@@ -124,38 +140,38 @@ impl<'a> Tags<'a> {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Texts<'a> {
+pub(crate) enum StringColumn<'a> {
     Scalar(&'a str),
     Column(&'a Strings),
     Tags(&'a Tags<'a>),
     Owned(Strings),
 }
 
-impl Texts<'_> {
+impl StringColumn<'_> {
     #[inline]
     pub(crate) fn get(&self, row: usize) -> &str {
         match self {
-            Texts::Scalar(v) => v,
-            Texts::Column(v) => v.get(row),
-            Texts::Tags(v) => v.get(row).unwrap_or(""),
-            Texts::Owned(v) => v.get(row),
+            StringColumn::Scalar(v) => v,
+            StringColumn::Column(v) => v.get(row),
+            StringColumn::Tags(v) => v.get(row).unwrap_or(""),
+            StringColumn::Owned(v) => v.get(row),
         }
     }
 
     /// The bytes that the values of the selected rows take when they are copied. 0 if they need not be.
     pub(crate) fn copied_bytes(&self, rows: &Selection) -> usize {
         match self {
-            Texts::Owned(_) => 0,
-            Texts::Scalar(v) => v.len() * rows.count(),
-            Texts::Column(v) => v.parts().0.len(),
-            Texts::Tags(_) => rows.rows().map(|row| self.get(row).len()).sum(),
+            StringColumn::Owned(_) => 0,
+            StringColumn::Scalar(v) => v.len() * rows.count(),
+            StringColumn::Column(v) => v.parts().0.len(),
+            StringColumn::Tags(_) => rows.rows().map(|row| self.get(row).len()).sum(),
         }
     }
 
     pub(crate) fn into_strings(self, rows: usize) -> Strings {
         match self {
-            Texts::Owned(v) => v,
-            Texts::Column(v) => v.clone(),
+            StringColumn::Owned(v) => v,
+            StringColumn::Column(v) => v.clone(),
             other => {
                 let mut out = Strings::default();
                 for row in 0..rows {
@@ -175,7 +191,7 @@ pub(crate) enum Col<'a> {
     Bool(Buf<'a, bool>),
     Duration(Buf<'a, i64>),
     Time(Buf<'a, i64>),
-    Str(Texts<'a>),
+    Str(StringColumn<'a>),
     Regex(&'a Regex),
 }
 
@@ -187,7 +203,7 @@ impl<'a> Col<'a> {
             Ty::Int => Col::Int(Buf::Scalar(0)),
             Ty::Duration => Col::Duration(Buf::Scalar(0)),
             Ty::Time => Col::Time(Buf::Scalar(0)),
-            Ty::Str | Ty::Regex => Col::Str(Texts::Scalar("")),
+            Ty::Str | Ty::Regex => Col::Str(StringColumn::Scalar("")),
             Ty::Bool | Ty::Missing => Col::Bool(Buf::Scalar(false)),
         }
     }
@@ -198,7 +214,7 @@ impl<'a> Col<'a> {
             Data::Float(v) => Col::Float(Buf::Slice(v)),
             Data::Int(v) => Col::Int(Buf::Slice(v)),
             Data::Bool(v) => Col::Bool(Buf::Slice(v)),
-            Data::Str(v) => Col::Str(Texts::Column(v)),
+            Data::Str(v) => Col::Str(StringColumn::Column(v)),
             Data::Mixed(_) | Data::Sparse(_) => return None,
         })
     }

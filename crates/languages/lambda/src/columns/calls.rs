@@ -1,12 +1,12 @@
 //! Calls of functions over columns.
 
-use super::buffer::{Buf, COLUMN_BYTES_MAX, Col, Texts, expect_text, zip};
+use super::buffer::{Buf, COLUMN_BYTES_MAX, Col, StringColumn, expect_text, zip};
 use super::exec::Exec;
 use super::select::Selection;
 use crate::error::{CallError, EvalError};
 use crate::functions::{Body, Function, MAX_ARGS};
 use crate::state::Stateful;
-use crate::typed::Typed;
+use crate::typed::TypedExpr;
 use crate::types::{Ty, Val};
 use model::Strings;
 
@@ -15,7 +15,7 @@ impl<'b> Exec<'b, '_> {
         &mut self,
         ty: Ty,
         function: &'static Function,
-        args: &'b [Typed],
+        args: &'b [TypedExpr],
         slot: usize,
         rows: &mut Selection,
     ) -> Col<'b> {
@@ -39,12 +39,12 @@ impl<'b> Exec<'b, '_> {
             },
             (Body::Float2(f), [Col::Float(a), Col::Float(b)]) => Col::Float(zip(a, b, f)),
             (Body::StrBool(f), [Col::Str(a), Col::Str(b)]) => {
-                Col::Bool(each(rows, |row| f(a.get(row), b.get(row))))
+                Col::Bool(map_selected(rows, |row| f(a.get(row), b.get(row))))
             }
             (Body::StrInt(f), [Col::Str(a), Col::Str(b)]) => {
-                Col::Int(each(rows, |row| f(a.get(row), b.get(row))))
+                Col::Int(map_selected(rows, |row| f(a.get(row), b.get(row))))
             }
-            (Body::Time1(f), [Col::Time(t)]) => Col::Int(each(rows, |row| f(t.get(row), self.env))),
+            (Body::Time1(f), [Col::Time(t)]) => Col::Int(map_selected(rows, |row| f(t.get(row), self.env))),
             (body, args) => match shortcut(function, args) {
                 Some(column) => column,
                 None => self.rowwise(ty, function.name, body, args, rows),
@@ -64,18 +64,18 @@ impl<'b> Exec<'b, '_> {
         let states = &mut *self.states;
         match (stateful, arg) {
             (Stateful::Sigma, Some(Col::Float(x))) => {
-                Col::Float(each(rows, |row| states.state(row).slot(layout, slot).sigma(x.get(row))))
+                Col::Float(map_selected(rows, |row| states.state(row).slot(layout, slot).sigma(x.get(row))))
             }
             (Stateful::Spread, Some(Col::Float(x))) => {
-                Col::Float(each(rows, |row| states.state(row).slot(layout, slot).spread(x.get(row))))
+                Col::Float(map_selected(rows, |row| states.state(row).slot(layout, slot).spread(x.get(row))))
             }
-            (Stateful::Rand, Some(Col::Int(n))) => {
-                Col::Int(each(rows, |row| states.state(row).slot(layout, slot).rand(Some(n.get(row)), seed)))
-            }
+            (Stateful::Rand, Some(Col::Int(n))) => Col::Int(map_selected(rows, |row| {
+                states.state(row).slot(layout, slot).rand(Some(n.get(row)), seed)
+            })),
             (Stateful::Rand, _) => {
-                Col::Int(each(rows, |row| states.state(row).slot(layout, slot).rand(None, seed)))
+                Col::Int(map_selected(rows, |row| states.state(row).slot(layout, slot).rand(None, seed)))
             }
-            _ => Col::Int(each(rows, |row| states.state(row).slot(layout, slot).count())),
+            _ => Col::Int(map_selected(rows, |row| states.state(row).slot(layout, slot).count())),
         }
     }
 
@@ -98,7 +98,7 @@ impl<'b> Exec<'b, '_> {
                 }
 
                 match body.call(&mut values[..width], self.env) {
-                    Ok(Val::Str(text)) if !out.has_room(&text) => {
+                    Ok(Val::Str(text)) if !out.has_capacity_for(&text) => {
                         self.failures.record(row, || EvalError::Call(name, CallError::TooLong));
                         rows.drop_row(row);
                     }
@@ -122,11 +122,11 @@ impl<'b> Exec<'b, '_> {
 
 /// Calls `f` for the selected rows in order, because stateful functions depend on the order.
 #[inline]
-fn each<'o, T: Copy + Default>(rows: &Selection, mut f: impl FnMut(usize) -> T) -> Buf<'o, T> {
+fn map_selected<'o, T: Copy + Default>(rows: &Selection, mut f: impl FnMut(usize) -> T) -> Buf<'o, T> {
     Buf::Owned((0..rows.len()).map(|row| if rows.contains(row) { f(row) } else { T::default() }).collect())
 }
 
-/// Common calls that have a loop of their own.
+/// Common calls that have a specialized loop.
 fn shortcut<'o>(function: &Function, args: &[Col<'_>]) -> Option<Col<'o>> {
     Some(match (function.name, args) {
         ("float", [Col::Int(v)]) => Col::Float(zip(v, &Buf::Scalar(()), |v, ()| v as f64)),
@@ -165,7 +165,7 @@ impl Out {
         }
     }
 
-    fn has_room(&self, text: &str) -> bool {
+    fn has_capacity_for(&self, text: &str) -> bool {
         match self {
             Out::Str(out) => out.parts().0.len() + text.len() <= COLUMN_BYTES_MAX,
             _ => true,
@@ -195,7 +195,7 @@ impl Out {
             Out::Bool(v) => Col::Bool(Buf::Owned(v)),
             Out::Duration(v) => Col::Duration(Buf::Owned(v)),
             Out::Time(v) => Col::Time(Buf::Owned(v)),
-            Out::Str(v) => Col::Str(Texts::Owned(v)),
+            Out::Str(v) => Col::Str(StringColumn::Owned(v)),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Comparisons of columns.
 
-use super::buffer::{Buf, Col, Texts, zip};
+use super::buffer::{Buf, Col, StringColumn, zip};
 use super::select::Selection;
 use crate::ops::holds;
 use tick::ast::BinaryOp;
@@ -19,7 +19,7 @@ pub(crate) fn compare<'o>(
         (Col::Int(a), Col::Float(b)) => numbers(op, a, b, |a| a as f64, |b| b),
         (Col::Int(a), Col::Int(b)) | (Col::Duration(a), Col::Duration(b)) => numbers(op, a, b, |a| a, |b| b),
         (Col::Bool(a), Col::Bool(b)) => numbers(op, a, b, |a| a, |b| b),
-        (Col::Str(a), Col::Str(b)) => texts(op, a, b, rows),
+        (Col::Str(a), Col::Str(b)) => strings(op, a, b, rows),
         (Col::Str(a), Col::Regex(regex)) => {
             let wanted = op == BinaryOp::Match;
             each_text(a, rows, |text| regex.is_match(text) == wanted)
@@ -46,11 +46,11 @@ fn numbers<'o, A: Copy, B: Copy, X: PartialOrd>(
     }
 }
 
-fn texts<'o>(op: BinaryOp, a: &Texts<'_>, b: &Texts<'_>, rows: &Selection) -> Buf<'o, bool> {
+fn strings<'o>(op: BinaryOp, a: &StringColumn<'_>, b: &StringColumn<'_>, rows: &Selection) -> Buf<'o, bool> {
     match (a, b) {
-        (a, Texts::Scalar(b)) => each_text(a, rows, |a| text(op, a, b)),
-        (Texts::Scalar(a), b) => each_text(b, rows, |b| text(op, a, b)),
-        (a, b) => each(rows, |row| text(op, a.get(row), b.get(row))),
+        (a, StringColumn::Scalar(b)) => each_text(a, rows, |a| text(op, a, b)),
+        (StringColumn::Scalar(a), b) => each_text(b, rows, |b| text(op, a, b)),
+        (a, b) => test_selected(rows, |row| text(op, a.get(row), b.get(row))),
     }
 }
 
@@ -64,17 +64,17 @@ fn text(op: BinaryOp, a: &str, b: &str) -> bool {
     }
 }
 
-/// Applies `f` to each text. For a tag it does so once per series, unless fewer rows are selected.
-fn each_text<'o>(texts: &Texts<'_>, rows: &Selection, f: impl Fn(&str) -> bool) -> Buf<'o, bool> {
-    match texts {
-        Texts::Tags(tags) if tags.values.len() <= rows.count() => {
-            let answers: Vec<bool> = tags.values.iter().map(|value| f(value.unwrap_or(""))).collect();
-            Buf::Owned(tags.codes.iter().map(|&code| answers[code as usize]).collect())
+/// Applies `f` to each string. For a tag it does so once per series, unless fewer rows are selected.
+fn each_text<'o>(strings: &StringColumn<'_>, rows: &Selection, f: impl Fn(&str) -> bool) -> Buf<'o, bool> {
+    match strings {
+        StringColumn::Tags(tags) if tags.values.len() <= rows.count() => {
+            let results: Vec<bool> = tags.values.iter().map(|value| f(value.unwrap_or(""))).collect();
+            Buf::Owned(tags.codes.iter().map(|&code| results[code as usize]).collect())
         }
-        texts => each(rows, |row| f(texts.get(row))),
+        strings => test_selected(rows, |row| f(strings.get(row))),
     }
 }
 
-fn each<'o>(rows: &Selection, f: impl Fn(usize) -> bool) -> Buf<'o, bool> {
+fn test_selected<'o>(rows: &Selection, f: impl Fn(usize) -> bool) -> Buf<'o, bool> {
     Buf::Owned((0..rows.len()).map(|row| rows.contains(row) && f(row)).collect())
 }

@@ -3,7 +3,7 @@
 //! them.
 
 use super::arithmetic::math;
-use super::buffer::{Buf, Col, Texts};
+use super::buffer::{Buf, Col, StringColumn};
 use super::compare::compare;
 use super::select::Selection;
 use super::{Errors, States};
@@ -11,7 +11,7 @@ use crate::error::EvalError;
 use crate::ops;
 use crate::scope::Env;
 use crate::state::Stateful;
-use crate::typed::{Kind, Typed};
+use crate::typed::{Kind, TypedExpr};
 use crate::types::Ty;
 use model::Time;
 use tick::ast::BinaryOp;
@@ -43,7 +43,7 @@ impl Failures<'_> {
 
 impl<'b> Exec<'b, '_> {
     /// Evaluates an expression. Rows that fail leave the selection.
-    pub(super) fn eval(&mut self, typed: &'b Typed, rows: &mut Selection) -> Col<'b> {
+    pub(super) fn eval(&mut self, typed: &'b TypedExpr, rows: &mut Selection) -> Col<'b> {
         if rows.is_empty() {
             return Col::nothing(typed.ty);
         }
@@ -60,7 +60,7 @@ impl<'b> Exec<'b, '_> {
             Kind::Int(v) => Col::Int(Buf::Scalar(*v)),
             Kind::Bool(v) => Col::Bool(Buf::Scalar(*v)),
             Kind::Duration(v) => Col::Duration(Buf::Scalar(*v)),
-            Kind::Str(v) => Col::Str(Texts::Scalar(v)),
+            Kind::Str(v) => Col::Str(StringColumn::Scalar(v)),
             Kind::Regex(v) => Col::Regex(v),
             Kind::Time => Col::Time(Buf::Slice(self.times)),
             Kind::Ref(slot) => match self.columns.get(*slot) {
@@ -79,7 +79,7 @@ impl<'b> Exec<'b, '_> {
         }
     }
 
-    fn boolean(&mut self, typed: &'b Typed, rows: &mut Selection) -> Buf<'b, bool> {
+    fn boolean(&mut self, typed: &'b TypedExpr, rows: &mut Selection) -> Buf<'b, bool> {
         match self.eval(typed, rows) {
             Col::Bool(v) => v,
             _ => Buf::Scalar(false),
@@ -90,8 +90,8 @@ impl<'b> Exec<'b, '_> {
         &mut self,
         ty: Ty,
         op: BinaryOp,
-        left: &'b Typed,
-        right: &'b Typed,
+        left: &'b TypedExpr,
+        right: &'b TypedExpr,
         rows: &mut Selection,
     ) -> Col<'b> {
         if matches!(op, BinaryOp::And | BinaryOp::Or) {
@@ -114,8 +114,8 @@ impl<'b> Exec<'b, '_> {
     fn logical(
         &mut self,
         and: bool,
-        left: &'b Typed,
-        right: &'b Typed,
+        left: &'b TypedExpr,
+        right: &'b TypedExpr,
         rows: &mut Selection,
     ) -> Buf<'b, bool> {
         let left = self.boolean(left, rows);
@@ -135,13 +135,13 @@ impl<'b> Exec<'b, '_> {
             _ => {}
         }
 
-        let open = rows.narrowed(|row| left.get(row), and);
-        let mut answered = open.clone();
-        let right = self.boolean(right, &mut answered);
-        rows.retain(|row| !open.contains(row) || answered.contains(row));
+        let undecided = rows.narrowed(|row| left.get(row), and);
+        let mut evaluated = undecided.clone();
+        let right = self.boolean(right, &mut evaluated);
+        rows.retain(|row| !undecided.contains(row) || evaluated.contains(row));
 
         let settled = |row: usize| {
-            if open.contains(row) { right.get(row) } else { !and }
+            if undecided.contains(row) { right.get(row) } else { !and }
         };
         Buf::Owned((0..rows.len()).map(|row| rows.contains(row) && settled(row)).collect())
     }

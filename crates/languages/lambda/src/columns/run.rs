@@ -1,14 +1,14 @@
 //! Evaluates a lambda over a run: groups the rows by the types of their references, and runs a
 //! program for each group.
 
-use super::bind::{Binding, Bound, ambiguous};
+use super::bind::{Binding, BoundReference, ambiguous};
 use super::buffer::Col;
 use super::exec::{Exec, Failures};
 use super::select::Selection;
 use super::shape::{Code, ShapeTypes};
 use super::sink::Sink;
 use super::{Errors, Input, States};
-use crate::compile::Compiled;
+use crate::compile::CompiledLambda;
 use crate::error::EvalError;
 use crate::row::{Evaluation, Point};
 use crate::scope::{Lookup, MatchCall};
@@ -26,7 +26,7 @@ const SHAPES_MAX: usize = 8;
 const SHORT: usize = 2;
 
 pub(crate) struct Runner<'a, 's> {
-    pub lambda: &'a Compiled,
+    pub lambda: &'a CompiledLambda,
     pub goal: Goal,
     pub input: Input<'a>,
     pub states: &'s mut dyn States,
@@ -65,8 +65,13 @@ impl Runner<'_, '_> {
     }
 
     /// Groups the rows by shape. Returns `None` if they must be evaluated one by one, in order.
-    fn shapes(&self, binding: &mut Binding, bounds: &[Bound<'_>], all: &Selection) -> Option<Vec<Shape>> {
-        let uniform: Option<Box<[Code]>> = bounds.iter().map(Bound::uniform).collect();
+    fn shapes(
+        &self,
+        binding: &mut Binding,
+        bounds: &[BoundReference<'_>],
+        all: &Selection,
+    ) -> Option<Vec<Shape>> {
+        let uniform: Option<Box<[Code]>> = bounds.iter().map(BoundReference::uniform).collect();
         let groups = match uniform {
             Some(codes) => vec![(codes, all.clone())],
             None => sort(bounds, all)?,
@@ -105,7 +110,7 @@ impl Runner<'_, '_> {
         }
     }
 
-    fn shape(&mut self, bounds: &[Bound<'_>], shape: &mut Shape, whole: bool) {
+    fn shape(&mut self, bounds: &[BoundReference<'_>], shape: &mut Shape, whole: bool) {
         match &*shape.program {
             Program::Fail(error) => {
                 for row in shape.rows.rows() {
@@ -127,16 +132,16 @@ impl Runner<'_, '_> {
                 let column = exec.eval(typed, &mut shape.rows);
 
                 if self.goal == Goal::Value
-                    && let Col::Str(texts) = &column
+                    && let Col::Str(strings) = &column
                 {
-                    self.states.expect_bytes(texts.copied_bytes(&shape.rows));
+                    self.states.expect_bytes(strings.copied_bytes(&shape.rows));
                 }
                 self.sink.part(column, &shape.rows, whole);
             }
         }
     }
 
-    fn rowwise(&mut self, bounds: &[Bound<'_>], rows: &Selection) {
+    fn rowwise(&mut self, bounds: &[BoundReference<'_>], rows: &Selection) {
         let mut nothing = State::default();
         for row in rows.rows() {
             let codes = bounds.iter().map(|bound| bound.code(row));
@@ -174,8 +179,8 @@ impl Runner<'_, '_> {
 
 /// Groups rows by the types of their references. Returns `None` if there are too many combinations,
 /// or if a column mixes types.
-fn sort(bounds: &[Bound<'_>], all: &Selection) -> Option<Vec<(Box<[Code]>, Selection)>> {
-    if !bounds.iter().all(Bound::is_typed) {
+fn sort(bounds: &[BoundReference<'_>], all: &Selection) -> Option<Vec<(Box<[Code]>, Selection)>> {
+    if !bounds.iter().all(BoundReference::is_typed) {
         return None;
     }
 
@@ -204,7 +209,7 @@ fn sort(bounds: &[Bound<'_>], all: &Selection) -> Option<Vec<(Box<[Code]>, Selec
 }
 
 struct RunPoint<'a> {
-    bounds: &'a [Bound<'a>],
+    bounds: &'a [BoundReference<'a>],
     row: usize,
     time: Time,
 }

@@ -64,11 +64,11 @@ impl Selection {
         (0..self.rows).filter(|row| self.contains(*row))
     }
 
-    /// Calls `each` for every selected row in order, and drops those for which it returns false.
+    /// Calls `keep` for every selected row in order, and drops those for which it returns false.
     #[inline]
-    pub(crate) fn retain(&mut self, mut each: impl FnMut(usize) -> bool) {
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(usize) -> bool) {
         for row in 0..self.rows {
-            if self.contains(row) && !each(row) {
+            if self.contains(row) && !keep(row) {
                 self.drop_row(row);
             }
         }

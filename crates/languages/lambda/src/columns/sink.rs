@@ -51,11 +51,11 @@ impl<'o> ValueSink<'o> {
 /// Resets the values of rows without a result, so that nothing of them remains in the column.
 fn cleared<T: Default>(mut values: Vec<T>, rows: &Selection) -> Vec<T> {
     if !rows.is_all() {
-        values
-            .iter_mut()
-            .enumerate()
-            .filter(|(row, _)| !rows.contains(*row))
-            .for_each(|(_, v)| *v = T::default());
+        for (row, value) in values.iter_mut().enumerate() {
+            if !rows.contains(row) {
+                *value = T::default();
+            }
+        }
     }
     values
 }
@@ -63,7 +63,10 @@ fn cleared<T: Default>(mut values: Vec<T>, rows: &Selection) -> Vec<T> {
 impl Sink for ValueSink<'_> {
     fn part(&mut self, column: Col<'_>, rows: &Selection, whole: bool) {
         if !whole || rows.is_empty() {
-            return rows.rows().for_each(|row| self.scatter(row, column.get(row).into_value()));
+            for row in rows.rows() {
+                self.scatter(row, column.get(row).into_value());
+            }
+            return;
         }
 
         let all = self.rows;
@@ -78,7 +81,10 @@ impl Sink for ValueSink<'_> {
             }
             Col::Str(v) if rows.is_all() => Data::Str(v.into_strings(all)),
             other => {
-                return rows.rows().for_each(|row| self.scatter(row, other.get(row).into_value()));
+                for row in rows.rows() {
+                    self.scatter(row, other.get(row).into_value());
+                }
+                return;
             }
         };
         *self.out = Column { data, mask: rows.to_mask() };
@@ -107,7 +113,11 @@ impl Sink for TruthSink<'_> {
     fn part(&mut self, column: Col<'_>, rows: &Selection, _: bool) {
         match column {
             Col::Bool(Buf::Owned(v)) if rows.is_all() => *self.out = v,
-            Col::Bool(v) => rows.rows().for_each(|row| self.out[row] = v.get(row)),
+            Col::Bool(v) => {
+                for row in rows.rows() {
+                    self.out[row] = v.get(row);
+                }
+            }
             _ => {}
         }
     }

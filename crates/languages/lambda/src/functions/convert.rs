@@ -10,7 +10,7 @@ use tick::duration::{format_influx, parse_influx};
 use tick::float_to_int;
 
 /// One signature for each type of a single argument.
-macro_rules! each {
+macro_rules! signatures {
     ($result:ident: $($arg:ident)*) => {
         &[$(Signature { args: &[Ty::$arg], result: Ty::$result }),*]
     };
@@ -20,25 +20,25 @@ pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "bool",
         doc: "Converts to a boolean; accepts the numbers 0 and 1, and strings such as 'true', 'F' or '1'.",
-        signatures: each!(Bool: Bool Str Int Float),
+        signatures: signatures!(Bool: Bool Str Int Float),
         body: Body::Any(boolean),
     },
     Function {
         name: "int",
         doc: "Converts to an integer; a float is truncated, a string is parsed as a decimal number.",
-        signatures: each!(Int: Bool Str Int Float),
+        signatures: signatures!(Int: Bool Str Int Float),
         body: Body::Any(integer),
     },
     Function {
         name: "float",
         doc: "Converts to a float.",
-        signatures: each!(Float: Bool Str Int Float),
+        signatures: signatures!(Float: Bool Str Int Float),
         body: Body::Any(real),
     },
     Function {
         name: "string",
         doc: "Converts to a string; a float has no exponent, a duration uses its largest whole unit.",
-        signatures: each!(Str: Bool Str Int Float Duration),
+        signatures: signatures!(Str: Bool Str Int Float Duration),
         body: Body::Any(string),
     },
     Function {

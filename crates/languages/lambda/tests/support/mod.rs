@@ -76,7 +76,7 @@ fn columns(points: &[Point], of: impl Fn(&Point) -> &Vec<(String, Value)>) -> Ve
 pub type Outcome = Result<Value, String>;
 
 #[derive(Clone, Copy)]
-pub struct How<'a> {
+pub struct RunOptions<'a> {
     pub groups: &'a [u32],
     /// Rows to evaluate.
     pub active: Option<&'a Mask>,
@@ -86,7 +86,11 @@ pub struct How<'a> {
 }
 
 /// Evaluates a run point by point, and returns the outcomes and the final states.
-pub fn row_by_row(lambda: &Lambda, points: &[Point], how: How<'_>) -> (Vec<Option<Outcome>>, Vec<State>) {
+pub fn row_by_row(
+    lambda: &Lambda,
+    points: &[Point],
+    how: RunOptions<'_>,
+) -> (Vec<Option<Outcome>>, Vec<State>) {
     let mut states = fresh(how.groups);
     let mut outcomes = Vec::new();
     for (row, point) in points.iter().enumerate() {
@@ -108,7 +112,7 @@ pub fn row_by_row(lambda: &Lambda, points: &[Point], how: How<'_>) -> (Vec<Optio
 pub fn by_columns(
     lambda: &Lambda,
     points: &[Point],
-    how: How<'_>,
+    how: RunOptions<'_>,
     binding: &mut Binding,
 ) -> (Vec<Option<Value>>, Errors, Vec<State>) {
     let (rows, table) = run_of(points, how.as_series);
@@ -147,7 +151,12 @@ fn same(a: &Value, b: &Value) -> bool {
 }
 
 /// Evaluates a run both ways, and checks that values, errors and states agree.
-pub fn agree(lambda: &Lambda, points: &[Point], how: How<'_>, binding: &mut Binding) -> Vec<Option<Outcome>> {
+pub fn agree(
+    lambda: &Lambda,
+    points: &[Point],
+    how: RunOptions<'_>,
+    binding: &mut Binding,
+) -> Vec<Option<Outcome>> {
     let (want, want_states) = row_by_row(lambda, points, how);
     let (got, errors, got_states) = by_columns(lambda, points, how, binding);
     for (row, (want, got)) in want.iter().zip(&got).enumerate() {
@@ -186,12 +195,12 @@ fn rows_read_alike(lambda: &Lambda, points: &[Point], as_series: bool) {
 
 /// Evaluates one point in every way, and checks that the outcomes agree.
 pub fn outcome(lambda: &Lambda, point: &Point, truth: bool, env: &Env) -> Outcome {
-    // Three groups, so that stateful functions start anew for each row.
+    // Three groups, so that stateful functions start from scratch for each row.
     let points = vec![point.clone(); 3];
     let groups = [0, 1, 2];
     let mut outcomes = [true, false].map(|as_series| {
         rows_read_alike(lambda, &points, as_series);
-        let how = How { groups: &groups, active: None, truth, as_series, env };
+        let how = RunOptions { groups: &groups, active: None, truth, as_series, env };
         agree(lambda, &points, how, &mut Binding::default()).pop().flatten()
     });
     assert_eq!(format!("{:?}", outcomes[0]), format!("{:?}", outcomes[1]));
