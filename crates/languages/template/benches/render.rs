@@ -10,7 +10,7 @@ use std::hint::black_box;
 use template::{Template, Value};
 
 /// Name, source, and true if the fast path supports the template.
-const TEXTS: &[(&str, &str, bool)] = &[
+const TEMPLATES: &[(&str, &str, bool)] = &[
     ("id", "{{ .Name }}:{{ .Group }}", true),
     ("message", "{{ .ID }} is {{ .Level }}", true),
     (
@@ -27,7 +27,7 @@ const TEXTS: &[(&str, &str, bool)] = &[
 fn render(criterion: &mut Criterion) {
     let data = fixture::Test::new();
     let mut out = String::with_capacity(4096);
-    for (name, source, fast) in TEXTS {
+    for (name, source, fast) in TEMPLATES {
         for (mode, template) in
             [("text", Template::text(source, "message")), ("html", Template::html(source, "details"))]
         {

@@ -1,4 +1,4 @@
-//! The builtin functions. Errors have Go's texts without the leading `error calling f:`.
+//! The builtin functions. Errors have Go's messages without the leading `error calling f:`.
 
 use std::borrow::Cow;
 

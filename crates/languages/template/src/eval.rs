@@ -9,12 +9,12 @@ use crate::value::{Element, Slot, Value};
 
 /// The arguments of a call: those written after the function, and the value piped in, if any.
 #[derive(Clone)]
-struct Given<'r> {
+struct CallArgs<'r> {
     args: &'r [Arg],
     last: Option<Value<'r>>,
 }
 
-impl Given<'_> {
+impl CallArgs<'_> {
     fn is_empty(&self) -> bool {
         self.args.is_empty() && self.last.is_none()
     }
@@ -24,7 +24,7 @@ impl Given<'_> {
     }
 }
 
-const NONE: Given<'static> = Given { args: &[], last: None };
+const NONE: CallArgs<'static> = CallArgs { args: &[], last: None };
 
 impl<'r> State<'r, '_> {
     /// Evaluates a command. `last` is the result of the previous command in the pipeline.
@@ -39,7 +39,7 @@ impl<'r> State<'r, '_> {
             return self.fail("empty command");
         };
 
-        let given = Given { args, last };
+        let given = CallArgs { args, last };
         match first {
             Arg::Field(..) | Arg::Chain(..) | Arg::Variable(..) => self.operand(dot, first, given),
             Arg::Function(_, function) => {
@@ -61,7 +61,7 @@ impl<'r> State<'r, '_> {
         }
     }
 
-    fn not_a_function(&self, first: &Arg, given: &Given<'_>) -> Run<()> {
+    fn not_a_function(&self, first: &Arg, given: &CallArgs<'_>) -> Run<()> {
         if given.is_empty() {
             return Ok(());
         }
@@ -69,7 +69,7 @@ impl<'r> State<'r, '_> {
     }
 
     /// Evaluates a field, variable or chain. It may end in a method that takes the arguments.
-    fn operand(&mut self, dot: &Value<'r>, arg: &'r Arg, given: Given<'r>) -> Run<Value<'r>> {
+    fn operand(&mut self, dot: &Value<'r>, arg: &'r Arg, given: CallArgs<'r>) -> Run<Value<'r>> {
         self.at = At::Arg(arg);
         match arg {
             Arg::Field(_, idents) => {
@@ -120,7 +120,7 @@ impl<'r> State<'r, '_> {
         (mut receiver, mut boxed): (Value<'r>, bool),
         arg: &'r Arg,
         idents: &'r [String],
-        given: Given<'r>,
+        given: CallArgs<'r>,
     ) -> Run<Value<'r>> {
         let Some((last, path)) = idents.split_last() else {
             return Ok(receiver);
@@ -141,11 +141,13 @@ impl<'r> State<'r, '_> {
         dot: &Value<'r>,
         name: &'r str,
         arg: &'r Arg,
-        given: Given<'r>,
+        given: CallArgs<'r>,
         receiver: &Value<'r>,
         boxed: bool,
     ) -> Run<Value<'r>> {
-        if let Some((extension, built)) = self.extension.filter(|(one, _)| one.has_method(receiver, name)) {
+        if let Some((extension, built)) = self.extension
+            && extension.has_method(receiver, name)
+        {
             let (mut values, _) = self.arguments(dot, Function::Call, &given)?;
             values.insert(0, receiver.clone());
             let result = extension.call_method(name, &values, built);
@@ -203,7 +205,7 @@ impl<'r> State<'r, '_> {
         method: &'static method::Method,
         name: &str,
         arg: &'r Arg,
-        given: Given<'r>,
+        given: CallArgs<'r>,
         receiver: &Value<'r>,
     ) -> Run<Value<'r>> {
         let want = method.parameters.len();
@@ -244,7 +246,7 @@ impl<'r> State<'r, '_> {
         name: impl std::fmt::Display,
         least: usize,
         most: usize,
-        given: &Given<'_>,
+        given: &CallArgs<'_>,
     ) -> Run<()> {
         let count = given.len();
         if most == usize::MAX && count < least {
@@ -264,7 +266,7 @@ impl<'r> State<'r, '_> {
         dot: &Value<'r>,
         function: Function,
         node: At<'r>,
-        given: Given<'r>,
+        given: CallArgs<'r>,
     ) -> Run<Value<'r>> {
         let (least, most) = function.arity();
         self.check_arity(function, least, most, &given)?;
@@ -321,7 +323,7 @@ impl<'r> State<'r, '_> {
         &mut self,
         dot: &Value<'r>,
         function: Function,
-        given: &Given<'r>,
+        given: &CallArgs<'r>,
     ) -> Run<(Vec<Value<'r>>, Option<usize>)> {
         let mut values = Vec::with_capacity(given.len());
         let mut boxed = None;
@@ -366,7 +368,7 @@ impl<'r> State<'r, '_> {
     }
 
     /// Stops at the argument that decides the result.
-    fn and_or(&mut self, dot: &Value<'r>, or: bool, given: Given<'r>) -> Run<Value<'r>> {
+    fn and_or(&mut self, dot: &Value<'r>, or: bool, given: CallArgs<'r>) -> Run<Value<'r>> {
         let mut value = Value::Nil;
         for arg in given.args {
             value = self.argument(dot, arg)?;
@@ -457,7 +459,7 @@ impl<'r> State<'r, '_> {
 
     fn validate(&self, value: Value<'r>, parameter: Parameter, boxed: bool) -> Run<Value<'r>> {
         let want = parameter.type_name();
-        let fits = matches!(
+        let has_expected_type = matches!(
             (parameter, &value),
             (Parameter::Text, Value::Str(_))
                 | (Parameter::Native, Value::Native(_))
@@ -466,7 +468,7 @@ impl<'r> State<'r, '_> {
         );
 
         match value {
-            value if fits => Ok(value),
+            value if has_expected_type => Ok(value),
             Value::Nil if boxed => {
                 self.fail(format_args!("wrong type for value; expected {want}; got interface {{}}"))
             }

@@ -17,7 +17,7 @@ use crate::value::Value;
 /// nested templates because its stacks grow; ours are fixed.
 pub(crate) const DEPTH_MAX: usize = 400;
 
-/// The node being evaluated, for error texts.
+/// The node being evaluated, for error messages.
 #[derive(Clone, Copy)]
 pub(crate) enum At<'r> {
     Action(&'r Action),
@@ -332,7 +332,8 @@ impl<'r> State<'r, '_> {
     fn set_var(&mut self, name: &str, value: Value<'r>, boxed: bool) -> Run<()> {
         match self.vars.iter_mut().rev().find(|var| var.name == name) {
             Some(var) => {
-                (var.value, var.boxed) = (value, boxed);
+                var.value = value;
+                var.boxed = boxed;
                 Ok(())
             }
             None => self.fail(format_args!("undefined variable: {name}")),

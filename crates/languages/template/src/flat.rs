@@ -11,7 +11,7 @@ use crate::number;
 use crate::value::{Element, Encoded, Object, Value};
 
 #[derive(Clone, Debug)]
-pub(crate) struct Flat {
+pub(crate) struct FlatTemplate {
     steps: Box<[Step]>,
 }
 
@@ -19,11 +19,11 @@ pub(crate) struct Flat {
 struct Step {
     /// The value is escaped for HTML text.
     html: bool,
-    what: What,
+    operation: Operation,
 }
 
 #[derive(Clone, Debug)]
-enum What {
+enum Operation {
     Text(Box<str>),
     Field(Box<str>),
     /// `.ServerInfo.Hostname`, `.Tags.host`
@@ -34,37 +34,37 @@ enum What {
     Json(&'static str),
 }
 
-impl Flat {
+impl FlatTemplate {
     /// Returns `None` if the template is not simple enough.
-    pub fn compile(nodes: &[Node]) -> Option<Flat> {
+    pub fn compile(nodes: &[Node]) -> Option<FlatTemplate> {
         let steps: Option<Vec<Step>> = nodes
             .iter()
             .map(|node| match node {
                 Node::Text(text) => {
-                    let what = What::Text(text.text.as_str().into());
-                    Some(Step { html: false, what })
+                    let operation = Operation::Text(text.text.as_str().into());
+                    Some(Step { html: false, operation })
                 }
                 Node::Action(action) => action_step(action),
                 _ => None,
             })
             .collect();
-        Some(Flat { steps: steps?.into_boxed_slice() })
+        Some(FlatTemplate { steps: steps?.into_boxed_slice() })
     }
 
     /// Returns false if the evaluator must take over. The caller then discards what was appended.
     #[inline]
     pub fn render(&self, data: &dyn Object, out: &mut String, out_max: usize) -> bool {
         for step in &*self.steps {
-            let done = match &step.what {
-                What::Text(text) => {
+            let done = match &step.operation {
+                Operation::Text(text) => {
                     out.push_str(text);
                     true
                 }
-                What::Field(name) => match data.field(name) {
+                Operation::Field(name) => match data.field(name) {
                     Some(value) => put(out, &value, step.html),
                     None => false,
                 },
-                What::Inner(name, inner) => match data.field(name) {
+                Operation::Inner(name, inner) => match data.field(name) {
                     Some(Value::Object(object)) => match object.field(inner) {
                         Some(value) => put(out, &value, step.html),
                         None => false,
@@ -75,14 +75,14 @@ impl Flat {
                     },
                     _ => false,
                 },
-                What::Index(name, key) => match data.field(name) {
+                Operation::Index(name, key) => match data.field(name) {
                     Some(Value::Map(map)) => match map.get(key) {
                         Some(value) => put(out, &value, step.html),
                         None => map.element() == Element::Text,
                     },
                     _ => false,
                 },
-                What::Json(end) => put_json(out, data, step.html, end),
+                Operation::Json(end) => put_json(out, data, step.html, end),
             };
 
             if !done || out.len() > out_max {
@@ -104,23 +104,23 @@ fn action_step(action: &Action) -> Option<Step> {
         _ => return None,
     };
 
-    let what = match &*command.args {
+    let operation = match &*command.args {
         [Arg::Field(_, idents)] => match &**idents {
-            [name] => What::Field(name.as_str().into()),
-            [name, inner] => What::Inner(name.as_str().into(), inner.as_str().into()),
+            [name] => Operation::Field(name.as_str().into()),
+            [name, inner] => Operation::Inner(name.as_str().into(), inner.as_str().into()),
             _ => return None,
         },
         [Arg::Function(_, Function::Index), Arg::Field(_, idents), Arg::Str { text, .. }] => {
             match &**idents {
-                [name] => What::Index(name.as_str().into(), text.as_str().into()),
+                [name] => Operation::Index(name.as_str().into(), text.as_str().into()),
                 _ => return None,
             }
         }
-        [Arg::Function(_, Function::Json), Arg::Dot(_)] => What::Json("\n"),
-        [Arg::Function(_, Function::JsonCompact), Arg::Dot(_)] => What::Json(""),
+        [Arg::Function(_, Function::Json), Arg::Dot(_)] => Operation::Json("\n"),
+        [Arg::Function(_, Function::JsonCompact), Arg::Dot(_)] => Operation::Json(""),
         _ => return None,
     };
-    Some(Step { html, what })
+    Some(Step { html, operation })
 }
 
 fn is_html_text(command: &Command) -> bool {

@@ -148,7 +148,7 @@ pub fn put_string<S: Sink>(out: &mut S, text: &str) {
     out.put("\"");
 }
 
-/// The replacement of each ASCII character in a string, or an empty text if it has none.
+/// The replacement of each ASCII character in a string, or an empty string if it has none.
 type Escapes = [&'static str; 128];
 
 fn put_escaped<S: Sink>(out: &mut S, text: &str, escapes: &Escapes) {

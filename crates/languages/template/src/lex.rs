@@ -5,6 +5,8 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Error,
+    /// An error too: the source ends inside an action.
+    UnclosedAction,
     Eof,
     Text,
     LeftDelim,
@@ -67,7 +69,7 @@ impl Token<'_> {
     pub fn describe(&self) -> String {
         match self.kind {
             Kind::Eof => "EOF".to_owned(),
-            Kind::Error => self.text.to_string(),
+            Kind::Error | Kind::UnclosedAction => self.text.to_string(),
             kind if kind == Kind::Dot || KEYWORDS.iter().any(|(_, word)| *word == kind) => {
                 format!("<{}>", self.text)
             }
@@ -102,13 +104,13 @@ fn has_right_trim(rest: &str) -> bool {
     bytes.first().is_some_and(|byte| is_space(char::from(*byte))) && bytes.get(1) == Some(&b'-')
 }
 
-/// The last token is `Eof` or `Error`.
+/// The last token is `Eof` or an error.
 pub(crate) fn tokens(source: &str) -> Vec<Token<'_>> {
     let mut lexer = Lexer { source, pos: 0, start: 0, line: 1, parens: 0, out: Vec::new() };
-    if let Err(message) = lexer.run() {
+    if let Err(ScanError { kind, message }) = lexer.run() {
         let pos = lexer.start;
         let line = lexer.line;
-        lexer.out.push(Token { kind: Kind::Error, pos, text: Cow::Owned(message), line });
+        lexer.out.push(Token { kind, pos, text: Cow::Owned(message), line });
     }
     lexer.out
 }
@@ -121,6 +123,24 @@ struct Lexer<'s> {
     line: usize,
     parens: usize,
     out: Vec<Token<'s>>,
+}
+
+/// The error that ends a scan, and the kind of token that reports it.
+struct ScanError {
+    kind: Kind,
+    message: String,
+}
+
+impl From<String> for ScanError {
+    fn from(message: String) -> ScanError {
+        ScanError { kind: Kind::Error, message }
+    }
+}
+
+impl From<&str> for ScanError {
+    fn from(message: &str) -> ScanError {
+        message.to_owned().into()
+    }
 }
 
 type Scan = Result<(), String>;
@@ -163,7 +183,7 @@ impl<'s> Lexer<'s> {
         self.skip();
     }
 
-    fn run(&mut self) -> Scan {
+    fn run(&mut self) -> Result<(), ScanError> {
         while let Some(offset) = self.rest().find("{{") {
             let open = self.pos + offset;
             self.text_before(open);
@@ -262,7 +282,7 @@ impl<'s> Lexer<'s> {
     }
 
     /// Scans one token inside an action. Returns false after the end of the action.
-    fn inside(&mut self) -> Result<bool, String> {
+    fn inside(&mut self) -> Result<bool, ScanError> {
         if let Some(trim) = self.at_right_delim() {
             if self.parens > 0 {
                 return Err("unclosed left paren".into());
@@ -272,7 +292,7 @@ impl<'s> Lexer<'s> {
         }
 
         let Some(c) = self.bump() else {
-            return Err("unclosed action".into());
+            return Err(ScanError { kind: Kind::UnclosedAction, message: "unclosed action".to_owned() });
         };
         match c {
             c if is_space(c) => self.space(),
@@ -316,7 +336,7 @@ impl<'s> Lexer<'s> {
             }
             ' '..='~' => self.emit(Kind::Char),
             c => {
-                return Err(format!("unrecognized character in action: {}", describe(Some(c))));
+                return Err(format!("unrecognized character in action: {}", describe(Some(c))).into());
             }
         }
         Ok(true)

@@ -22,8 +22,9 @@ pub enum Origin {
     Json,
 }
 
-/// A text and the origin of each of its parts.
+/// A string and the origin of each of its parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Marked MarkedText"]
 pub struct Marked {
     text: String,
     /// The inserted parts, in order and without overlaps.
@@ -102,14 +103,21 @@ impl Marked {
                 continue;
             }
 
-            let start = match after_value {
-                false => rest.starts_with(part).then_some(0)?,
-                true if index + 1 == parts.len() => rest.strip_suffix(part)?.len(),
-                true => rest.find(part)?,
+            let start = if !after_value {
+                if !rest.starts_with(part) {
+                    return None;
+                }
+                0
+            } else if index + 1 == parts.len() {
+                rest.strip_suffix(part)?.len()
+            } else {
+                rest.find(part)?
             };
+
             marked.push(Origin::Value, &rest[..start]);
             marked.push(*origin, part);
-            (rest, after_value) = (&rest[start + part.len()..], false);
+            rest = &rest[start + part.len()..];
+            after_value = false;
         }
 
         marked.push(Origin::Value, rest);
@@ -185,10 +193,11 @@ impl Marker {
         let origins: Vec<Marked> = arguments.iter().enumerate().map(origin).collect();
 
         if matches!(result, Value::List(_) | Value::Map(_)) {
-            origins
-                .into_iter()
-                .filter(|one| one.values.is_empty())
-                .for_each(|constant| self.produced(constant));
+            for argument in origins {
+                if argument.values.is_empty() {
+                    self.produced(argument);
+                }
+            }
         } else if let Some(marked) = extension.mark(function, arguments, &origins) {
             self.produced(marked);
         }
@@ -213,7 +222,11 @@ impl Marker {
             let argument = arguments.iter().find(|argument| argument.text() == Some(text));
             let given = argument.and_then(|argument| self.find_given(argument));
             match self.find(text).or(given).filter(|_| origin != Origin::Author) {
-                Some(known) => known.parts().into_iter().for_each(|(origin, text)| marked.push(origin, text)),
+                Some(known) => {
+                    for (origin, text) in known.parts() {
+                        marked.push(origin, text);
+                    }
+                }
                 None => marked.push(origin, text),
             }
         }

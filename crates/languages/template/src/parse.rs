@@ -108,7 +108,7 @@ impl<'s> Parser<'s> {
     }
 
     fn token(&mut self) -> Token<'s> {
-        // The last token, `Eof` or `Error`, is returned again and again.
+        // The last token, `Eof` or an error, is returned again and again.
         let index = self.next.min(self.tokens.len() - 1);
         self.next = index + 1;
         self.seen = self.seen.max(index);
@@ -141,17 +141,15 @@ impl<'s> Parser<'s> {
     }
 
     fn unexpected<T>(&self, token: &Token<'_>, context: &str) -> Parse<T> {
-        if token.kind != Kind::Error {
+        if !matches!(token.kind, Kind::Error | Kind::UnclosedAction) {
             return self.fail(format_args!("unexpected {} in {context}", token.describe()));
         }
 
         let mut extra = String::new();
         if self.action_line != 0 && self.action_line != token.line {
-            extra = format!(" in action started at {}:{}", self.name, self.action_line);
-            if token.text.ends_with(" action") {
-                // Avoids "action in action".
-                extra = extra[" in action".len()..].to_owned();
-            }
+            // Avoids "unclosed action in action".
+            let prefix = if token.kind == Kind::UnclosedAction { "" } else { " in action" };
+            extra = format!("{prefix} started at {}:{}", self.name, self.action_line);
         }
 
         self.fail(format_args!("{}{extra}", token.text))

@@ -6,7 +6,7 @@ use crate::ast::Tree;
 use crate::collections::Collections;
 use crate::error::Error;
 use crate::exec::{At, State};
-use crate::flat::Flat;
+use crate::flat::FlatTemplate;
 use crate::function::Functions;
 use crate::html;
 use crate::library::Library;
@@ -42,7 +42,7 @@ pub struct Template {
     /// The reason why an html template cannot be made safe. Go reports it on the first rendering,
     /// and so do we.
     unsafe_html: Option<Error>,
-    flat: Option<Flat>,
+    flat: Option<FlatTemplate>,
     limits: Limits,
 }
 
@@ -94,7 +94,7 @@ impl Template {
 
         match html::escape(&self.trees, &self.source, &self.name) {
             Ok(trees) => {
-                self.flat = trees.first().and_then(|tree| Flat::compile(&tree.root));
+                self.flat = trees.first().and_then(|tree| FlatTemplate::compile(&tree.root));
                 self.trees = trees;
             }
             Err(error) => {
@@ -110,7 +110,7 @@ impl Template {
         Ok(Template {
             source: source.to_owned(),
             name: name.to_owned(),
-            flat: trees.first().and_then(|tree| Flat::compile(&tree.root)),
+            flat: trees.first().and_then(|tree| FlatTemplate::compile(&tree.root)),
             trees,
             library: None,
             html: false,

@@ -67,11 +67,12 @@ impl Content {
 pub struct NamedInt {
     /// Go's name of the type, such as `alert.Level`.
     pub type_name: &'static str,
-    /// The value of the first text in `texts`.
+    /// The value of the first entry in `names`.
     pub first: i64,
-    /// The texts of consecutive values from `first` on.
+    /// The names of consecutive values from `first` on.
+    #[deprecated = "RENAME texts names"]
     pub texts: &'static [&'static str],
-    /// The text of every other value.
+    /// The name of every other value.
     pub unknown: &'static str,
     /// JSON shows the text, because the type has `MarshalText`, instead of the number.
     pub json_text: bool,
@@ -153,10 +154,11 @@ pub trait Map {
 
 /// The result of [`Object::json`].
 #[derive(Clone, Copy, Debug, PartialEq)]
+#[deprecated = "RENAME Encoded JsonOutcome"]
 pub enum Encoded {
     /// The object appended its JSON.
     Written,
-    /// The object has no JSON form of its own, so it is encoded by its [`Object::shape`].
+    /// The object has no custom JSON encoding, so it is encoded by its [`Object::shape`].
     FromShape,
     /// The object holds this number, NaN or an infinity, which JSON cannot represent.
     Impossible(f64),
@@ -181,7 +183,7 @@ pub enum Slot {
 
 /// A Go struct: fields, methods without arguments, and a declaration order for printing.
 pub trait Object {
-    /// Go's name of the type, for error texts and `%T`.
+    /// Go's name of the type, for error messages and `%T`.
     fn type_name(&self) -> &str;
     /// Returns an exported field, which may belong to an embedded struct.
     fn field(&self, name: &str) -> Option<Value<'_>>;
@@ -201,7 +203,7 @@ pub trait Object {
     fn shape(&self) -> &'static [Slot] {
         &[]
     }
-    /// Appends the JSON as Go's encoder writes it, if the object has a form of its own.
+    /// Appends the JSON as Go's encoder writes it, if the object has a custom encoding.
     fn json(&self, _out: &mut String) -> Encoded {
         Encoded::FromShape
     }

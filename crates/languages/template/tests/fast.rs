@@ -30,7 +30,7 @@ impl Datum {
     }
 }
 
-fn texts() -> impl Strategy<Value = String> {
+fn strings() -> impl Strategy<Value = String> {
     prop_oneof!["[a-z<>&'\"+=\\\\\\x00-\\x1f]{0,8}", "\\PC{0,8}", Just(String::new())]
 }
 
@@ -43,7 +43,7 @@ fn datum() -> impl Strategy<Value = Datum> {
         (-1_000_000i64..1_000_000).prop_map(|number| Datum::Float(number as f64 / 1000.0)),
         Just(Datum::Float(f64::NAN)),
         Just(Datum::Float(f64::INFINITY)),
-        texts().prop_map(Datum::Text),
+        strings().prop_map(Datum::Text),
         any::<i64>().prop_map(Datum::Time),
         any::<i64>().prop_map(Datum::Duration),
     ]
@@ -52,7 +52,7 @@ fn datum() -> impl Strategy<Value = Datum> {
 /// An event, with or without its own JSON encoder.
 struct Event<'e> {
     name: &'e str,
-    one: &'e Datum,
+    scalar: &'e Datum,
     tags: TextMap<'e, &'e str, &'e str>,
     fields: AnyMap<'e, &'e str>,
     own_json: bool,
@@ -63,7 +63,7 @@ const SHAPE: &[Slot] =
 
 impl Event<'_> {
     fn encode(&self, out: &mut String) -> Encoded {
-        let finite = !matches!(self.one, Datum::Float(number) if !number.is_finite());
+        let finite = !matches!(self.scalar, Datum::Float(number) if !number.is_finite());
         if !self.own_json || !finite {
             return Encoded::FromShape;
         }
@@ -97,7 +97,7 @@ impl Object for Event<'_> {
     fn field(&self, name: &str) -> Option<Value<'_>> {
         Some(match name {
             "Name" => Value::from(self.name),
-            "One" => self.one.value(),
+            "One" => self.scalar.value(),
             "Tags" => Value::Map(&self.tags),
             "Fields" => Value::Map(&self.fields),
             "At" => Value::Time(Time::ZERO),
@@ -164,16 +164,16 @@ proptest! {
     #[test]
     fn fast_and_general_path_agree(
         pieces in proptest::collection::vec(proptest::sample::select(PIECES), 1..6),
-        name in texts(),
-        host in texts(),
-        one in datum(),
+        name in strings(),
+        host in strings(),
+        scalar in datum(),
         value in datum(),
         own_json in any::<bool>(),
     ) {
         let tags = [("host", host.as_str())];
         let fields = [("value", value.value())];
         let event =
-            Event { name: &name, one: &one, tags: TextMap(&tags), fields: AnyMap(&fields), own_json };
+            Event { name: &name, scalar: &scalar, tags: TextMap(&tags), fields: AnyMap(&fields), own_json };
         let source = pieces.concat();
         for template in [
             template::Template::text(&source, "message"),
@@ -181,7 +181,8 @@ proptest! {
             template::Template::html(&source, "details"),
         ] {
             let Ok(template) = template else { continue };
-            let (mut fast, mut general) = (String::from("kept"), String::from("kept"));
+            let mut fast = String::from("kept");
+            let mut general = String::from("kept");
             let fast_result = template.render(&event, &mut fast);
             let general_result = template.render_value(Value::Object(&event), &mut general);
             prop_assert_eq!(fast_result, general_result, "{}", source);

@@ -40,7 +40,7 @@ fn shown(marked: &Marked) -> String {
 }
 
 #[test]
-fn values_are_told_from_what_the_author_wrote() {
+fn values_are_distinguished_from_literal_text() {
     for (source, expected) in [
         ("*{{ .V }}* a_b", "*«a_b»* a_b"),
         ("{{ raw .V }} {{ .V | len }}", "a_b «3»"),

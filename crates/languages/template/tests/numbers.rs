@@ -148,7 +148,7 @@ proptest! {
 
     #[test]
     fn every_time_is_ordered_like_its_text(a in any::<i64>(), b in any::<i64>()) {
-        // Without the Z and with a padded fraction, texts of four-digit years sort like the times.
+        // Without the Z and with a padded fraction, strings with four-digit years sort like the times.
         let key = |nanos: i64| {
             let shown = text(|out| format_time_rfc3339nano(out, nanos));
             let shown = shown.trim_end_matches('Z').to_owned();
@@ -159,7 +159,7 @@ proptest! {
     }
 }
 
-/// Values exactly halfway between two shortest texts, as bits, and Go's output.
+/// Values exactly halfway between two shortest representations, as bits, and Go's output.
 const TIES: &[(u64, &str)] = &[
     (0x3f45f80000000000, "0.0006704330444335938"),
     (0x3f4ba80000000000, "0.0008440017700195312"),

@@ -178,11 +178,14 @@ impl Printer {
 
             let element = match value {
                 Value::List(span) => span.get(index),
-                Value::Map(map) => map.entry(index).map(|(key, element)| {
-                    self.value(&Value::from(key), verb, depth + 1);
-                    self.out.push(':');
-                    element
-                }),
+                Value::Map(map) => match map.entry(index) {
+                    Some((key, element)) => {
+                        self.value(&Value::from(key), verb, depth + 1);
+                        self.out.push(':');
+                        Some(element)
+                    }
+                    None => None,
+                },
                 _ => None,
             };
             self.value(&element.unwrap_or(Value::Nil), verb, depth + 1);
@@ -321,8 +324,9 @@ impl Printer {
     pub(super) fn padding(&mut self, count: usize) {
         let fill = if self.flags.zero { '0' } else { ' ' };
         // One byte beyond `max`, so that `is_full` notices.
-        let room = self.max.map_or(usize::MAX, |max| max.saturating_add(1).saturating_sub(self.out.len()));
-        self.out.extend(std::iter::repeat_n(fill, count.min(room)));
+        let remaining =
+            self.max.map_or(usize::MAX, |max| max.saturating_add(1).saturating_sub(self.out.len()));
+        self.out.extend(std::iter::repeat_n(fill, count.min(remaining)));
     }
 
     pub(super) fn is_full(&self) -> bool {

@@ -106,7 +106,7 @@ named! {
 const LITERALS_MAX: usize = 8;
 
 /// Counts the open braces in each `${` of the nested template literals around a position. This
-/// tells whether a closing brace ends the interpolation.
+/// determines whether a closing brace ends the interpolation.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Braces {
     open: [u16; LITERALS_MAX],

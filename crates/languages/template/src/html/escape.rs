@@ -1,7 +1,7 @@
 //! Rewrites the trees of an html template so that every action is escaped for its context.
 //!
 //! A template that others call is escaped once for each context in which it is called. Each version
-//! has its own name. The bodies are built anew, so that the result of a wrong assumption about a
+//! has its own name. The bodies are rebuilt, so that the result of a wrong assumption about a
 //! recursive template can be dropped.
 //!
 //! An error in a template is a context too, as in Go: the walk continues from it, and may find a
@@ -49,8 +49,14 @@ type Outcome<T> = Result<T, String>;
 /// Escapes `trees`, of which the first is the template itself. The result contains every template
 /// that it can reach, itself first.
 pub(crate) fn escape(trees: &[Tree], source: &str, name: &str) -> Result<Vec<Tree>, Error> {
-    let mut work =
-        Work { trees, found: Found::default(), troubles: Vec::new(), ranges: Vec::new(), steps: 0, depth: 0 };
+    let mut work = Work {
+        trees,
+        found: Analysis::default(),
+        troubles: Vec::new(),
+        ranges: Vec::new(),
+        steps: 0,
+        depth: 0,
+    };
     let fail = |trouble: Trouble| Err(trouble.into_error(source, name));
     let nowhere = |text: String| Trouble { pos: None, line: 0, text };
     let end = match work.tree(Context::default(), 0, name) {
@@ -77,7 +83,7 @@ pub(crate) fn escape(trees: &[Tree], source: &str, name: &str) -> Result<Vec<Tre
 
 /// The results so far, by mangled template name.
 #[derive(Clone, Default)]
-struct Found {
+struct Analysis {
     ends: BTreeMap<Rc<str>, Context>,
     bodies: BTreeMap<Rc<str>, Rc<Tree>>,
     called: BTreeSet<Rc<str>>,
@@ -88,7 +94,7 @@ type Exits = Vec<(Pos, usize, &'static str, Context)>;
 
 struct Work<'t> {
     trees: &'t [Tree],
-    found: Found,
+    found: Analysis,
     /// The errors. A context in state `Error` has an index into this list.
     troubles: Vec<Trouble>,
     ranges: Vec<Exits>,

@@ -26,7 +26,7 @@ fn put_replaced(out: &mut String, text: &str, ampersands: bool) {
     out.push_str(rest);
 }
 
-/// The replacement of each byte in HTML text, or an empty text if it has none. Only ASCII is
+/// The replacement of each byte in HTML text, or an empty string if it has none. Only ASCII is
 /// escaped.
 pub(crate) static ESCAPES: [&str; 256] = {
     let mut table = [""; 256];
@@ -168,7 +168,8 @@ fn strip_tags(html: &str) -> String {
             all_text = false;
         }
 
-        (c, at) = (next, at + len);
+        c = next;
+        at += len;
     }
 
     if all_text {

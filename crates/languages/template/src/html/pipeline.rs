@@ -7,7 +7,7 @@ use crate::function::Function;
 
 type Outcome<T> = Result<T, String>;
 
-/// Returns the context after the action, and the action with its escapers. `Err` says why the
+/// Returns the context after the action, and the action with its escapers. `Err` explains why the
 /// action is not allowed here.
 pub(super) fn escape(c: Context, action: &Action) -> Outcome<(Context, Action)> {
     if !action.pipe.decl.is_empty() {
@@ -120,14 +120,14 @@ fn equivalent(escaper: Escaper) -> Option<Function> {
 /// Appends `escapers` to the pipeline. If the pipeline already ends in a predefined escaper, that
 /// one replaces its equivalent.
 fn add_escapers(pipe: &mut Pipe, escapers: &[Escaper]) {
-    let mut functions: Vec<Function> = escapers.iter().map(|one| Function::Escape(*one)).collect();
+    let mut functions: Vec<Function> = escapers.iter().map(|escaper| Function::Escape(*escaper)).collect();
     let pos = pipe.pos;
     if let Some(function) = pipe.cmds.last().and_then(predefined) {
         split_arguments(pipe, function);
-        let same = |one: &Function| matches!(one, Function::Escape(escaper) if equivalent(*escaper) == Some(function));
+        let same = |candidate: &Function| matches!(candidate, Function::Escape(escaper) if equivalent(*escaper) == Some(function));
         if functions.iter().any(same) {
-            for one in functions.iter_mut().filter(|one| same(one)) {
-                *one = function;
+            for candidate in functions.iter_mut().filter(|candidate| same(candidate)) {
+                *candidate = function;
             }
             pipe.cmds.pop();
         }

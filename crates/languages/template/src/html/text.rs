@@ -7,7 +7,7 @@ use super::context::{Attr, Context, Delim, Element, State};
 use super::entity;
 use super::transition::{self, shown};
 
-/// Removes comments and escapes stray `<`. Also returns the context after the text. `Err` says what
+/// Removes comments and escapes stray `<`. Also returns the context after the text. `Err` describes what
 /// is wrong with the text.
 pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String> {
     let bytes = text.as_bytes();
@@ -54,7 +54,8 @@ pub(super) fn escape(c: Context, text: &str) -> Result<(Context, String), String
         if c.state.is_js_literal() && put_without_tags(&mut out, bytes, written, at..end) {
             written = end;
         }
-        (c, at) = (next, end);
+        c = next;
+        at = end;
     }
 
     if written == 0 {
@@ -173,7 +174,8 @@ fn within_attribute(c: Context, text: &[u8]) -> transition::Step {
         if len == 0 && next == c {
             break;
         }
-        (c, rest) = (next, &rest[len..]);
+        c = next;
+        rest = &rest[len..];
     }
     Ok((c, text.len()))
 }
