@@ -15,7 +15,7 @@ use apply::apply;
 pub(crate) use rules::check;
 
 /// Evaluates an expression that [`check`] accepted and whose identifiers have been replaced by
-/// literals. Errors are Kapacitor's texts, which do not give a position.
+/// literals. Errors are Kapacitor's messages, which do not give a position.
 pub(crate) fn eval(expr: &Expr, host: &mut dyn Host) -> Result<Value, String> {
     match &expr.kind {
         ExprKind::Binary { op, left, right, .. } => binary(*op, left, right, host),

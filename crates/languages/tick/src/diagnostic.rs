@@ -1,4 +1,4 @@
-//! Describes a mistake in a script: its position, Kapacitor's message, and a hint.
+//! Describes an error in a script: its position, Kapacitor's message, and a hint.
 
 use std::fmt;
 
@@ -32,23 +32,23 @@ pub struct Diagnostic {
     pub span: Span,
     /// The message, in Kapacitor's words if it has any.
     pub message: String,
-    /// A hint how to fix the mistake.
+    /// A hint on how to fix the error.
     pub help: Option<String>,
     pub kind: Kind,
 }
 
 impl Diagnostic {
-    /// A mistake found by the evaluator, whose text gives the position.
+    /// An error found by the evaluator, whose text gives the position.
     pub fn eval(code: &'static str, span: Span, message: impl Into<String>) -> Diagnostic {
         Diagnostic { code, span, message: message.into(), help: None, kind: Kind::Eval }
     }
 
-    /// A mistake found by the evaluator, whose text gives no position.
+    /// An error found by the evaluator, whose text gives no position.
     pub fn plain(code: &'static str, span: Span, message: impl Into<String>) -> Diagnostic {
         Diagnostic { code, span, message: message.into(), help: None, kind: Kind::Plain }
     }
 
-    /// A mistake found by the parser that is not about an unexpected token.
+    /// An error found by the parser that is not about an unexpected token.
     pub(crate) fn parse(code: &'static str, span: Span, message: impl Into<String>) -> Diagnostic {
         let kind = Kind::Parse { expected: Vec::new() };
         Diagnostic { code, span, message: message.into(), help: None, kind }

@@ -37,6 +37,7 @@ pub struct VarInfo {
 
 /// The result of an evaluation, apart from its effects on the host.
 #[derive(Clone, Debug, Default, PartialEq)]
+#[deprecated = "RENAME Evaluated ScriptInfo"]
 pub struct Evaluated {
     /// The variables that callers can supply, by name.
     pub vars: BTreeMap<String, VarInfo>,
@@ -48,7 +49,7 @@ pub struct Evaluated {
 /// are ignored, as in Kapacitor.
 ///
 /// # Errors
-/// The first mistake found: an undefined name, a type that does not fit, or what the host refused.
+/// The first error found: an undefined name, a type mismatch, or a call that the host rejected.
 pub fn evaluate(
     program: &Program,
     host: &mut dyn Host,

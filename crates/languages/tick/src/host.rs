@@ -29,7 +29,7 @@ pub trait Host {
     /// `call_span` covers the member's name, which is where Kapacitor reports errors of the call.
     ///
     /// # Errors
-    /// Any mistake in the arguments. [`Diagnostic::argument`] and [`Diagnostic::calling`] have
+    /// Any error in the arguments. [`Diagnostic::argument`] and [`Diagnostic::calling`] have
     /// Kapacitor's messages.
     fn call(
         &mut self,

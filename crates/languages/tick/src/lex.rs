@@ -11,19 +11,19 @@ use crate::limits::MAX_TOKENS;
 use crate::token::{Token, TokenKind};
 
 /// The tokens up to the end or the first error.
-pub(crate) struct Lexed {
+pub(crate) struct LexerOutput {
     /// Includes comments. The last token is `Eof` or `Error`.
     pub(crate) tokens: Vec<Token>,
     /// The message of the `Error` token.
     pub(crate) error: Option<String>,
 }
 
-/// The tokens of a text, with its comments. The last one is `Eof`, or `Error` where the text is no TICKscript.
+/// The tokens of a text, with its comments. The last one is `Eof`, or `Error` where the text is not TICKscript.
 pub fn tokens(source: &str) -> Vec<Token> {
     lex(source).tokens
 }
 
-pub(crate) fn lex(source: &str) -> Lexed {
+pub(crate) fn lex(source: &str) -> LexerOutput {
     let mut lexer = Lexer { source, start: 0, pos: 0, tokens: Vec::new(), error: None };
     let mut state = Some(State::Operand);
     while let Some(now) = state {
@@ -35,7 +35,7 @@ pub(crate) fn lex(source: &str) -> Lexed {
         };
     }
 
-    Lexed { tokens: lexer.tokens, error: lexer.error }
+    LexerOutput { tokens: lexer.tokens, error: lexer.error }
 }
 
 /// The kind of token that may follow.

@@ -5,7 +5,7 @@ pub const MAX_SCRIPT_BYTES: usize = 4 << 20;
 /// The maximum number of tokens in a script. Each takes up to 160 bytes while it is parsed.
 pub const MAX_TOKENS: usize = 200_000;
 
-/// A template in a string counts as so many tokens for each of its actions, because it takes as much memory.
+/// A template in a string counts as this many tokens for each of its actions, because it takes as much memory.
 pub(crate) const ACTION_TOKENS: usize = 4;
 
 /// The number of bytes that each action adds to the value of a string, for the same reason.

@@ -38,14 +38,14 @@ pub(crate) fn string(text: &str) -> ExprKind {
     ExprKind::String { value, triple }
 }
 
-/// `/re/`. The pattern must be valid RE2. `room` is the cost that the script's remaining patterns
+/// `/re/`. The pattern must be valid RE2. `budget` is the cost that the script's remaining patterns
 /// may have.
-pub(crate) fn regex(text: &str, span: Span, room: &mut usize) -> Result<ExprKind, Diagnostic> {
+pub(crate) fn regex(text: &str, span: Span, budget: &mut usize) -> Result<ExprKind, Diagnostic> {
     let pattern = inner(text, 1).replace("\\/", "/");
     let refuse = |why: String| Diagnostic::parse(codes::REGEX, span, why);
     let cost = re2::check(&pattern).map_err(|error| refuse(error.to_string()))?;
-    let left = room.checked_sub(cost);
-    *room = left.ok_or_else(|| refuse("too many or too large regular expressions in one script".into()))?;
+    let left = budget.checked_sub(cost);
+    *budget = left.ok_or_else(|| refuse("too many or too large regular expressions in one script".into()))?;
     Ok(ExprKind::Regex(pattern))
 }
 

@@ -48,16 +48,16 @@ pub fn parse_lambda(source: &str) -> Result<Arc<Expr>, Diagnostic> {
 ///
 /// # Errors
 /// As [`parse`].
-pub fn parse_lambda_within(source: &str, pattern_room: &mut usize) -> Result<Arc<Expr>, Diagnostic> {
-    let mut parser = Parser::new(source, *pattern_room)?;
+pub fn parse_lambda_within(source: &str, pattern_budget: &mut usize) -> Result<Arc<Expr>, Diagnostic> {
+    let mut parser = Parser::new(source, *pattern_budget)?;
     let expr = parser.primary_expression()?.expr;
     parser.expect(TokenKind::Eof)?;
-    *pattern_room = parser.pattern_room;
+    *pattern_budget = parser.pattern_budget;
     Ok(Arc::new(expr))
 }
 
 /// An expression and the height of its tree, which is checked while the tree grows.
-struct Tall {
+struct Subtree {
     expr: Expr,
     height: usize,
 }
@@ -74,11 +74,11 @@ struct Parser<'a> {
     pos: usize,
     nesting: usize,
     /// The cost that further regular expressions may have.
-    pattern_room: usize,
+    pattern_budget: usize,
 }
 
 impl<'a> Parser<'a> {
-    fn new(source: &'a str, pattern_room: usize) -> Result<Parser<'a>, Diagnostic> {
+    fn new(source: &'a str, pattern_budget: usize) -> Result<Parser<'a>, Diagnostic> {
         if source.len() > MAX_SCRIPT_BYTES {
             let message = format!("script of {} bytes is longer than {MAX_SCRIPT_BYTES}", source.len());
             return Err(Diagnostic::parse(codes::TOO_LONG, Span::default(), message)
@@ -108,7 +108,7 @@ impl<'a> Parser<'a> {
             }
         }
 
-        Ok(Parser { source, tokens, comments, error: lexed.error, pos: 0, nesting: 0, pattern_room })
+        Ok(Parser { source, tokens, comments, error: lexed.error, pos: 0, nesting: 0, pattern_budget })
     }
 
     fn statement(&mut self) -> Result<Statement, Diagnostic> {
@@ -226,14 +226,14 @@ impl<'a> Parser<'a> {
 
     /// Returns an expression with its height, given the heights of its children. Fails beyond
     /// [`MAX_HEIGHT`].
-    fn grown(&self, expr: Expr, children: impl IntoIterator<Item = usize>) -> Result<Tall, Diagnostic> {
+    fn grown(&self, expr: Expr, children: impl IntoIterator<Item = usize>) -> Result<Subtree, Diagnostic> {
         let height = 1 + children.into_iter().max().unwrap_or(0);
         if height > MAX_HEIGHT {
             let message = format!("expression has more than {MAX_HEIGHT} operators or links in a row");
             return Err(Diagnostic::parse(codes::TOO_DEEP, expr.span, message)
                 .with_help("move parts of it into variables"));
         }
-        Ok(Tall { expr, height })
+        Ok(Subtree { expr, height })
     }
 
     fn unexpected(&self, token: Token, expected: &[TokenKind]) -> Diagnostic {
@@ -247,7 +247,7 @@ impl<'a> Parser<'a> {
 
         let mut span = token.span;
         if token.kind == TokenKind::Error {
-            // A text without an end goes on to the end of the script.
+            // An unterminated string extends to the end of the script. Only its first line is marked.
             let line = text(self.source, span).split('\n').next().unwrap_or_default();
             span.end = span.start + line.len() as u32;
         }
@@ -255,7 +255,7 @@ impl<'a> Parser<'a> {
         Diagnostic { code: codes::UNEXPECTED, span, message, help, kind }
     }
 
-    /// Without a closing quote, a text ends where the next one was to begin. What was to be quoted follows it at once.
+    /// Without a closing quote, a string ends at the opening quote of the next one, whose content then follows directly.
     fn missing_quote(&self, token: Token) -> Option<String> {
         let before = self.tokens.get(self.pos.checked_sub(1)?)?;
         let is_quoted = matches!(before.kind, TokenKind::String | TokenKind::Reference);

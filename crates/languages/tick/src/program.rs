@@ -26,6 +26,7 @@ impl TaskType {
 }
 
 #[derive(Clone, Debug, PartialEq)]
+#[deprecated = "RENAME Declared VarDeclaration"]
 pub struct Declared<'a> {
     pub name: &'a Ident,
     /// The type, if it can be determined without evaluation. `Invalid` for an unknown type name.
@@ -79,7 +80,7 @@ pub fn dbrps(program: &Program) -> Vec<(String, String)> {
     dbrps.collect()
 }
 
-/// Tells whether the script's chains start from `stream` or from `batch`.
+/// Determines whether the script's chains start from `stream` or from `batch`.
 ///
 /// # Errors
 /// The script uses neither or both.

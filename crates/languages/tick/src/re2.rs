@@ -14,7 +14,7 @@ pub use expand::{expand, replace_all};
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Error {
-    /// Go's parser refuses the pattern. The texts are Go's.
+    /// Go's parser refuses the pattern. The messages are Go's.
     #[error("error parsing regexp: {reason}: `{fragment}`")]
     Syntax {
         reason: &'static str,
@@ -46,8 +46,8 @@ thread_local! {
 /// thousands of places.
 pub fn sharing<T>(work: impl FnOnce() -> T) -> T {
     /// Forgets the patterns, also when `work` panics.
-    struct Shared(bool);
-    impl Drop for Shared {
+    struct SharingGuard(bool);
+    impl Drop for SharingGuard {
         fn drop(&mut self) {
             if self.0 {
                 SHARED.set(None);
@@ -60,7 +60,7 @@ pub fn sharing<T>(work: impl FnOnce() -> T) -> T {
         shared.get_or_insert_default();
         is_outermost
     });
-    let _shared = Shared(is_outermost);
+    let _shared = SharingGuard(is_outermost);
     work()
 }
 

@@ -1,6 +1,6 @@
 //! Finds suggestions for "did you mean".
 
-/// Returns the candidate nearest to `name`, if it is near enough for `name` to be a typing mistake.
+/// Returns the candidate nearest to `name`, if it is near enough for `name` to be a typo.
 pub fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let wanted: Vec<char> = name.chars().take(MAX_CHARS).flat_map(char::to_lowercase).collect();
     let allowed = match wanted.len() {
@@ -19,8 +19,7 @@ pub fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str
         let chars: Vec<char> = candidate.chars().take(MAX_CHARS).flat_map(char::to_lowercase).collect();
         let distance = distance(&wanted, &chars);
 
-        // A name that shares nothing with the candidate is not a typing mistake, however short both
-        // are.
+        // A name that shares nothing with the candidate is not a typo, however short both are.
         let near = distance <= allowed && distance < wanted.len().max(chars.len());
         if near && best.is_none_or(|(least, _)| distance < least) {
             best = Some((distance, candidate));

@@ -31,7 +31,7 @@ pub enum Value {
     Lambda(Arc<Expr>),
     /// `['a', *]`. Never nested.
     List(Vec<Value>),
-    /// `"name"` outside a lambda, which is almost always a mistake for a string.
+    /// `"name"` outside a lambda, which is almost always meant as a string.
     Reference(String),
     /// `time(every, offset)` for a batch query's `groupBy`, both in nanoseconds.
     TimeDimension {

@@ -166,9 +166,9 @@ fn run(path: &Path) -> usize {
 
 #[test]
 fn cases() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases");
     let mut checked = 0;
-    for entry in fs::read_dir(folder).expect("cases exist") {
+    for entry in fs::read_dir(directory).expect("cases exist") {
         checked += run(&entry.expect("entry is readable").path());
     }
     assert!(checked > 90, "only {checked} expectations: were cases lost?");

@@ -44,7 +44,11 @@ fn bare_name(name: &mut Ident) {
 fn bare_expr(expr: &mut Expr) {
     expr.span = Span::default();
     match &mut expr.kind {
-        ExprKind::List(items) => items.iter_mut().for_each(bare_expr),
+        ExprKind::List(items) => {
+            for item in items {
+                bare_expr(item);
+            }
+        }
         ExprKind::Unary { operand, .. } => bare_expr(operand),
         ExprKind::Binary { op_span, left, right, multiline, .. } => {
             *op_span = Span::default();
@@ -55,7 +59,9 @@ fn bare_expr(expr: &mut Expr) {
         ExprKind::Call(Call { name, args, multiline, .. }) => {
             bare_name(name);
             *multiline = false;
-            args.iter_mut().for_each(bare_expr);
+            for arg in args.iter_mut() {
+                bare_expr(arg);
+            }
         }
         ExprKind::Chain { receiver, link_span, member, .. } => {
             *link_span = Span::default();

@@ -6,7 +6,7 @@ use crate::value::{Value, ValueType};
 
 /// The result of the type check for an expression.
 #[derive(Clone, Copy)]
-pub(crate) struct Known {
+pub(crate) struct TypeInfo {
     /// The type, if it does not depend on values.
     value_type: Option<ValueType>,
     /// The type depends on values, because the expression has references or functions, or
@@ -15,8 +15,8 @@ pub(crate) struct Known {
 }
 
 /// Checks the types of the constant parts, in Kapacitor's order and with its messages.
-pub(crate) fn check(expr: &Expr) -> Result<Known, String> {
-    let constant = |value_type| Known { value_type, is_dynamic: false };
+pub(crate) fn check(expr: &Expr) -> Result<TypeInfo, String> {
+    let constant = |value_type| TypeInfo { value_type, is_dynamic: false };
     match &expr.kind {
         ExprKind::Binary { op, left, right, .. } => {
             let left = check(left).map_err(|error| format!("Failed to handle left node: {error}"))?;
@@ -32,9 +32,9 @@ pub(crate) fn check(expr: &Expr) -> Result<Known, String> {
             for (index, arg) in call.args.iter().enumerate() {
                 check(arg).map_err(|error| argument(index, &error))?;
             }
-            Ok(Known { value_type: None, is_dynamic: true })
+            Ok(TypeInfo { value_type: None, is_dynamic: true })
         }
-        ExprKind::Reference(_) => Ok(Known { value_type: None, is_dynamic: true }),
+        ExprKind::Reference(_) => Ok(TypeInfo { value_type: None, is_dynamic: true }),
         literal => match value(literal) {
             Some(value) => Ok(constant(Some(value.value_type()))),
             None => Err(unusable(literal)),
@@ -42,7 +42,7 @@ pub(crate) fn check(expr: &Expr) -> Result<Known, String> {
     }
 }
 
-fn binary(op: BinaryOp, left: Known, right: Known) -> Result<Known, String> {
+fn binary(op: BinaryOp, left: TypeInfo, right: TypeInfo) -> Result<TypeInfo, String> {
     let result = match (left.value_type, right.value_type) {
         (Some(left_type), Some(right_type)) => {
             let result = result_type(op, left_type, right_type);
@@ -55,13 +55,13 @@ fn binary(op: BinaryOp, left: Known, right: Known) -> Result<Known, String> {
     };
 
     Ok(if kind(op) == "math" {
-        Known { value_type: result, is_dynamic: left.is_dynamic || right.is_dynamic }
+        TypeInfo { value_type: result, is_dynamic: left.is_dynamic || right.is_dynamic }
     } else {
-        Known { value_type: Some(ValueType::Bool), is_dynamic: false }
+        TypeInfo { value_type: Some(ValueType::Bool), is_dynamic: false }
     })
 }
 
-fn nested(inner: &Expr) -> Result<Known, String> {
+fn nested(inner: &Expr) -> Result<TypeInfo, String> {
     check(inner).map_err(|error| format!("Failed to handle node: {error}"))
 }
 

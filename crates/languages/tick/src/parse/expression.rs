@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::tree::{front, parenthesised, position};
-use super::{Parser, Tall, text};
+use super::{Parser, Subtree, text};
 use crate::ast::{BinaryOp, Call, Expr, ExprKind, Link, Span, UnaryOp};
 use crate::comment;
 use crate::diagnostic::Diagnostic;
 use crate::literal;
 use crate::token::TokenKind;
 
-/// The tokens that can start an operand, in Kapacitor's order. The `==` is Kapacitor's mistake.
+/// The tokens that can start an operand, in Kapacitor's order. The `==` is a bug in Kapacitor.
 const OPERANDS: [TokenKind; 10] = [
     TokenKind::Number,
     TokenKind::String,
@@ -37,7 +37,7 @@ enum Args {
 
 impl Parser<'_> {
     /// Parses anything that a variable or an argument may be.
-    pub(super) fn expression(&mut self) -> Result<Tall, Diagnostic> {
+    pub(super) fn expression(&mut self) -> Result<Subtree, Diagnostic> {
         match self.peek() {
             TokenKind::Ident => match self.token(1).kind {
                 TokenKind::LParen => {
@@ -57,13 +57,13 @@ impl Parser<'_> {
     }
 
     /// Parses operands joined by operators.
-    pub(super) fn primary_expression(&mut self) -> Result<Tall, Diagnostic> {
+    pub(super) fn primary_expression(&mut self) -> Result<Subtree, Diagnostic> {
         let left = self.primary()?;
         self.operators(left, 0)
     }
 
     /// Parses all links after `receiver`, such as `|member(...)`.
-    fn chain(&mut self, mut receiver: Tall) -> Result<Tall, Diagnostic> {
+    fn chain(&mut self, mut receiver: Subtree) -> Result<Subtree, Diagnostic> {
         loop {
             let link = match self.peek() {
                 TokenKind::Dot => Link::Property,
@@ -89,14 +89,14 @@ impl Parser<'_> {
         }
     }
 
-    fn name(&mut self) -> Result<Tall, Diagnostic> {
+    fn name(&mut self) -> Result<Subtree, Diagnostic> {
         let name = self.identifier()?;
         let comment = self.take_comment();
         self.grown(Expr { span: name.span, comment, kind: ExprKind::Ident(name.name) }, [])
     }
 
     /// `name(args)`.
-    fn call(&mut self, grammar: Args) -> Result<Tall, Diagnostic> {
+    fn call(&mut self, grammar: Args) -> Result<Subtree, Diagnostic> {
         let name = self.identifier()?;
         let comment = self.take_comment();
         self.expect(TokenKind::LParen)?;
@@ -134,7 +134,7 @@ impl Parser<'_> {
     }
 
     /// `[name, 'text', *]`.
-    fn list(&mut self) -> Result<Tall, Diagnostic> {
+    fn list(&mut self) -> Result<Subtree, Diagnostic> {
         let start = self.expect(TokenKind::LBracket)?.span;
         let comment = self.take_comment();
         let mut items = Vec::new();
@@ -156,7 +156,7 @@ impl Parser<'_> {
     }
 
     /// `lambda: expression`.
-    fn lambda(&mut self) -> Result<Tall, Diagnostic> {
+    fn lambda(&mut self) -> Result<Subtree, Diagnostic> {
         let start = self.expect(TokenKind::Lambda)?.span;
         let comment = self.take_comment();
         let body = self.primary_expression()?;
@@ -165,7 +165,7 @@ impl Parser<'_> {
     }
 
     /// Parses operators with at least the given precedence, after their first operand.
-    fn operators(&mut self, mut left: Tall, least: u8) -> Result<Tall, Diagnostic> {
+    fn operators(&mut self, mut left: Subtree, least: u8) -> Result<Subtree, Diagnostic> {
         while let TokenKind::Op(op) = self.peek() {
             if precedence(op) < least {
                 break;
@@ -188,7 +188,13 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    fn binary(&self, left: Tall, op: BinaryOp, op_span: Span, right: Tall) -> Result<Tall, Diagnostic> {
+    fn binary(
+        &self,
+        left: Subtree,
+        op: BinaryOp,
+        op_span: Span,
+        right: Subtree,
+    ) -> Result<Subtree, Diagnostic> {
         let multiline = self.breaks_line(position(&left.expr), position(&right.expr));
         let span = left.expr.span.to(right.expr.span);
         let heights = [left.height, right.height];
@@ -204,7 +210,7 @@ impl Parser<'_> {
     }
 
     /// Parses an operand: a literal, a name, a call, a prefix operator or parentheses.
-    fn primary(&mut self) -> Result<Tall, Diagnostic> {
+    fn primary(&mut self) -> Result<Subtree, Diagnostic> {
         match self.peek() {
             TokenKind::LParen => self.nested(Self::parentheses),
             TokenKind::Op(BinaryOp::Sub) => self.nested(|parser| parser.unary(UnaryOp::Neg)),
@@ -214,7 +220,7 @@ impl Parser<'_> {
         }
     }
 
-    fn parentheses(&mut self) -> Result<Tall, Diagnostic> {
+    fn parentheses(&mut self) -> Result<Subtree, Diagnostic> {
         let start = self.next().span;
         let comment = self.take_comment();
         let mut inner = self.primary_expression()?;
@@ -224,7 +230,7 @@ impl Parser<'_> {
         Ok(inner)
     }
 
-    fn unary(&mut self, op: UnaryOp) -> Result<Tall, Diagnostic> {
+    fn unary(&mut self, op: UnaryOp) -> Result<Subtree, Diagnostic> {
         let start = self.next().span;
         let comment = self.take_comment();
         let operand = self.primary()?;
@@ -234,7 +240,7 @@ impl Parser<'_> {
     }
 
     /// Parses a literal or a name, which is a single token.
-    fn operand(&mut self) -> Result<Tall, Diagnostic> {
+    fn operand(&mut self) -> Result<Subtree, Diagnostic> {
         let token = self.token(0);
         let span = token.span;
         let text = text(self.source, token.span);
@@ -242,7 +248,7 @@ impl Parser<'_> {
             TokenKind::Number => literal::number(text, span)?,
             TokenKind::Duration => literal::duration(text, span)?,
             TokenKind::String => literal::string(text),
-            TokenKind::Regex => literal::regex(text, span, &mut self.pattern_room)?,
+            TokenKind::Regex => literal::regex(text, span, &mut self.pattern_budget)?,
             TokenKind::Reference => ExprKind::Reference(literal::reference(text)),
             TokenKind::True => ExprKind::Bool(true),
             TokenKind::False => ExprKind::Bool(false),

@@ -1,4 +1,4 @@
-//! Expands `$1`, `$name`, `${name}` and `$$` in replacement texts, as Go's `ReplaceAllString` does.
+//! Expands `$1`, `$name`, `${name}` and `$$` in replacement strings, as Go's `ReplaceAllString` does.
 
 use regex::{Captures, Regex};
 

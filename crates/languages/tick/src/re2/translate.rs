@@ -178,7 +178,10 @@ impl<'a> Translator<'a> {
         while let Some(char) = self.next() {
             match char {
                 'i' | 'm' | 's' | 'U' => flags += 1,
-                '-' if !negative => (negative, flags) = (true, 0),
+                '-' if !negative => {
+                    negative = true;
+                    flags = 0;
+                }
                 ':' | ')' if !negative || flags > 0 => {
                     self.out.push_str(self.since(start));
                     return Ok(char == ':');
