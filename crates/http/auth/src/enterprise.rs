@@ -1,4 +1,4 @@
-//! The users of InfluxDB Enterprise, which its meta nodes know. They take the place of this server's own users.
+//! The users of InfluxDB Enterprise, as its meta nodes report them. They replace this server's own users.
 
 use crate::error::AuthError;
 use crate::passwords::{PASSWORD_BYTES_MAX, Passwords};
@@ -13,16 +13,16 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Enterprise {
     node: MetaNode,
-    /// Time for which a user is not asked for again.
+    /// How long a user is cached.
     expiration: Duration,
-    known: Mutex<BTreeMap<Name, Known>>,
+    cached: Mutex<BTreeMap<Name, CachedUser>>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
-    /// As the meta node has him: without a hash if another directory checks his password.
+struct CachedUser {
+    /// As the meta node reports the user: without a hash if an external directory checks the password.
     user: Arc<User>,
-    /// With the hash of a password that the other directory has found right.
+    /// The user with the hash of a password that the external directory has accepted.
     checked: Option<Arc<User>>,
     /// Databases that the user may write to. The empty name stands for all.
     databases: Arc<BTreeSet<String>>,
@@ -31,48 +31,49 @@ struct Known {
 
 impl Enterprise {
     pub fn new(node: MetaNode, expiration: Duration) -> Enterprise {
-        Enterprise { node, expiration, known: Mutex::default() }
+        Enterprise { node, expiration, cached: Mutex::default() }
     }
 
     pub(crate) async fn user(&self, name: &str) -> Result<Option<Arc<User>>, AuthError> {
-        Ok(self.find(name).await?.map(|known| known.user))
+        Ok(self.find(name).await?.map(|cached| cached.user))
     }
 
-    async fn find(&self, name: &str) -> Result<Option<Known>, AuthError> {
-        let known = self.known.lock().get(name).filter(|known| Instant::now() < known.until).cloned();
-        if known.is_some() {
-            return Ok(known);
+    async fn find(&self, name: &str) -> Result<Option<CachedUser>, AuthError> {
+        let cached = self.cached.lock().get(name).filter(|cached| Instant::now() < cached.until).cloned();
+        if cached.is_some() {
+            return Ok(cached);
         }
         let found = self.node.user(name).await.map_err(|why| failed(&why))?;
         Ok(found.map(|user| self.remember(user, None)))
     }
 
-    /// The user with the hash of his last right password, if another directory checks it.
+    /// The user with the hash of their last accepted password, if an external directory checks it.
     pub(crate) fn checked(&self, name: &str) -> Option<Arc<User>> {
-        self.known.lock().get(name).filter(|known| Instant::now() < known.until)?.checked.clone()
+        self.cached.lock().get(name).filter(|cached| Instant::now() < cached.until)?.checked.clone()
     }
 
-    fn remember(&self, user: MetaUser, hash: Option<String>) -> Known {
+    fn remember(&self, user: MetaUser, hash: Option<String>) -> CachedUser {
         let now = Instant::now();
-        let databases = Arc::new(written(&user));
+        let databases = Arc::new(writable_databases(&user));
         let user = Arc::new(converted(user));
         let checked = hash.map(|hash| Arc::new(User { hash, ..User::clone(&user) }));
-        let new = Known { user, checked, databases, until: now + self.expiration };
-        let mut known = self.known.lock();
-        known.retain(|_, known| now < known.until);
-        known.insert(new.user.name.clone(), new.clone());
+        let new = CachedUser { user, checked, databases, until: now + self.expiration };
+
+        let mut cached = self.cached.lock();
+        cached.retain(|_, cached| now < cached.until);
+        cached.insert(new.user.name.clone(), new.clone());
         new
     }
 
-    /// The user after a password was wrong for the one that is known: the password may have changed, or another directory
-    /// checks it. `None` if it stays wrong.
+    /// Refetches a user whose password did not match the cached hash: it may have changed, or an external directory
+    /// checks it. `None` if there is no new hash to compare with.
     pub(crate) async fn renewed(
         &self,
         name: &str,
         password: &str,
         passwords: &Passwords,
     ) -> Result<Option<Arc<User>>, AuthError> {
-        let before = self.known.lock().get(name).cloned();
+        let before = self.cached.lock().get(name).cloned();
         let Some(user) = self.node.user(name).await.map_err(|why| failed(&why))? else { return Ok(None) };
         if user.hash.is_empty() {
             if password.len() > PASSWORD_BYTES_MAX
@@ -84,15 +85,18 @@ impl Enterprise {
             return Ok(self.remember(user, Some(hash)).checked);
         }
 
-        let is_new = before.is_none_or(|before| before.user.hash != user.hash);
-        Ok(is_new.then(|| self.remember(user, None).user))
+        if before.is_some_and(|before| before.user.hash == user.hash) {
+            return Ok(None);
+        }
+        Ok(Some(self.remember(user, None).user))
     }
 
     /// Refuses points for a database that the user may not write to.
     pub async fn check_database(&self, user: &User, database: &str) -> Result<(), AuthError> {
-        let known = self.find(&user.name).await?;
-        if known.is_some_and(|Known { databases, .. }| databases.contains("") || databases.contains(database))
-        {
+        let cached = self.find(&user.name).await?;
+        if cached.is_some_and(|CachedUser { databases, .. }| {
+            databases.contains("") || databases.contains(database)
+        }) {
             return Ok(());
         }
 
@@ -109,10 +113,11 @@ fn failed(why: &str) -> AuthError {
     AuthError::unavailable(why)
 }
 
-fn written(user: &MetaUser) -> BTreeSet<String> {
+fn writable_databases(user: &MetaUser) -> BTreeSet<String> {
     let databases = user.permissions.iter();
-    let written = databases.filter(|(_, permissions)| permissions.iter().any(|one| one == "WriteData"));
-    written.map(|(database, _)| database.clone()).collect()
+    let writable =
+        databases.filter(|(_, permissions)| permissions.iter().any(|permission| permission == "WriteData"));
+    writable.map(|(database, _)| database.clone()).collect()
 }
 
 /// Other permissions are about InfluxDB itself.
@@ -126,7 +131,8 @@ fn converted(user: MetaUser) -> User {
         });
     let permissions: BTreeSet<Permission> = permissions.collect();
 
-    // There are no administrators among them, and whoever has both can get whatever one has.
-    let admin = [Permission::Api, Permission::ConfigApi].iter().all(|one| permissions.contains(one));
+    // Enterprise has no administrator flag, and a user with both permissions can obtain whatever an administrator has.
+    let admin =
+        [Permission::Api, Permission::ConfigApi].iter().all(|permission| permissions.contains(permission));
     User { name: user.name.as_str().into(), hash: user.hash, admin, permissions }
 }

@@ -201,7 +201,8 @@ impl Oidc {
         // Sign-ons are rare, and without a cache the provider can rotate its keys at any time.
         let keys: id_token::Keys = self.transport.get(&metadata.jwks_uri, None).await?;
         let OidcSettings { client_id, user_claim, groups_claim, allowed_domains, .. } = &self.settings;
-        let expected = id_token::Expected { issuer: &metadata.issuer, client_id, nonce: &attempt.nonce() };
+        let expected =
+            id_token::ExpectedClaims { issuer: &metadata.issuer, client_id, nonce: &attempt.nonce() };
         let claims = id_token::verify(&tokens.extra_fields().id_token, &keys, &expected)
             .map_err(|error| format!("the ID token is invalid: {error}"))?;
 
@@ -243,8 +244,9 @@ impl Oidc {
         let redirect =
             if redirect_url.is_empty() { format!("{origin}{CALLBACK}") } else { redirect_url.clone() };
         let redirect = RedirectUrl::new(redirect).map_err(|_| "the request has no valid Host header")?;
-        let supports =
-            |method: &str| metadata.token_endpoint_auth_methods_supported.iter().any(|one| one == method);
+        let supports = |method: &str| {
+            metadata.token_endpoint_auth_methods_supported.iter().any(|supported| supported == method)
+        };
         let needs_body = supports("client_secret_post") && !supports("client_secret_basic");
 
         let client = Client::<EndpointNotSet>::new(ClientId::new(client_id.clone()))
@@ -317,7 +319,7 @@ fn check_domain<'c>(
 
     match domain {
         Some(domain)
-            if allowed.iter().any(|one| one.trim_start_matches('@').eq_ignore_ascii_case(domain)) =>
+            if allowed.iter().any(|entry| entry.trim_start_matches('@').eq_ignore_ascii_case(domain)) =>
         {
             Ok(())
         }

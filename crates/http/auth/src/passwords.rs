@@ -1,5 +1,5 @@
-//! Checks passwords. Right ones are remembered for a while, because bcrypt is slow on purpose. Who guesses has to wait
-//! longer from guess to guess, also with ever new names.
+//! Checks passwords. Correct ones are cached for a while, because bcrypt is slow on purpose. A client that guesses waits
+//! longer after each attempt, even if it keeps changing the user name.
 
 use catalog::User;
 use limits::cpu::CpuLimiter;
@@ -15,19 +15,19 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// bcrypt ignores what is longer.
+/// bcrypt ignores any further bytes.
 pub const PASSWORD_BYTES_MAX: usize = 72;
 
 /// The wait after the first failed login. It doubles with each further one.
 const DELAY: Duration = Duration::from_millis(100);
 
-/// At most so many times.
+/// How many times the delay doubles at most.
 const DOUBLED_MAX: u32 = 7;
 
 /// Failed logins are forgotten after this time.
 const REMEMBERED: Duration = Duration::from_secs(900);
 
-/// Requests that may wait for the same turn, once guesses are slowed.
+/// The limit on queued checks of one client, once it is throttled.
 const WAITING_MAX: usize = 16;
 
 /// Names for which an address may give wrong passwords before it counts as guessing: it may stand for many clients.
@@ -36,41 +36,41 @@ const NAMES_MAX: u32 = 10;
 /// Addresses and names whose logins are remembered.
 const CLIENTS_MAX: usize = 10_000;
 
-/// Checks may take one in so many of the processors.
+/// Checks may use 1/`CPU_PART` of the cores.
 const CPU_PART: usize = 4;
 
 pub struct Passwords {
     cost: u32,
     cache_expiration: Duration,
-    /// Made anew at each start.
+    /// Generated at each start.
     key: hmac::Key,
-    /// Right passwords, by user.
+    /// Tags of verified passwords with their expiry, by user.
     right: parking_lot::Mutex<HashMap<Name, (hmac::Tag, Instant)>>,
     logins: parking_lot::Mutex<HashMap<Client, Arc<Logins>>>,
-    /// A hash to compare with when there is no such user, so that the answer takes as long.
+    /// A hash to compare with when there is no such user, so that the response time does not reveal that.
     nobody: OnceLock<String>,
-    /// Not that of writes, which would wait for guesses.
+    /// Separate from the limiter of writes, which would otherwise queue behind guesses.
     cpu: CpuLimiter,
 }
 
-/// An address, and the hash of a user name: whoever guesses the password of one user does not hold up others, who may
-/// come from the same address. Without a name it stands for all who have not logged in from there before.
+/// An address, and the hash of a user name: guessing one user's password does not delay other users at the same address.
+/// Without a name, it stands for all users who have not logged in from there before.
 type Client = (IpAddr, Option<u64>);
 
 struct Logins {
-    /// Wrong passwords; of an address the names that had one.
+    /// The number of wrong passwords; for a whole address, the number of names that had one.
     failed: AtomicU32,
-    /// Failures that are not slowed.
+    /// The number of failures before throttling begins.
     free: u32,
-    /// The last login was right.
+    /// A login has succeeded.
     is_known: AtomicBool,
-    /// The time of the next check. Who holds the lock has his turn.
+    /// The earliest time of the next check. The lock serializes the checks.
     next: Mutex<Instant>,
 }
 
-/// Too many requests wait already.
+/// Too many checks are already queued.
 #[derive(Debug)]
-pub struct Busy {
+pub struct ThrottleError {
     /// In seconds.
     pub retry_after: u32,
 }
@@ -104,7 +104,7 @@ impl Passwords {
         name: &str,
         password: &str,
         client: IpAddr,
-    ) -> Result<bool, Busy> {
+    ) -> Result<bool, ThrottleError> {
         let is_remembered = || user.is_some_and(|user| self.is_remembered(user, password));
         if is_remembered() {
             return Ok(true);
@@ -137,6 +137,7 @@ impl Passwords {
             let hash = user.map_or_else(|| self.nobody.get_or_init(|| self.hash_now("")), |user| &user.hash);
             password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, hash).unwrap_or(false)
         });
+
         let right = user.filter(|_| is_right);
         match right {
             Some(user) => {
@@ -160,7 +161,7 @@ impl Passwords {
         Ok(right.is_some())
     }
 
-    /// The logins of a client. Of too many clients, those that wait for nothing are forgotten.
+    /// The login state of a client. At the limit, clients without a pending check are evicted.
     fn logins(&self, client: Client) -> Arc<Logins> {
         let mut all = self.logins.lock();
         if all.len() >= CLIENTS_MAX && !all.contains_key(&client) {
@@ -196,14 +197,14 @@ impl Logins {
     }
 
     /// Waits for the checks before this one.
-    async fn turn(self: &Arc<Logins>) -> Result<MutexGuard<'_, Instant>, Busy> {
+    async fn turn(self: &Arc<Logins>) -> Result<MutexGuard<'_, Instant>, ThrottleError> {
         let is_full = || self.failed.load(Relaxed) > self.free && Arc::strong_count(self) > WAITING_MAX;
-        let busy = || Busy { retry_after: DELAY.saturating_mul(1 << DOUBLED_MAX).as_secs() as u32 };
+        let busy = || ThrottleError { retry_after: DELAY.saturating_mul(1 << DOUBLED_MAX).as_secs() as u32 };
         if is_full() {
             return Err(busy());
         }
         let next = self.next.lock().await;
-        // Many may have come before the first one failed.
+        // Check again: many requests may have queued before the first one failed.
         if is_full() { Err(busy()) } else { Ok(next) }
     }
 
@@ -214,7 +215,7 @@ impl Logins {
         }
     }
 
-    /// Has the next check wait. Returns the number of earlier failures.
+    /// Delays the next check. Returns the number of earlier failures.
     fn fail(&self, next: &mut Instant) -> u32 {
         let failed = self.failed.fetch_add(1, Relaxed);
         let slowed = failed.checked_sub(self.free);
@@ -223,7 +224,7 @@ impl Logins {
     }
 }
 
-/// With the hash in it, a new password ends what is remembered of the old one.
+/// The input of a cached tag. It includes the hash, so that changing the password invalidates the cache.
 fn text(user: &User, password: &str) -> Vec<u8> {
     [user.hash.as_bytes(), b"\0", password.as_bytes()].concat()
 }
@@ -275,7 +276,7 @@ mod tests {
         let next = async |client| *passwords.logins((client, None)).next.lock().await;
         assert!(next(here).await > Instant::now() + DELAY && next(there).await <= Instant::now());
 
-        // Who has logged in from there before does not wait.
+        // A user who has logged in from that address before does not wait.
         let strangers = passwords.logins((here, None));
         let _turn = strangers.next.lock().await;
         assert!(passwords.verify(Some(&ann), "ann", "right", here).await.expect("its turn"));
@@ -286,7 +287,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_remembered_ends_with_the_password_and_with_time() {
+    async fn a_cached_password_expires_and_ends_with_a_change() {
         let passwords = Passwords::new(4, Duration::from_secs(600));
         let here = IpAddr::from([10, 0, 0, 1]);
         let ann = user(&passwords, "old");
@@ -307,14 +308,14 @@ mod tests {
             passwords.logins((here, Some(name)));
         }
         assert!(passwords.logins.lock().len() <= CLIENTS_MAX);
-        assert!(Arc::ptr_eq(&waits, &passwords.logins((here, Some(0)))), "who waits is kept");
+        assert!(Arc::ptr_eq(&waits, &passwords.logins((here, Some(0)))), "a waiting client is not evicted");
     }
 
     #[test]
     fn clients_choose_half_of_an_address() {
-        for (one, other) in [("2001:db8::1", "2001:db8::ffff:1:2:3"), ("::ffff:10.0.0.1", "10.0.0.1")] {
+        for (first, second) in [("2001:db8::1", "2001:db8::ffff:1:2:3"), ("::ffff:10.0.0.1", "10.0.0.1")] {
             let address = |text: &str| network(text.parse().expect("an address"));
-            assert_eq!(address(one), address(other));
+            assert_eq!(address(first), address(second));
         }
     }
 }

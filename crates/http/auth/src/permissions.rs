@@ -81,11 +81,11 @@ pub fn check(user: &User, method: &Method, path: &str) -> Result<(), String> {
     let resource = resource(path);
     let has = |permission| user.permissions.contains(&permission);
     let allowed = match resource.split('/').nth(1).unwrap_or_default() {
-        // Senders for InfluxDB ask for a database before they write.
+        // InfluxDB clients ping and create a database before they write.
         "ping" | "query" => !user.permissions.is_empty(),
         "write" => has(Permission::WritePoints),
         "config" => has(Permission::ConfigApi),
-        // Who makes users can make an administrator. Backups hold the secrets of handlers.
+        // A user who can create users could create an administrator. Backups contain the secrets of handlers.
         "users" | "storage" => false,
         _ if privilege == "read" => {
             has(Permission::Api) || has(Permission::ReadApi) || has(Permission::OnCall)

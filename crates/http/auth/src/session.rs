@@ -15,21 +15,21 @@ use ring::hmac;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A session gets a new token when one in so many parts of its idle time has passed.
+/// A session gets a new token after 1/`RENEWALS` of its idle time.
 const RENEWALS: Time = 12;
 
 #[derive(Clone)]
 pub struct Session {
     pub user: Arc<User>,
     /// Set for a user of the OpenID provider, who is unrelated to a stored user of the same name.
-    external: Option<External>,
-    /// Tells it apart from the other sessions of the user.
+    external: Option<ExternalIdentity>,
+    /// Distinguishes it from the other sessions of the user.
     pub begun: Time,
     until: Time,
 }
 
 #[derive(Clone)]
-struct External {
+struct ExternalIdentity {
     issuer: String,
     groups: Vec<String>,
 }
@@ -49,7 +49,7 @@ impl Authenticator {
         let settings = &self.settings;
         let user = Arc::new(settings.groups.user(name, &groups));
         let issuer = settings.oidc.as_ref().map(|oidc| oidc.issuer().to_owned()).unwrap_or_default();
-        let external = Some(External { issuer, groups: settings.groups.relevant(groups) });
+        let external = Some(ExternalIdentity { issuer, groups: settings.groups.relevant(groups) });
         Session { external, ..self.begin_session(user) }
     }
 
@@ -126,7 +126,7 @@ impl Session {
     fn token(&self, key: &hmac::Key) -> String {
         let mut text =
             format!("{}.{}.{}", self.begun, self.until, BASE64_URL_SAFE_NO_PAD.encode(&*self.user.name));
-        if let Some(External { groups, .. }) = &self.external {
+        if let Some(ExternalIdentity { groups, .. }) = &self.external {
             text.push('.');
             BASE64_URL_SAFE_NO_PAD.encode_string(serde_json::json!(groups).to_string(), &mut text);
         }
@@ -137,13 +137,13 @@ impl Session {
     /// The password hash or the issuer is signed but not sent, so that changing it ends the session.
     fn signed(&self, text: &str) -> String {
         match &self.external {
-            Some(External { issuer, .. }) => format!("{text}\0{issuer}"),
+            Some(ExternalIdentity { issuer, .. }) => format!("{text}\0{issuer}"),
             None => format!("{text}.{}", self.user.hash),
         }
     }
 }
 
-/// The user and the groups that a token names, whoever has made it.
+/// The user and the groups that a token claims, without verifying it.
 fn claimed(token: &str) -> Option<(String, Option<Vec<String>>)> {
     let decode = |part: &str| String::from_utf8(BASE64_URL_SAFE_NO_PAD.decode(part).ok()?).ok();
     match token.split('.').collect::<Vec<_>>()[..] {

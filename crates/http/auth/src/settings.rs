@@ -16,15 +16,15 @@ pub struct AuthSettings {
     pub users: bool,
     /// 4 to 31.
     pub bcrypt_cost: u32,
-    /// Time for which a password that was right needs no new check by bcrypt.
+    /// How long a verified password needs no new check by bcrypt.
     pub cache_expiration: Duration,
-    /// Signs bearer tokens; empty to take none.
+    /// Signs bearer tokens; empty to accept none.
     pub shared_secret: String,
-    /// Of the first administrator; empty to make none.
+    /// The password of the first administrator; empty to create none.
     pub admin_password: String,
     /// Profiles need no credentials.
     pub pprof_is_open: bool,
-    /// Its users take the place of this server's own.
+    /// Its users replace this server's own.
     pub enterprise: Option<Arc<Enterprise>>,
     pub proxy: Option<TrustedProxy>,
     pub oidc: Option<Arc<Oidc>>,

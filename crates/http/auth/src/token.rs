@@ -34,16 +34,16 @@ pub fn user_of(token: &str, secret: &str, now: i64) -> Result<String, String> {
 /// The claims of a token with a valid signature.
 fn verified(token: &str, secret: &str) -> Result<Value, String> {
     let parts: Vec<&str> = token.split('.').collect();
-    let [head, claims, signature] = parts[..] else {
+    let [header, claims, signature] = parts[..] else {
         return Err("token contains an invalid number of segments".to_owned());
     };
 
     let malformed = || "token is malformed".to_owned();
     let decode = |part: &str| BASE64_URL_SAFE_NO_PAD.decode(part).map_err(|_| malformed());
     let json = |part: &str| serde_json::from_slice::<Value>(&decode(part)?).map_err(|_| malformed());
-    let head = json(head)?;
+    let header = json(header)?;
 
-    let algorithm = match head["alg"].as_str() {
+    let algorithm = match header["alg"].as_str() {
         Some("HS256") => hmac::HMAC_SHA256,
         Some("HS384") => hmac::HMAC_SHA384,
         Some("HS512") => hmac::HMAC_SHA512,
@@ -60,10 +60,10 @@ fn verified(token: &str, secret: &str) -> Result<Value, String> {
 mod tests {
     use super::*;
 
-    /// Signs claims with HS256, whatever the head says.
-    fn signed(head: &str, claims: &str, secret: &str) -> String {
+    /// Signs claims with HS256, whichever algorithm the header names.
+    fn signed(header: &str, claims: &str, secret: &str) -> String {
         let encode = |text: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(text);
-        let text = format!("{}.{}", encode(head.as_bytes()), encode(claims.as_bytes()));
+        let text = format!("{}.{}", encode(header.as_bytes()), encode(claims.as_bytes()));
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text.as_bytes());
         format!("{text}.{}", encode(tag.as_ref()))
     }
@@ -72,7 +72,7 @@ mod tests {
     fn only_signed_and_valid_tokens() {
         let hs256 = r#"{"alg":"HS256","typ":"JWT"}"#;
         let good = r#"{"username":"ann","exp":100}"#;
-        for (head, claims, secret, expected) in [
+        for (header, claims, secret, expected) in [
             (hs256, good, "s", Ok("ann")),
             (hs256, good, "t", Err("invalid token: signature is invalid")),
             (r#"{"alg":"HS512"}"#, good, "s", Err("invalid token: signature is invalid")),
@@ -95,8 +95,8 @@ mod tests {
             (hs256, r#"{"exp":100}"#, "s", Err("username in token must be a string")),
             (hs256, r#"{"username":"","exp":100}"#, "s", Err("token must contain a username")),
         ] {
-            let found = user_of(&signed(head, claims, secret), "s", 50);
-            assert_eq!(found.as_deref().map_err(|error| &**error), expected, "{head} {claims} {secret}");
+            let found = user_of(&signed(header, claims, secret), "s", 50);
+            assert_eq!(found.as_deref().map_err(|error| &**error), expected, "{header} {claims} {secret}");
         }
 
         // The example of jwt.io.

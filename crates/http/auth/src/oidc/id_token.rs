@@ -13,14 +13,14 @@ pub struct Keys {
     keys: Vec<Value>,
 }
 
-pub struct Expected<'a> {
+pub struct ExpectedClaims<'a> {
     pub issuer: &'a str,
     pub client_id: &'a str,
     pub nonce: &'a str,
 }
 
 /// The claims of a current token that the provider issued for this client and this sign-on.
-pub fn verify(token: &str, keys: &Keys, expected: &Expected<'_>) -> Result<Value, String> {
+pub fn verify(token: &str, keys: &Keys, expected: &ExpectedClaims<'_>) -> Result<Value, String> {
     signatures::install();
     let header = jsonwebtoken::decode_header(token).map_err(|_| "it is malformed or unsigned")?;
     let mut validation = Validation::new(header.alg);

@@ -16,7 +16,7 @@ pub struct Transport(reqwest::Client);
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot reach the provider: {0}")]
-pub struct Unreachable(String);
+pub struct TransportError(String);
 
 impl Transport {
     pub fn new(ca: &str) -> Result<Transport, String> {
@@ -40,8 +40,8 @@ impl Transport {
 }
 
 impl<'c> AsyncHttpClient<'c> for Transport {
-    type Error = Unreachable;
-    type Future = BoxFuture<'static, Result<HttpResponse, Unreachable>>;
+    type Error = TransportError;
+    type Future = BoxFuture<'static, Result<HttpResponse, TransportError>>;
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         let (parts, body) = request.into_parts();
@@ -57,12 +57,12 @@ fn without_lifetime(body: Vec<u8>) -> Vec<u8> {
     Value::from(members).to_string().into_bytes()
 }
 
-async fn send(request: RequestBuilder) -> Result<HttpResponse, Unreachable> {
+async fn send(request: RequestBuilder) -> Result<HttpResponse, TransportError> {
     let received = http_client::send(request.timeout(TIMEOUT)).await;
-    let received = received.map_err(|error| Unreachable(root_cause(&error)))?;
+    let received = received.map_err(|error| TransportError(root_cause(&error)))?;
     let mut response = HttpResponse::default();
     *response.status_mut() = received.status();
     *response.headers_mut() = received.headers().clone();
-    *response.body_mut() = http_client::body(received, RESPONSE_BYTES_MAX).await.map_err(Unreachable)?;
+    *response.body_mut() = http_client::body(received, RESPONSE_BYTES_MAX).await.map_err(TransportError)?;
     Ok(response)
 }
