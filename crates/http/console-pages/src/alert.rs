@@ -137,7 +137,7 @@ fn facts(detail: &Detail) -> Markup {
             @if let Some((chart, (time, value))) = latest {
                 @let number = |value| chart::number(value, chart::unit_of(&chart.title));
                 div { dt { "Latest value" } dd { b { (number(value)) } (moment(time)) } }
-                @for threshold in chart.thresholds.iter().filter(|one| one.level == detail.alert.level) {
+                @for threshold in chart.thresholds.iter().filter(|threshold| threshold.level == detail.alert.level) {
                     div { dt { "Threshold" } dd { b { (number(threshold.value)) } (short(&chart.title, 40)) } }
                 }
             }
@@ -219,17 +219,17 @@ fn receivers(receivers: &[Receiver]) -> Markup {
         @if receivers.is_empty() { p.empty { "No receiver gets this alert. " a href="/console/receivers" { "Add one" } } } @else {
             table.stack {
                 thead { tr { th { "Receiver" } th { "Last sent" } th { "Status" } } }
-                tbody { @for one in receivers { tr {
+                tbody { @for receiver in receivers { tr {
                     th scope="row" {
-                        a href=(crate::receivers::handler_address(&one.topic, &one.handler)) { (short(&one.name, 100)) }
+                        a href=(crate::receivers::handler_address(&receiver.topic, &receiver.handler)) { (short(&receiver.name, 100)) }
                     }
                     td data-label="Last sent" {
-                        @match one.sent {
+                        @match receiver.sent {
                             Some((level, at)) => { span class=(class(level)) { (level.name()) } @if at > 0 { " " (moment(at)) } },
                             None => "Nothing",
                         }
                     }
-                    td.wide { (shown(&one.status)) @if !one.error.is_empty() { " " span.error { (short(&one.error, 300)) } } }
+                    td.wide { (shown(&receiver.status)) @if !receiver.error.is_empty() { " " span.error { (short(&receiver.error, 300)) } } }
                 } } }
             }
         }

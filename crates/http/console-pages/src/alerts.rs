@@ -70,8 +70,11 @@ impl Alert {
     /// Its message, without the level if that follows its ID as in the default message.
     pub(crate) fn title(&self) -> String {
         let rest = self.message.strip_prefix(&format!("{} is {}", self.id, self.level.name()));
-        rest.or(self.message.is_empty().then_some(""))
-            .map_or_else(|| self.message.clone(), |rest| format!("{}{rest}", self.id))
+        match rest {
+            Some(rest) => format!("{}{rest}", self.id),
+            None if self.message.is_empty() => self.id.clone(),
+            None => self.message.clone(),
+        }
     }
 
     pub fn address(&self) -> String {
@@ -113,7 +116,7 @@ pub fn alerts(alerts: &Alerts) -> Markup {
             input type="hidden" name="back" value=(query.on(&[]));
             // Enter in a field presses the first button, which must not be that of some alert.
             button disabled hidden {}
-            div.list data-keyed { @for one in &alerts.groups { (group(one, alerts)) } }
+            div.list data-keyed { @for entry in &alerts.groups { (group(entry, alerts)) } }
             @if alerts.may_act && !alerts.groups.is_empty() {
                 div.selection {
                     span { "Selected alerts:" }
@@ -196,7 +199,7 @@ fn group(group: &Group, alerts: &Alerts) -> Markup {
     }
 }
 
-/// Whether a text has another one that is not part of a longer name.
+/// Whether `text` contains `name`, other than as part of a longer name.
 fn mentions(text: &str, name: &str) -> bool {
     let is_part =
         |char: Option<char>| char.is_some_and(|char| char.is_alphanumeric() || "-_/".contains(char));
@@ -205,7 +208,7 @@ fn mentions(text: &str, name: &str) -> bool {
     })
 }
 
-/// Whether a text has a number that is the leading one of `value`, perhaps rounded.
+/// Whether `text` contains the first number of `value`, perhaps rounded.
 fn has_number(text: &str, value: &str) -> bool {
     let numbers = |text: &str| -> Vec<f64> {
         let words = text.split(|char: char| !char.is_alphanumeric() && !".-".contains(char));
@@ -255,7 +258,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_does_not_repeat_what_its_message_says() {
+    fn a_row_does_not_repeat_its_message() {
         let message = "/var on db1 is 97 % full (critical at 95 %)";
         assert_eq!(
             ["db1", "/var", "db", "/"].map(|name| mentions(message, name)),

@@ -18,7 +18,7 @@ pub(crate) fn title(title: &str) -> &str {
     if title == POINT_COUNT { "points received" } else { title }
 }
 
-/// A small chart without axes: points as an area, errors as bars in front of it. `what` says in words what it shows.
+/// A small chart without axes: points as an area, errors as bars in front of it. `what` is its accessible label.
 pub fn spark(points: &[f32], errors: &[f32], what: &str) -> Markup {
     let (width, height) = SPARK;
     let step = width / points.len().max(1) as f32;

@@ -1,17 +1,17 @@
-//! The members, the shards, and what waits.
+//! The members, the shards, and the backlog.
 
 use crate::text::{bytes, count, plural, short, shown, span};
 use maud::{Markup, html};
 
 pub struct Cluster {
-    /// The server is alone by its configuration.
+    /// The server is not configured for a cluster.
     pub is_standalone: bool,
     pub problems: Vec<Problem>,
     pub members: Vec<Member>,
     pub shards: Vec<Shard>,
-    /// Bytes that wait on this member, by what they are.
+    /// The queued bytes on this member, by queue.
     pub waiting: Vec<(&'static str, u64)>,
-    /// Bytes of points and events above which writers wait.
+    /// Bytes of points and events above which writers are throttled.
     pub waiting_max: u64,
     pub handlers: Vec<Lane>,
 }
@@ -32,7 +32,7 @@ pub struct Member {
     pub role: &'static str,
     pub leads: u32,
     pub replicas: u32,
-    /// Entries that it misses in the group in which it misses most.
+    /// The largest number of entries that it is behind in any Raft group.
     pub lag: u64,
     pub address: String,
     pub version: String,
@@ -50,7 +50,7 @@ pub struct Shard {
     pub series: u64,
 }
 
-/// Deliveries that wait for a handler of a topic.
+/// The queued deliveries of one handler.
 pub struct Lane {
     pub receiver: String,
     pub queued: usize,

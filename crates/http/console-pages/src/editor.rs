@@ -1,5 +1,5 @@
-//! The editor of a script: a text with line numbers. `assets/editor.js` marks mistakes and completes
-//! words while somebody types.
+//! The script editor: a text area with line numbers. `assets/editor.js` marks errors and completes words while the user
+//! types.
 
 use crate::text::{plural, shown};
 use crate::url::page;
@@ -9,9 +9,9 @@ use tick::TokenKind;
 /// Longer scripts are not highlighted.
 const HIGHLIGHTED_BYTES_MAX: usize = 64 << 10;
 
-/// A mistake in a script.
+/// An error or a warning in a script.
 pub struct Problem {
-    /// Line and character, from 1. `None` if it belongs to no place.
+    /// Line and character, from 1. `None` if it has no position.
     pub place: Option<(usize, usize)>,
     pub message: String,
     /// The script is valid, and probably does not do what its author wants.

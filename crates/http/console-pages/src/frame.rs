@@ -1,4 +1,4 @@
-//! What all pages have around their content, and the files that they load.
+//! The layout that all pages share, and the files that they load.
 
 use crate::text::shown;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -36,9 +36,9 @@ const PLACES: [(Place, &str, &str); 10] = [
 pub struct Frame<'a> {
     pub title: &'a str,
     pub place: Place,
-    /// `None` if the server asks nobody to log in.
+    /// `None` if authentication is disabled.
     pub user: Option<&'a str>,
-    /// The address of the page sends its content again and again.
+    /// The page's address also streams updates of its content.
     pub is_live: bool,
 }
 
@@ -126,7 +126,7 @@ fn address(asset: &Asset) -> String {
 pub struct Notice {
     pub is_critical: bool,
     pub text: String,
-    /// The page that says more.
+    /// The page with the details.
     pub page: &'static str,
 }
 
@@ -203,7 +203,7 @@ pub fn choices(query: &crate::url::Query, path: &[&str], parameter: &str, values
     }
 }
 
-/// A page that says what went wrong.
+/// An error page.
 pub fn failed(status: &str, text: &str) -> Markup {
     html! {
         h1 { (shown(status)) }

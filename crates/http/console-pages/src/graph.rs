@@ -59,7 +59,7 @@ fn lay_out(nodes: &[Node]) -> Layout {
         let of_row = (0..nodes.len()).filter(|&node| rows[node] == row).map(Item::Node);
         let passing = (0..edges.len()).filter(|&edge| rows[edges[edge].0] < row && row < rows[edges[edge].1]);
 
-        // Each item stands below the middle of what leads to it.
+        // Each item is centered below its parents.
         let wanted = |item: Item| -> f32 {
             match item {
                 Item::Node(node) => {
@@ -75,7 +75,7 @@ fn lay_out(nodes: &[Node]) -> Layout {
 
         let mut items: Vec<(f32, Item)> =
             of_row.chain(passing.map(Item::Edge)).map(|item| (wanted(item), item)).collect();
-        items.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+        items.sort_by(|(a, _), (b, _)| a.total_cmp(b));
 
         // Siblings spread evenly around the place that they want.
         let mut next = f32::MIN;
@@ -97,10 +97,13 @@ fn lay_out(nodes: &[Node]) -> Layout {
     let all = || columns.iter().copied().chain(edges.iter().flat_map(|(_, _, path)| path.iter().copied()));
     let left = all().fold(f32::MAX, f32::min);
     width = width.max(all().fold(f32::MIN, f32::max) - left + 1.0);
-    columns
-        .iter_mut()
-        .chain(edges.iter_mut().flat_map(|(_, _, path)| path))
-        .for_each(|column| *column -= left);
+
+    for column in &mut columns {
+        *column -= left;
+    }
+    for column in edges.iter_mut().flat_map(|(_, _, path)| path) {
+        *column -= left;
+    }
     Layout { rows, columns, edges, width }
 }
 
@@ -112,7 +115,7 @@ fn top(row: usize) -> f32 {
     MARGIN + row as f32 * STEP.1
 }
 
-/// `task` is the id that the links of the nodes have. The source has no link, since it has no results of its own.
+/// `task` is the id that the links of the nodes have. The source has no link, since it has no page.
 pub fn graph(task: &str, nodes: &[Node]) -> Markup {
     if nodes.is_empty() || nodes.len() > NODES_MAX {
         return html! {};
@@ -126,7 +129,8 @@ pub fn graph(task: &str, nodes: &[Node]) -> Markup {
             svg width=(width) height=(height) viewBox={ "0 0 " (width) " " (height) } {
                 @for edge in &layout.edges { (draw_edge(edge, &layout, nodes[edge.0].sent)) }
                 @for (at, node) in nodes.iter().enumerate() {
-                    @let (x, y) = (center(layout.columns[at]) - WIDTH / 2.0, top(layout.rows[at]));
+                    @let x = center(layout.columns[at]) - WIDTH / 2.0;
+                    @let y = top(layout.rows[at]);
                     @if at == 0 { (draw(node, x, y)) } @else {
                         a href=(page(&["tasks", task, &node.name], &[])) { (draw(node, x, y)) }
                     }
@@ -203,10 +207,10 @@ mod tests {
             .collect();
         let parents: Vec<&[usize]> = parents.iter().map(Vec::as_slice).collect();
         let layout = lay_out(&nodes(&parents));
-        for one in 0..NODES_MAX {
-            for other in 0..one {
-                let apart = (layout.columns[one] - layout.columns[other]).abs() >= 1.0;
-                assert!(layout.rows[one] != layout.rows[other] || apart, "{other} and {one}");
+        for node in 0..NODES_MAX {
+            for other in 0..node {
+                let is_separate = (layout.columns[node] - layout.columns[other]).abs() >= 1.0;
+                assert!(layout.rows[node] != layout.rows[other] || is_separate, "{other} and {node}");
             }
         }
     }

@@ -28,7 +28,7 @@ pub struct Change {
     pub task: String,
     /// Nanoseconds since the alert left OK.
     pub lasted: i64,
-    /// Why handlers were not told, or did not get it; empty if all did.
+    /// Why handlers were not notified; empty if all were.
     pub remarks: Vec<String>,
 }
 

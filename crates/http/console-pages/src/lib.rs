@@ -1,8 +1,8 @@
-//! The pages of the console, made of plain data. The crate `api_console` gathers the data and serves the pages.
+//! The pages of the console, made of plain data. The crate `console-routes` gathers the data and serves the pages.
 //!
-//! A page is HTML that reads well without JavaScript. Where it says `data-live`, `assets/live.js` keeps the content up
-//! to date: the page's own address sends the new content. Texts of users go through [`text::shown`] and maud, so that
-//! they are texts whatever is in them.
+//! A page is HTML that reads well without JavaScript. If it has `data-live`, `assets/live.js` updates the content from
+//! the page's own address. User-supplied strings pass through [`text::shown`] and maud, so they are never interpreted as
+//! markup.
 
 pub mod alert;
 pub mod alerts;

@@ -1,9 +1,9 @@
-//! What people type as the limit of an alert, understood by the type of the field.
+//! Parses the threshold that a user has typed, according to the type of the field.
 
 use model::Value;
 
-/// The limit as a value of the field's type: an integer and a float may compare otherwise than people think. `field` is a
-/// value of the field. The error is a sentence for whoever has typed it.
+/// The threshold as a value of the field's type, because comparing an integer with a float can surprise. `field` is a
+/// sample value of the field. The error is a sentence for the user.
 pub fn parse(typed: &str, field: &Value) -> Result<Value, String> {
     let typed = typed.trim();
     match field {
@@ -40,7 +40,7 @@ pub fn in_script(value: &Value) -> String {
     }
 }
 
-/// A string of a script. A backslash could end up before the quote and escape it, so such texts have three quotes.
+/// A TICKscript string literal. A backslash could escape the closing quote, so strings that have one are triple-quoted.
 pub fn quote(text: &str) -> String {
     if text.contains('\\') && !text.contains("'''") && !text.ends_with('\'') {
         return format!("'''{text}'''");
@@ -63,12 +63,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_typed_fits_the_field_or_is_refused() {
+    fn a_threshold_must_match_the_type_of_the_field() {
         let float = Value::Float(1.0);
         let int = Value::Int(1);
         let truth = Value::Bool(true);
-
         let text = Value::str("x");
+
         for (typed, field, expected) in [
             ("90", &float, "90.0"),
             (" 7.5 ", &float, "7.5"),

@@ -1,4 +1,4 @@
-//! The page that asks who somebody is.
+//! The login and logout pages.
 
 use crate::text::shown;
 use maud::{Markup, html};
@@ -48,7 +48,7 @@ pub fn log_out_at_proxy() -> Markup {
     }
 }
 
-/// Answers a form of somebody whose session is over. The browser still has the page with what was typed.
+/// The response to a form whose session has ended. The browser still has the previous page with the input.
 pub fn logged_out() -> Markup {
     html! {
         h1 { "You are logged out" }

@@ -1,4 +1,4 @@
-//! What a node has sent lately, as charts and as a table.
+//! A node's recent output, as charts and as a table.
 
 use crate::text::{short, shown, value};
 use crate::trial::Choice;
@@ -64,7 +64,7 @@ pub fn node(node: &Node) -> Markup {
         node.results.iter().flat_map(|(_, row)| row.values.iter().map(|values| Point { row, values }));
     let mut points: Vec<Point<'_>> = points.collect();
 
-    // Those of different shards come one shard after the other.
+    // The results arrive shard by shard, not in order of time.
     points.sort_by_key(Point::time);
     let chosen: Vec<String> = node.query.all(GROUP).map(str::to_owned).collect();
     let links = |names: &[String]| {
@@ -151,7 +151,7 @@ fn charts(node: &Node, plots: &[Plot], chosen: &[String]) -> Markup {
             @if !groups.is_empty() {
                 details.groups {
                     summary { "Choose among " (groups.len()) " groups" }
-                    div { @for group in groups.iter().filter(|group| !chosen.iter().any(|one| one == **group)) {
+                    div { @for group in groups.iter().filter(|group| !chosen.iter().any(|name| name == **group)) {
                         a.chip href=(node.address(&query.and(GROUP, group))) { (short(group, 200)) }
                     } }
                 }

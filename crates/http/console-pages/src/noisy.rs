@@ -9,15 +9,15 @@ use maud::{Markup, html};
 /// Rules, and alerts, on the page.
 pub const LENGTH: usize = 25;
 
-/// `query` has the period `last` and the order `by`. `is_task` says whether a rule has a page.
+/// `query` has the period `last` and the order `by`. `is_task` returns whether a rule has a page.
 pub fn noisy(query: &Query, report: &NoiseReport, is_task: impl Fn(&str) -> bool) -> Markup {
     let periods = [("6h", "6 hours"), ("1d", "Day"), ("", "Week"), ("30d", "30 days")];
     let orders = [("", "Notifications"), ("flapping", "Flapping"), ("brief", "Brief")];
-    let rule = |one: &Noise| {
-        let name = short(&one.rule, 100);
-        html! { @if is_task(&one.rule) { a href=(page(&["tasks", &one.rule], &[])) { (name) } } @else { (name) } }
+    let rule = |noise: &Noise| {
+        let name = short(&noise.rule, 100);
+        html! { @if is_task(&noise.rule) { a href=(page(&["tasks", &noise.rule], &[])) { (name) } } @else { (name) } }
     };
-    let alert = |one: &Noise| html! { a href=(page(&["alert"], &[("id", &one.id), ("task", &one.rule)])) { (short(&one.title(), 150)) } };
+    let alert = |noise: &Noise| html! { a href=(page(&["alert"], &[("id", &noise.id), ("task", &noise.rule)])) { (short(&noise.title(), 150)) } };
 
     html! {
         p.path { a href="/console/history" { "History" } }

@@ -3,7 +3,7 @@
 mod form;
 
 pub(crate) use form::field;
-pub use form::{Field, Input, New, Sort, edit, new};
+pub use form::{Field, Input, NewReceiver, Sort, edit, new};
 
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};
@@ -118,7 +118,7 @@ pub fn receivers(list: &Receivers) -> Markup {
                 }
             }
         }
-        @for section in list.shown.chunk_by(|one, next| one.0 == next.0) {
+        @for section in list.shown.chunk_by(|previous, next| previous.0 == next.0) {
             h2 { (heading(section[0].0)) }
             table.stack.receivers {
                 thead { tr {

@@ -12,7 +12,7 @@ pub struct Routes {
     pub intervals: Vec<Interval>,
     /// The labels to test, as they were typed.
     pub labels: String,
-    /// `None` without labels. The error says why they are invalid.
+    /// `None` without labels. The error explains why they are invalid.
     pub outcome: Option<Result<Vec<Destination>, String>>,
 }
 
@@ -107,8 +107,8 @@ pub fn routes(routes: &Routes) -> Markup {
     }
 }
 
-fn codes(texts: &[String]) -> Markup {
-    html! { @for (at, text) in texts.iter().enumerate() { @if at > 0 { ", " } code { (short(text, 200)) } } }
+fn codes(items: &[String]) -> Markup {
+    html! { @for (at, text) in items.iter().enumerate() { @if at > 0 { ", " } code { (short(text, 200)) } } }
 }
 
 fn receiver(name: &str) -> Markup {
@@ -136,8 +136,8 @@ fn outcome(destinations: &[Destination], inhibitions: &[Inhibition]) -> Markup {
     }
 }
 
-fn matchers(texts: &[String]) -> Markup {
-    html! { @if texts.is_empty() { "any labels" } @else { (codes(texts)) } }
+fn matchers(items: &[String]) -> Markup {
+    html! { @if items.is_empty() { "any labels" } @else { (codes(items)) } }
 }
 
 fn route(own: &Route, parent: Option<&Settings>) -> Markup {
@@ -171,8 +171,9 @@ fn settings(own: &Settings, parent: Option<&Settings>) -> Markup {
         });
     }
 
-    let durations =
-        |of: &Settings| [("wait", of.wait), ("group interval", of.interval), ("repeat", of.repeat)];
+    let durations = |settings: &Settings| {
+        [("wait", settings.wait), ("group interval", settings.interval), ("repeat", settings.repeat)]
+    };
     for (at, (name, nanos)) in durations(own).into_iter().enumerate() {
         if parent.is_none_or(|parent| durations(parent)[at].1 != nanos) {
             parts.push(format!("{name} {}", duration(nanos)));
@@ -180,7 +181,9 @@ fn settings(own: &Settings, parent: Option<&Settings>) -> Markup {
     }
 
     for (name, intervals) in [("muted during", &own.muted_in), ("active only during", &own.active_in)] {
-        parts.extend((!intervals.is_empty()).then(|| format!("{name} {}", intervals.join(", "))));
+        if !intervals.is_empty() {
+            parts.push(format!("{name} {}", intervals.join(", ")));
+        }
     }
 
     html! {

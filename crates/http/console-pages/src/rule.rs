@@ -64,7 +64,7 @@ pub fn groups(task: &str, groups: &Groups) -> Markup {
     html! {
         div.heading {
             h2 { "Groups" }
-            p.summary role="status" { @for (one, count) in &groups.counts { (state(*one, Some(*count))) " " } }
+            p.summary role="status" { @for (group_state, count) in &groups.counts { (state(*group_state, Some(*count))) " " } }
         }
         form.filter.search method="get" role="search" data-mine {
             input type="search" name="q" value=(search) aria-label="Tags" placeholder="host=db1, dc=~eu.*";

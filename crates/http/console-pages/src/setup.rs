@@ -70,7 +70,7 @@ fn form(setup: &Setup) -> Markup {
             @if setup.query.get("kind") == EXISTING {
                 p { "The handlers of the topic " code { (TOPIC) } ": " (shown(&setup.handlers.join(", "))) }
             } @else if setup.fields.is_empty() { p { "This receiver is already configured." } }
-            @for one in &setup.fields { (field(one)) }
+            @for entry in &setup.fields { (field(entry)) }
             @if setup.may_change { button.primary { "Enable the rules" } }
         }
         p.meta { "For other receivers and options, " a href="/console/receivers/new-handler" { "add a handler" }

@@ -2,7 +2,7 @@
 
 mod form;
 
-pub use form::{Form, Matched, Matches, Preview};
+pub use form::{Form, MatchedAlert, Matches, Preview};
 
 use crate::frame::pages;
 use crate::text::{moment, plural, short, shown};

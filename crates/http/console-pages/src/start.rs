@@ -10,7 +10,7 @@ pub use source::{Measurement, Rule};
 use crate::editor::{Problem, editor};
 use crate::setup::{self, Offer};
 use crate::text::{count, short, shown};
-use crate::trial::{self, FORM, Tried};
+use crate::trial::{self, FORM, TrialResult};
 use crate::url::{Query, page, with_query};
 use library::Template;
 use maud::{Markup, html};
@@ -22,7 +22,7 @@ const MEASUREMENTS_MAX: usize = 200;
 pub struct Start {
     /// Where clients reach this server, as `http://host:9092`.
     pub address: String,
-    /// `None` if the server asks nobody for a password.
+    /// `None` if authentication is disabled.
     pub user: Option<String>,
     pub measurements: Vec<Measurement>,
     pub offers: Vec<Offer>,
@@ -34,12 +34,12 @@ pub struct Start {
     pub templates: &'static [(&'static str, &'static str)],
     /// The server retains recent points of the chosen measurement.
     pub is_retained: bool,
-    /// Mistakes in the script.
+    /// Errors and warnings in the script.
     pub problems: Vec<Problem>,
     pub draft: Option<Draft>,
-    /// What the script can be tried over.
+    /// The data that the script can be tried on.
     pub trials: Vec<trial::Choice>,
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
     pub may_change: bool,
     /// The user may send points.
     pub may_write: bool,
@@ -55,12 +55,12 @@ pub struct Draft {
 
 impl Start {
     pub fn chosen(&self) -> Option<&Measurement> {
-        let is_it = |one: &&Measurement| {
-            [("db", &one.db), ("rp", &one.rp), ("measurement", &one.name)]
+        let is_chosen = |measurement: &&Measurement| {
+            [("db", &measurement.db), ("rp", &measurement.rp), ("measurement", &measurement.name)]
                 .into_iter()
                 .all(|(name, value)| self.query.get(name) == value)
         };
-        self.measurements.iter().find(is_it)
+        self.measurements.iter().find(is_chosen)
     }
 
     /// `None` for the simple threshold.
@@ -92,14 +92,15 @@ impl Start {
     }
 }
 
-/// A word of a shell.
+/// Quotes a word for the shell.
 fn word(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 /// The builder with a rule and a measurement, and an empty form.
 fn address(rule: &str, measurement: Option<&Measurement>) -> String {
-    let [db, rp, name] = measurement.map_or([""; 3], |one| [&*one.db, &*one.rp, &*one.name]);
+    let [db, rp, name] =
+        measurement.map_or([""; 3], |measurement| [&*measurement.db, &*measurement.rp, &*measurement.name]);
     page(&["start"], &[("rule", rule), ("db", db), ("rp", rp), ("measurement", name)])
 }
 
@@ -111,7 +112,7 @@ pub fn start(start: &Start) -> Markup {
         (permission(start.may_change))
         ol.steps {
             li { h2 { "Send data" } (send(start)) }
-            li { h2 { "Choose a rule" } div { @for one in &start.offers { (setup::offer(one)) } } (rules(start)) }
+            li { h2 { "Choose a rule" } div { @for offer in &start.offers { (setup::offer(offer)) } } (rules(start)) }
             li { h2 { "Choose what to watch" } (choose(start)) }
             @if let Some(measurement) = start.chosen() {
                 li id=[rule.is_none().then_some("next")] data-mine[!measurement.fields.is_empty()] {
@@ -129,7 +130,7 @@ pub fn start(start: &Start) -> Markup {
     }
 }
 
-/// Tells those who may not change anything.
+/// A notice for users with read-only access.
 pub(crate) fn permission(may_change: bool) -> Markup {
     html! {
         @if !may_change { p.notice { "Your user has read-only access." } }
@@ -152,11 +153,11 @@ fn send(start: &Start) -> Markup {
         @if start.measurements.is_empty() {
             p role="status" { "No data has arrived yet. This page updates as soon as it does." }
         } @else {
-            p role="status" { "Data is arriving. Points so far: " (count(start.measurements.iter().map(|one| one.points).sum())) "." }
+            p role="status" { "Data is arriving. Points so far: " (count(start.measurements.iter().map(|measurement| measurement.points).sum())) "." }
         }
         details open[start.measurements.is_empty()] {
             summary { "How to send data" }
-            (who_writes(start))
+            (write_permission(start))
             p { "One value from a shell:" }
             pre { code { (shown(&curl(start, ("telegraf", ""), "disk,host=db1 used_percent=42.5"))) } }
             p { "All metrics of a host, with Telegraf. Add this to " code { "/etc/telegraf/telegraf.conf" } " and restart it:" }
@@ -168,8 +169,8 @@ fn send(start: &Start) -> Markup {
     }
 }
 
-/// The commands have the name of the reader.
-fn who_writes(start: &Start) -> Markup {
+/// The example commands contain the user's name, so they fail unless that user may write points.
+fn write_permission(start: &Start) -> Markup {
     html! {
         @if !start.may_write {
             p.notice { "Your user may not write points. Put the name of a user with the permission " code { "write_points" }
@@ -198,22 +199,22 @@ fn rules(start: &Start) -> Markup {
 }
 
 fn choose(start: &Start) -> Markup {
-    let chosen = start.chosen().map(|one| (&one.db, &one.rp, &one.name));
+    let chosen = start.chosen().map(|measurement| (&measurement.db, &measurement.rp, &measurement.name));
     html! {
         @if start.measurements.is_empty() { p.empty { "The measurements that arrive are listed here." } } @else {
             div.scroll role="region" aria-label="Measurements" tabindex="0" {
                 table.stack {
                     thead { tr { th { "Measurement" } th { "Database" } th.number { "Points" } th { "Fields" } } }
-                    tbody { @for one in start.measurements.iter().take(MEASUREMENTS_MAX) { tr {
+                    tbody { @for measurement in start.measurements.iter().take(MEASUREMENTS_MAX) { tr {
                         th scope="row" {
-                            a href={ (address(start.query.get("rule"), Some(one))) "#next" }
-                                aria-current=[(chosen == Some((&one.db, &one.rp, &one.name))).then_some("true")] { (short(&one.name, 60)) }
+                            a href={ (address(start.query.get("rule"), Some(measurement))) "#next" }
+                                aria-current=[(chosen == Some((&measurement.db, &measurement.rp, &measurement.name))).then_some("true")] { (short(&measurement.name, 60)) }
                         }
-                        td { (shown(&one.db)) @if !one.rp.is_empty() { "." (shown(&one.rp)) } }
-                        td.number data-label="Points" { (count(one.points)) }
-                        td data-label="Fields" { @for (at, (name, _)) in one.fields.iter().take(6).enumerate() {
+                        td { (shown(&measurement.db)) @if !measurement.rp.is_empty() { "." (shown(&measurement.rp)) } }
+                        td.number data-label="Points" { (count(measurement.points)) }
+                        td data-label="Fields" { @for (at, (name, _)) in measurement.fields.iter().take(6).enumerate() {
                             @if at > 0 { ", " } (short(name, 40))
-                        } @if one.fields.len() > 6 { ", …" } }
+                        } @if measurement.fields.len() > 6 { ", …" } }
                     } } }
                 }
             }
@@ -279,7 +280,7 @@ fn watch(start: &Start, measurement: &Measurement, rule: &Rule, made: &str) -> M
         h2 { "Watch it" }
         p.notice role="status" { "The task " a href=(page(&["tasks", made], &[])) { (shown(made)) } " is running." }
         @if let Some([fires, resolves]) = &rule.test_points {
-            (who_writes(start))
+            (write_permission(start))
             p { "Send a point that triggers the alert, and check the " a href="/console" { "alerts" } ":" }
             pre { code { (shown(&send(fires))) } }
             p { "An alert fires until its value is back to normal. This point resolves it:" }
@@ -420,7 +421,7 @@ stream
     }
 
     #[test]
-    fn mistakes_are_told_beside_their_field() {
+    fn errors_are_shown_beside_their_field() {
         for (query, expected) in [
             (vec![("limit", "90%")], Some("90% is not a number")),
             (vec![("limit", "")], Some("Set a threshold")),

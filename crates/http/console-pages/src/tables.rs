@@ -172,7 +172,7 @@ fn rows(table: &Table) -> Markup {
         @if !table.rows.is_empty() {
             table.stack.cells {
                 thead { tr { th { "Row" } th { "Values" } @if table.may_change { th { span.hidden { "Delete" } } } } }
-                tbody { @for one in &table.rows { (row(one, table.may_change)) } }
+                tbody { @for entry in &table.rows { (row(entry, table.may_change)) } }
             }
         } @else if filter.is_empty() {
             p.empty { "The table has no rows." }

@@ -7,7 +7,7 @@ use crate::rule::{self, Groups};
 use crate::start::permission;
 use crate::tasks::{State, Trend, state};
 use crate::text::{count, moment, short, shown};
-use crate::trial::{Choice, FORM, Tried, controls, tried};
+use crate::trial::{Choice, FORM, TrialResult, controls, tried};
 use crate::url::{Query, page};
 use crate::variable::{self, Variable};
 use maud::{Markup, html};
@@ -26,12 +26,12 @@ pub struct Task {
     pub dbrps: Vec<String>,
     pub trend: Trend,
     pub nodes: Vec<Node>,
-    /// What the table knows of each node.
+    /// The statistics of each node.
     pub details: Vec<Detail>,
     pub reasons: Vec<Reason>,
     /// Alerts that did not arrive: id, receiver and error.
     pub lost: Vec<(String, String, String)>,
-    /// What keeps its alerts from their receivers.
+    /// Reasons why its alerts may not reach their receivers.
     pub warnings: Vec<String>,
     pub modified: Time,
     /// Its template, whose script it has.
@@ -43,11 +43,11 @@ pub struct Task {
     pub sent: Query,
     /// `None` while the page is kept up to date: the reader may have changed it.
     pub script: Option<Script>,
-    /// What a changed script can be tried over.
+    /// The data that a changed script can be tried on.
     pub trials: Vec<Choice>,
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
     pub may_change: bool,
-    /// Members that did not tell their part.
+    /// The members that did not report their statistics.
     pub missing: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub struct Reason {
 pub struct Script {
     pub text: String,
     pub problems: Vec<Problem>,
-    /// What became of a change that the reader wanted.
+    /// The outcome of the user's change.
     pub notice: String,
     /// The reader has sent it, and it is not stored.
     pub is_unsaved: bool,
@@ -241,17 +241,17 @@ fn edit(task: &Task, script: &Script) -> Markup {
 }
 
 /// The editor of a task that does not exist yet.
-pub struct New {
+pub struct TaskEditor {
     pub id: String,
     /// `db.rp`
     pub dbrp: String,
     pub script: Script,
     pub trials: Vec<Choice>,
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
     pub may_change: bool,
 }
 
-pub fn new(new: &New) -> Markup {
+pub fn new(new: &TaskEditor) -> Markup {
     html! {
         p.path { a href="/console/tasks" { "Tasks" } }
         h1 { "New task" }

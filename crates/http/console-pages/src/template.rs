@@ -3,7 +3,7 @@
 use crate::editor::editor;
 use crate::task::Script;
 use crate::text::{moment, shown};
-use crate::trial::{Choice, FORM, Tried, controls, tried};
+use crate::trial::{Choice, FORM, TrialResult, controls, tried};
 use crate::url::page;
 use maud::{Markup, html};
 use model::Time;
@@ -22,7 +22,7 @@ pub struct Template {
     /// Declarations of databases and variables, for a trial. Other variables have their defaults.
     pub given: String,
     pub trials: Vec<Choice>,
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
     pub may_change: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Texts, times and numbers as people read them.
+//! Formats strings, times and numbers for display.
 
 use maud::{Markup, html};
 use model::{Time, Value};
@@ -7,10 +7,10 @@ use template::number::{format_float_g, format_time_rfc3339nano};
 
 const SECOND: i64 = 1_000_000_000;
 
-/// A text of a user, with pictures for control characters. Characters that turn the direction of the text around could
-/// make it look like another.
+/// Replaces the control characters in a user's string with visible symbols. That includes bidirectional overrides, which
+/// could make it look like another string.
 pub fn shown(text: &str) -> Cow<'_, str> {
-    let picture = |char: char| match char {
+    let symbol = |char: char| match char {
         '\n' | '\t' => None,
         '\0'..='\x1f' => char::from_u32(0x2400 + char as u32),
         '\x7f' => Some('\u{2421}'),
@@ -18,10 +18,10 @@ pub fn shown(text: &str) -> Cow<'_, str> {
         _ => None,
     };
 
-    if !text.chars().any(|char| picture(char).is_some()) {
+    if !text.chars().any(|char| symbol(char).is_some()) {
         return Cow::Borrowed(text);
     }
-    Cow::Owned(text.chars().map(|char| picture(char).unwrap_or(char)).collect())
+    Cow::Owned(text.chars().map(|char| symbol(char).unwrap_or(char)).collect())
 }
 
 /// The beginning of a long text.
@@ -45,7 +45,7 @@ pub fn timestamp(text: &str) -> Markup {
     moment(text.parse::<jiff::Timestamp>().map_or(0, |time| time.as_second().saturating_mul(SECOND)))
 }
 
-/// A duration in its two largest units: `2 h 5 min`. Seconds are only told up to a minute, so that pages change rarely.
+/// A duration in its two largest units: `2 h 5 min`. Seconds are shown only up to a minute, so that pages change rarely.
 pub fn span(nanos: i64) -> String {
     let seconds = nanos.max(0) / SECOND;
     let units = [(86_400, "d"), (3600, "h"), (60, "min"), (1, "s")];

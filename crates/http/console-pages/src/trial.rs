@@ -25,7 +25,7 @@ pub struct Choice {
     pub name: String,
 }
 
-pub struct Tried {
+pub struct TrialResult {
     /// Name of the data.
     pub data: String,
     /// Or why there is no comparison.
@@ -51,7 +51,7 @@ pub struct Comparison {
 }
 
 /// The controls, for the form with the script. `action` is the address of the form, `last` the last trial.
-pub fn controls(choices: &[Choice], last: Option<&Tried>, action: &str) -> Markup {
+pub fn controls(choices: &[Choice], last: Option<&TrialResult>, action: &str) -> Markup {
     let is_chosen = |choice: &Choice| last.is_some_and(|last| last.data == choice.name);
     html! {
         @if !choices.is_empty() {
@@ -61,7 +61,7 @@ pub fn controls(choices: &[Choice], last: Option<&Tried>, action: &str) -> Marku
                         option value=(choice.value) selected[is_chosen(choice)] { (shown(&choice.name)) }
                     }
                 } }
-                // `assets/console.js` has the browser's.
+                // `assets/console.js` fills in the browser's time zone.
                 input type="hidden" form=(FORM) name="zone" value="UTC";
                 button form=(FORM) name="do" value="try" formnovalidate formaction={ (action) "#tried" } { "Try" }
                 span.meta { "Preview which alerts would fire and resolve. Nothing is saved, and no notifications are sent." }
@@ -70,7 +70,7 @@ pub fn controls(choices: &[Choice], last: Option<&Tried>, action: &str) -> Marku
     }
 }
 
-pub fn tried(tried: &Tried) -> Markup {
+pub fn tried(tried: &TrialResult) -> Markup {
     let heading = match &tried.outcome {
         Ok(Comparison { is_without_data: true, .. }) => "There was no data".to_owned(),
         Ok(Comparison { is_new: true, counts, .. }) => match counts.values().sum::<usize>() {
@@ -93,7 +93,7 @@ pub fn tried(tried: &Tried) -> Markup {
 fn compared(data: &str, comparison: &Comparison) -> Markup {
     let Comparison { alerts, remark, zone, is_new, .. } = comparison;
     let names = if *is_new { ["", "the script"] } else { ["the saved script", "the changed script"] };
-    let differ = || alerts.iter().filter(|one| one.difference != Difference::Same);
+    let differ = || alerts.iter().filter(|alert| alert.difference != Difference::Same);
     let count = comparison.counts.iter().filter(|(difference, _)| **difference != Difference::Same);
     let left_out = count.map(|(_, count)| count).sum::<usize>() - differ().take(ROWS_MAX).count();
 
@@ -119,13 +119,13 @@ fn compared(data: &str, comparison: &Comparison) -> Markup {
                         @if !is_new { th { "Change" } th { "Saved script" } }
                         th { @if *is_new { "Level" } @else { "Changed script" } }
                     } }
-                    tbody { @for one in differ().take(ROWS_MAX) { tr {
-                        th scope="row" { (shown(&one.id)) }
+                    tbody { @for alert in differ().take(ROWS_MAX) { tr {
+                        th scope="row" { (shown(&alert.id)) }
                         @if !is_new {
-                            td { (verb(one.difference, 1)) }
-                            td { (episode(one.old.as_ref(), zone)) }
+                            td { (verb(alert.difference, 1)) }
+                            td { (episode(alert.old.as_ref(), zone)) }
                         }
-                        td { (episode(one.new.as_ref(), zone)) }
+                        td { (episode(alert.new.as_ref(), zone)) }
                     } } }
                 }
             }
@@ -142,7 +142,7 @@ fn group_choice(comparison: &Comparison) -> Markup {
                 summary { "Choose among " (groups.len()) " groups" }
                 div { @for group in groups { label.check {
                     input type="checkbox" form=(FORM) name=(plots::GROUP) value=(group)
-                        checked[comparison.groups.iter().any(|one| one == group)];
+                        checked[comparison.groups.iter().any(|name| name == group)];
                     " " (short(group, 200))
                 } } }
                 button form=(FORM) name="do" value="try" formnovalidate { "Chart these groups" }
@@ -166,14 +166,14 @@ fn episode(episode: Option<&Episode>, zone: &TimeZone) -> Markup {
 }
 
 fn verb(difference: Difference, count: usize) -> &'static str {
-    let [one, many] = match difference {
+    let [singular, plural] = match difference {
         Difference::Appears => ["appears", "appear"],
         Difference::Disappears => ["disappears", "disappear"],
         Difference::Level => ["changes level", "change level"],
         Difference::Moves => ["moves", "move"],
         Difference::Same => ["stays the same", "stay the same"],
     };
-    if count == 1 { one } else { many }
+    if count == 1 { singular } else { plural }
 }
 
 /// `2 alerts appear, 1 disappears`.

@@ -44,7 +44,10 @@ impl Query {
     }
 
     pub fn without(&self, name: &str, value: &str) -> Query {
-        let others = self.0.iter().filter(|(other, of)| (other != name || of != value) && other != "page");
+        let others = self
+            .0
+            .iter()
+            .filter(|(other, other_value)| (other != name || other_value != value) && other != "page");
         Query(others.cloned().collect())
     }
 

@@ -40,9 +40,9 @@ pub(crate) fn parse(kind: ValueType, typed: &str) -> Result<Value, String> {
     match kind {
         ValueType::String => Ok(Value::String(typed.to_owned())),
         ValueType::Regex => Ok(Value::Regex(typed.to_owned())),
-        ValueType::List => {
-            Ok(Value::List(text.split(',').map(str::trim).filter(|one| !one.is_empty()).map(item).collect()))
-        }
+        ValueType::List => Ok(Value::List(
+            text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(item).collect(),
+        )),
         _ if text.is_empty() => Err("Enter a value.".to_owned()),
         ValueType::Bool => {
             text.to_lowercase().parse().map(Value::Bool).map_err(|_| "Enter true or false.".to_owned())
@@ -166,13 +166,13 @@ impl Variable {
 
 /// The fields, which belong to the form [`FORM`]. `form` has what was sent last.
 pub(crate) fn fields(variables: &[Variable], form: &Query, is_read_only: bool) -> Markup {
-    let (settings, others): (Vec<_>, Vec<_>) = variables.iter().partition(|one| one.is_setting());
+    let (settings, others): (Vec<_>, Vec<_>) = variables.iter().partition(|variable| variable.is_setting());
     html! {
-        div.settings { @for one in &settings { (one.input(form, is_read_only)) } }
+        div.settings { @for variable in &settings { (variable.input(form, is_read_only)) } }
         @if !others.is_empty() {
-            details.texts open[settings.is_empty() || others.iter().any(|one| one.typed(form).is_some())] {
+            details.texts open[settings.is_empty() || others.iter().any(|variable| variable.typed(form).is_some())] {
                 summary { "Texts, filters and grouping" }
-                @for one in &others { (one.input(form, is_read_only)) }
+                @for variable in &others { (variable.input(form, is_read_only)) }
             }
         }
     }
@@ -187,13 +187,16 @@ mod tests {
         let script = "var a = 90.0\nvar b = 15m\nvar c = ' it\\'s'\nvar d = lambda: \"x\" > 1 AND (\"y\" < 2)\n\
             var e = ['host', *]\nvar f = /^a\\/b$/\nvar g = TRUE\nvar h = 3\nvar i = '''a\\b'''\nvar j = ['a,b']\nvar k = -18.5\nstream|from()";
         let variables = all(script, &BTreeMap::new());
-        assert_eq!(Vec::from_iter(variables.iter().map(|one| &*one.text))[..3], ["90.0", "15m", " it's"]);
-        assert_eq!(variables.iter().filter(|one| !one.is_editable).count(), 1);
+        assert_eq!(
+            Vec::from_iter(variables.iter().map(|variable| &*variable.text))[..3],
+            ["90.0", "15m", " it's"]
+        );
+        assert_eq!(variables.iter().filter(|variable| !variable.is_editable).count(), 1);
         assert_eq!(variables.len(), 11);
 
-        for one in variables.into_iter().filter(|one| one.is_editable) {
-            let value = parse(one.kind, &one.text).expect("a value");
-            assert_eq!(literal(&value), script[one.default.expect("a default")]);
+        for variable in variables.into_iter().filter(|variable| variable.is_editable) {
+            let value = parse(variable.kind, &variable.text).expect("a value");
+            assert_eq!(literal(&value), script[variable.default.expect("a default")]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Why an alert did not fire: the question, and the way of one group through its task.
+//! Why an alert did not fire: the question, and the path of one group through its task.
 
 use crate::text::{short, shown, timestamp};
 use crate::url::{Query, page};
@@ -10,7 +10,7 @@ pub struct Question {
     pub query: Query,
     pub tasks: Vec<String>,
     /// `None` until a task is chosen.
-    pub answer: Option<Result<Why, String>>,
+    pub explanation: Option<Result<Why, String>>,
 }
 
 pub fn why(question: &Question) -> Markup {
@@ -26,22 +26,22 @@ pub fn why(question: &Question) -> Markup {
             input type="hidden" name="zone" value="UTC";
             button.primary { "Explain" }
         } }
-        @match &question.answer {
+        @match &question.explanation {
             None => p.meta { "Farad follows one host through the task, and names the first place where it stopped." },
             Some(Err(why)) => p.error role="alert" { (shown(why)) },
-            Some(Ok(why)) => (answer(why)),
+            Some(Ok(why)) => (explanation(why)),
         }
     }
 }
 
-fn answer(why: &Why) -> Markup {
+fn explanation(why: &Why) -> Markup {
     html! {
         h2 {
             a href=(page(&["tasks", &why.task], &[])) { (shown(&why.task)) }
             @for (name, value) in &why.group { " " (short(name, 60)) "=" (short(value, 100)) }
             " at " (timestamp(&why.at))
         }
-        ol.way { @for one in &why.steps { (step(one)) } }
+        ol.way { @for entry in &why.steps { (step(entry)) } }
         @if !why.alert.is_empty() {
             p { a.button href=(page(&["alert"], &[("id", &why.alert), ("task", &why.task)])) { "Show the alert" } }
         }

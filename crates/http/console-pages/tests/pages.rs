@@ -6,10 +6,10 @@ use console_pages::graph::Node;
 use console_pages::login::Login;
 use console_pages::node::History;
 use console_pages::start::{Draft, Measurement, Start};
-use console_pages::task::{Detail, New, Reason, Script, Task};
+use console_pages::task::{Detail, Reason, Script, Task, TaskEditor};
 use console_pages::tasks::{Row, State, Tasks, Trend};
 use console_pages::template::Template;
-use console_pages::trial::{Choice, Comparison, Tried};
+use console_pages::trial::{Choice, Comparison, TrialResult};
 use console_pages::url::Query;
 use console_pages::{Frame, Markup, Place, page};
 use jiff::tz::TimeZone;
@@ -169,10 +169,10 @@ fn plots() -> Vec<Plot> {
     vec![plot]
 }
 
-fn tried(is_new: bool) -> Tried {
+fn tried(is_new: bool) -> TrialResult {
     let episode = Episode { from: 1, to: None, levels: vec![(1, Level::Warning)] };
     let alert = Compared { id: evil(), old: None, new: Some(episode), difference: Difference::Appears };
-    Tried {
+    TrialResult {
         data: evil(),
         outcome: Ok(Comparison {
             is_new,
@@ -221,7 +221,7 @@ fn why() -> Markup {
     console_pages::why::why(&console_pages::why::Question {
         query: query(),
         tasks: vec![evil()],
-        answer: Some(Ok(why)),
+        explanation: Some(Ok(why)),
     })
 }
 
@@ -403,9 +403,9 @@ fn start(rule: &str, made: &str) -> Markup {
 }
 
 #[test]
-fn hostile_names_are_texts_on_every_page() {
-    let not_tried = Tried { data: evil(), outcome: Err(evil()) };
-    let new = console_pages::task::new(&New {
+fn hostile_names_are_escaped_on_every_page() {
+    let not_tried = TrialResult { data: evil(), outcome: Err(evil()) };
+    let new = console_pages::task::new(&TaskEditor {
         id: evil(),
         dbrp: evil(),
         script: script(),

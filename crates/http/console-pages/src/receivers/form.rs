@@ -10,7 +10,7 @@ pub enum Sort {
     Service,
 }
 
-pub struct New {
+pub struct NewReceiver {
     pub sort: Sort,
     /// Names and descriptions.
     pub kinds: Vec<(&'static str, &'static str)>,
@@ -46,7 +46,7 @@ pub enum Input {
     Choice(Vec<&'static str>),
 }
 
-pub fn new(new: &New) -> Markup {
+pub fn new(new: &NewReceiver) -> Markup {
     let (sort, path) = match new.sort {
         Sort::Handler => ("handler", ["receivers", "new-handler"]),
         Sort::Service => ("service", ["receivers", "new-service"]),
@@ -101,10 +101,10 @@ pub fn edit(name: &str, address: &str, revision: &str, all: &[Field], refused: O
 }
 
 fn fields(all: &[Field], is_open: bool) -> Markup {
-    let (advanced, basic): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.is_advanced);
+    let (advanced, basic): (Vec<_>, Vec<_>) = all.iter().partition(|entry| entry.is_advanced);
     html! {
-        @for one in basic { (field(one)) }
-        @if !advanced.is_empty() { details open[is_open] { summary { "More options" } @for one in advanced { (field(one)) } } }
+        @for entry in basic { (field(entry)) }
+        @if !advanced.is_empty() { details open[is_open] { summary { "More options" } @for entry in advanced { (field(entry)) } } }
     }
 }
 
@@ -143,7 +143,7 @@ pub(crate) fn field(field: &Field) -> Markup {
             }
         }
         @if let Input::Text(suggestions) = &field.input {
-            @if !suggestions.is_empty() { datalist id=(list) { @for one in suggestions { option value=(one) {} } } }
+            @if !suggestions.is_empty() { datalist id=(list) { @for suggestion in suggestions { option value=(suggestion) {} } } }
         }
         p.meta id=(about) {
             @if field.is_withheld { strong.error { "Enter this again: it may hold a secret. " } }

@@ -27,7 +27,7 @@ pub struct Form {
 }
 
 pub struct Preview {
-    /// `None` without matchers. The error says what is wrong with them.
+    /// `None` without matchers. The error explains what is wrong with them.
     pub matches: Option<Result<Matches, String>>,
     /// Sent back with the form, so that the server knows which preview the user had.
     pub seen: String,
@@ -35,12 +35,12 @@ pub struct Preview {
 
 pub struct Matches {
     pub count: usize,
-    pub first: Vec<Matched>,
+    pub first: Vec<MatchedAlert>,
     /// Matchers that are valid, but probably not what was meant.
     pub warnings: Vec<String>,
 }
 
-pub struct Matched {
+pub struct MatchedAlert {
     pub topic: String,
     pub id: String,
     pub level: Level,

@@ -23,7 +23,7 @@ const ADVANCED: [&str; 6] = ["row", "subject", "ignored_types", "filter", "topic
 /// The templates whose default grouping would merge series.
 const BY_SERIES: [&str; 2] = ["threshold", "week_over_week"];
 
-/// The parameter that tells a sent form from a new one.
+/// The parameter that distinguishes a submitted form from a new one.
 const SENT: &str = "set";
 
 pub struct Template {
@@ -172,8 +172,11 @@ impl Template {
             return Vec::new();
         }
 
-        let default =
-            self.variables.iter().find(|one| one.name == GROUPS).and_then(|one| one.default.as_ref());
+        let default = self
+            .variables
+            .iter()
+            .find(|variable| variable.name == GROUPS)
+            .and_then(|variable| variable.default.as_ref());
         let Some(ExprKind::List(tags)) = default.map(|default| &default.kind) else { return Vec::new() };
         tags.iter()
             .map(as_typed)
@@ -182,16 +185,18 @@ impl Template {
     }
 
     pub fn fields(&self, measurement: &Measurement, query: &Query, errors: &Errors) -> Markup {
-        let own = self.variables.iter().filter(|one| ![MEASUREMENT, GROUPS].contains(&&*one.name));
-        let (advanced, basic): (Vec<_>, Vec<_>) = own.partition(|one| ADVANCED.contains(&&*one.name));
-        let is_changed = |one: &&Variable| one.text(query) != one.default.as_ref().map(as_typed);
+        let own = self.variables.iter().filter(|variable| ![MEASUREMENT, GROUPS].contains(&&*variable.name));
+        let (advanced, basic): (Vec<_>, Vec<_>) =
+            own.partition(|variable| ADVANCED.contains(&&*variable.name));
+        let is_changed =
+            |variable: &&Variable| variable.text(query) != variable.default.as_ref().map(as_typed);
         let usual = self.usual_groups(measurement);
 
         let is_grouped = |tag: &str| {
             if is_sent(query) {
-                query.all("group").any(|one| one == tag)
+                query.all("group").any(|name| name == tag)
             } else {
-                usual.is_empty() || usual.iter().any(|one| one == tag)
+                usual.is_empty() || usual.iter().any(|name| name == tag)
             }
         };
 

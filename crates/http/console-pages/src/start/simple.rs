@@ -40,7 +40,7 @@ pub fn rule(measurement: &Measurement, query: &Query, errors: &mut Errors) -> Op
         tick::quote(field)
     );
 
-    // A rule with a receiver of its own must not notify twice.
+    // A rule with its own receiver must not notify twice.
     let topic = if query.get("to").is_empty() { crate::setup::TOPIC } else { &id };
     let script = format!(
         "{}stream
@@ -116,7 +116,7 @@ pub fn fields(measurement: &Measurement, query: &Query, errors: &Errors) -> Mark
                 (errors.remark("limit"))
             }
         }
-        // At first, each series has an alert of its own.
-        (group_fields(measurement, |tag| chosen.is_none() || query.all("group").any(|one| one == tag)))
+        // By default, each series has a separate alert.
+        (group_fields(measurement, |tag| chosen.is_none() || query.all("group").any(|name| name == tag)))
     }
 }

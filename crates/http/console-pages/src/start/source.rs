@@ -99,7 +99,7 @@ pub fn group_fields(measurement: &Measurement, is_checked: impl Fn(&str) -> bool
     }
 }
 
-/// The property of an alert node that notifies the chosen receiver, on a line of its own. `ready` has the possible methods.
+/// The property of an alert node that notifies the chosen receiver, as one line. `ready` has the possible methods.
 pub fn receiver(query: &Query, ready: &[&str], errors: &mut Errors) -> String {
     match query.get("to") {
         "" => return String::new(),
@@ -139,7 +139,7 @@ fn is_url(url: &str) -> bool {
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let place = authority.rsplit_once('@').map_or(authority, |(_, place)| place);
 
-    // An IPv6 address has colons of its own.
+    // The colons in an IPv6 address do not introduce a port.
     let port = place.rsplit_once(':').filter(|_| !place.ends_with(']'));
     let (host, port) = port.map_or((place, Ok(0)), |(host, port)| (host, port.parse::<u16>()));
     ["http", "https"].contains(&scheme)

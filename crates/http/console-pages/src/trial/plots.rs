@@ -8,7 +8,7 @@ use timeline::{Plot, Series, worst_changes};
 /// The parameter that names a chosen group.
 pub const GROUP: &str = "line";
 
-/// Groups can have thresholds of their own, and more lines than these would hide the values.
+/// Each group can have different thresholds, and more lines than this would hide the values.
 const THRESHOLDS_MAX: usize = 6;
 
 /// The names of all groups, sorted. Empty if there is nothing to choose from.
@@ -26,7 +26,7 @@ fn chart_of(plot: &Plot, chosen: &[String]) -> Chart {
     if chosen.is_empty() {
         names.truncate(COLORS);
     } else {
-        names.retain(|name| name.is_empty() || chosen.iter().any(|one| one == name));
+        names.retain(|name| name.is_empty() || chosen.iter().any(|group| group == name));
     }
 
     // A group keeps its color when its rank changes.
@@ -82,7 +82,8 @@ mod tests {
 
         plot.set_level("host=h10", 5, Level::Critical);
         let names = |chart: &Chart| chart.lines.iter().map(|line| line.name.clone()).collect::<Vec<_>>();
-        let limits = |chart: &Chart| chart.thresholds.iter().map(|one| one.value).collect::<Vec<_>>();
+        let limits =
+            |chart: &Chart| chart.thresholds.iter().map(|threshold| threshold.value).collect::<Vec<_>>();
         let usual = chart_of(&plot, &[]);
         assert_eq!(names(&usual), [10, 23, 24, 25, 26, 27, 28, 29].map(|host| format!("host=h{host}")));
         assert_eq!(limits(&usual), [5.0, 90.0]);
