@@ -1,6 +1,6 @@
-//! Carries out what the forms for tasks and templates ask for.
+//! Handles the forms for tasks and templates.
 
-use super::form::{Sent, changed_meanwhile, lines};
+use super::form::{Submission, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
 use super::{script, start, tasks, variables};
 use api::ApiError;
@@ -8,17 +8,17 @@ use api::reply::Reply;
 use api::task_request::given;
 use catalog::{Dbrp, Status, Task, Var};
 use console_pages::start::Draft;
-use console_pages::task::{New, Script};
-use console_pages::trial::Tried;
+use console_pages::task::{Script, TaskEditor};
+use console_pages::trial::TrialResult;
 use console_pages::url::page;
 use engine::{Engine, NewTask, TaskChange, TaskError};
 use http::Method;
 use offline::library::{TABLE, reads_table};
 use std::collections::BTreeMap;
 
-impl Sent {
+impl Submission {
     pub async fn carry_out(&self) -> Result<Reply, Reply> {
-        let path: Vec<&str> = self.asked.path.iter().map(String::as_str).collect();
+        let path: Vec<&str> = self.request.path.iter().map(String::as_str).collect();
         match path[..] {
             ["tasks", id] => self.change_task(id).await,
             ["templates", id] => self.change_template(id).await,
@@ -28,7 +28,7 @@ impl Sent {
         }
     }
 
-    /// Creates a task that runs. If it could not, nothing is made: the API would keep it with its error.
+    /// Creates an enabled task. It is checked first, because the API would store a task that cannot start.
     async fn create(&self, id: &str, script: &str, dbrps: &[Dbrp]) -> Result<(), ApiError> {
         let actor = &self.actor;
         let status = Status::Enabled;
@@ -71,7 +71,7 @@ impl Sent {
 
             match created.await {
                 Ok(()) => {
-                    let page = self.asked.query.with("made", &id).on(&["start"]);
+                    let page = self.request.query.with("made", &id).on(&["start"]);
                     return Ok(Reply::see_other(&page));
                 }
                 Err(error) => refusal = Some(error.to_string()),
@@ -79,7 +79,7 @@ impl Sent {
         }
 
         let draft = Some(Draft { id, script, refusal });
-        Ok(start::start(&self.server, &self.asked, draft, tried).await?.reply(&self.asked))
+        Ok(start::start(&self.server, &self.request, draft, tried).await?.reply(&self.request))
     }
 
     async fn create_task(&self) -> Result<Reply, Reply> {
@@ -97,7 +97,7 @@ impl Sent {
         if self.form.get("do") == "try" {
             let tried = match dbrps {
                 Ok(dbrps) => self.try_script(&unsaved(id, dbrps, vars.clone()), None, &text).await,
-                Err(why) => Tried { data: String::new(), outcome: Err(why) },
+                Err(why) => TrialResult { data: String::new(), outcome: Err(why) },
             };
             let script = script::tried(&self.server.engine, text, Some(&vars)).await?;
             return Ok(self.new_task(script, Some(tried)));
@@ -117,12 +117,12 @@ impl Sent {
     }
 
     /// The editor of a new task, as it was sent.
-    fn new_task(&self, script: Script, tried: Option<Tried>) -> Reply {
+    fn new_task(&self, script: Script, tried: Option<TrialResult>) -> Reply {
         let id = self.form.get("id").to_owned();
         let dbrp = self.form.get("dbrp").to_owned();
         let trials = choices(&self.server, None);
-        let may_change = self.asked.may_change;
-        tasks::new(New { id, dbrp, script, trials, tried, may_change }).reply(&self.asked)
+        let may_change = self.request.may_change;
+        tasks::new(TaskEditor { id, dbrp, script, trials, tried, may_change }).reply(&self.request)
     }
 
     async fn change_task(&self, id: &str) -> Result<Reply, Reply> {
@@ -137,7 +137,7 @@ impl Sent {
         if matches!(action, "enable" | "disable") {
             let status = Some(if action == "enable" { Status::Enabled } else { Status::Disabled });
             return match actor.update_task(id, TaskChange { status, ..TaskChange::default() }).await {
-                // The page of the task says why it does not start.
+                // The page of the task shows why it does not start.
                 Ok(_) | Err(ApiError::Engine(TaskError::Start(_))) => Ok(here),
                 Err(error) => Err(error.into()),
             };
@@ -158,7 +158,7 @@ impl Sent {
             "try" => {
                 tried = Some(match changed {
                     Ok(changed) => self.try_script(&changed, Some(task), &changed.script).await,
-                    Err(why) => Tried { data: String::new(), outcome: Err(why) },
+                    Err(why) => TrialResult { data: String::new(), outcome: Err(why) },
                 });
                 script::tried(engine, text, Some(&task.vars)).await?
             }
@@ -174,8 +174,8 @@ impl Sent {
                 Err(notice) => script::edited(engine, text, Some(&task.vars), notice).await,
             },
         };
-        let unsaved = tasks::Unsaved { script, form: self.form.clone(), tried };
-        Ok(tasks::task(&self.server, &self.asked, &task.id, Some(unsaved)).await?.reply(&self.asked))
+        let unsaved = tasks::UnsavedEdit { script, form: self.form.clone(), tried };
+        Ok(tasks::task(&self.server, &self.request, &task.id, Some(unsaved)).await?.reply(&self.request))
     }
 
     /// The error is a notice for the reader.

@@ -1,12 +1,12 @@
 //! Gathers the page of one alert.
 
-use super::firing::{Firing, Found, distinct, plain};
-use super::{Asked, Page, history, rule};
+use super::firing::{FiringAlerts, TopicAlert, distinct, plain};
+use super::{Page, PageRequest, history, rule};
 use alert_types::{Lost, Role};
 use alerting::plan::Reason;
 use alerting::{Alerting, explain};
 use api::Server;
-use api::merged_alerts::Merged;
+use api::merged_alerts::MergedAlert;
 use api::operations::ACKNOWLEDGE;
 use api::reply::Reply;
 use catalog::Status;
@@ -24,17 +24,17 @@ use tokio::time::timeout;
 const CHANGES_MAX: usize = 20;
 const RELATED_MAX: usize = 8;
 
-/// The member that has the chart may hang. A later update of the page then brings it.
+/// The member that has the chart may hang. A later update of the page then shows the chart.
 const CHART_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    let topic = asked.query.get("topic");
-    let id = asked.query.get("id");
+pub async fn alert(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
+    let topic = request.query.get("topic");
+    let id = request.query.get("id");
     let permit = server.cpu.acquire().await;
     let found = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
-        let firing = Firing::new(server, &catalog);
-        firing.get(topic, id, asked.query.get("task")).map(|found| detail(&firing, &found))
+        let firing = FiringAlerts::new(server, &catalog);
+        firing.get(topic, id, request.query.get("task")).map(|found| detail(&firing, &found))
     });
 
     // A link in an old notification can outlive its alert.
@@ -44,9 +44,9 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     };
     detail.chart =
         timeout(CHART_TIMEOUT, server.engine.alert_chart(&detail.alert.topic, id)).await.ok().flatten();
-    detail.query = asked.query.clone();
+    detail.query = request.query.clone();
 
-    detail.range = match (&detail.chart, asked.query.get("range")) {
+    detail.range = match (&detail.chart, request.query.get("range")) {
         (Some(chart), "15m") => Some(last(chart, 15 * 60_000_000_000)),
         (Some(chart), "24h") => {
             let tags =
@@ -56,20 +56,21 @@ pub async fn alert(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
         _ => None,
     };
 
-    detail.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
+    detail.may_act = request.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, id, console_pages::alert::alert(&detail)).live())
 }
 
 /// The last nanoseconds of a chart.
 fn last(chart: &chart::Chart, nanos: i64) -> chart::Chart {
-    let (mut chart, start) = (chart.clone(), chart.span().map_or(0, |(_, end)| end.saturating_sub(nanos)));
+    let start = chart.span().map_or(0, |(_, end)| end.saturating_sub(nanos));
+    let mut chart = chart.clone();
     for line in chart.lines.iter_mut() {
         line.points.retain(|(time, _)| *time >= start);
     }
     chart
 }
 
-fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
+fn detail(firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Detail {
     let catalog = firing.catalog;
     let now = firing.now;
     let merged = firing.merged(found);
@@ -112,7 +113,7 @@ fn detail(firing: &Firing<'_>, found: &Found<'_>) -> Detail {
 }
 
 /// Other alerts of the same host or instance, and then those of the same rule.
-fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console_pages::alerts::Alert> {
+fn related(firing: &FiringAlerts<'_>, found: &TopicAlert<'_>) -> Vec<console_pages::alerts::Alert> {
     let source =
         ["host", "instance", "pod"].into_iter().find_map(|key| Some((key, found.alert.tags.get(key)?)));
     let others = || {
@@ -130,47 +131,47 @@ fn related(firing: &Firing<'_>, found: &Found<'_>) -> Vec<console_pages::alerts:
 }
 
 /// The handlers of the alert's topics, and the receivers of its groups in the routing tree.
-fn receivers(alert: &Merged<'_>, now: Time) -> Vec<Receiver> {
+fn receivers(alert: &MergedAlert<'_>, now: Time) -> Vec<Receiver> {
     let first = alert.first();
     let topics = alert.topics();
     let lost = alert.lost();
     let explained = alert.alerting.explain(&first.state.id, now);
     let own = explained
         .iter()
-        .filter(|one| topics.contains(one.topic) && one.alert.source.task == first.source.task);
+        .filter(|topic| topics.contains(topic.topic) && topic.alert.source.task == first.source.task);
 
     // The topics and the receivers that these forward to are listed instead.
     let all = own
-        .flat_map(|one| &one.receivers)
-        .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
-    all.map(|one| receiver(alert.alerting, one, &lost, now)).collect()
+        .flat_map(|topic| &topic.receivers)
+        .filter(|status| !matches!(status.handler.role, Role::Route | Role::Publish(_)));
+    all.map(|status| receiver(alert.alerting, status, &lost, now)).collect()
 }
 
-fn receiver(alerting: &Alerting, one: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
-    let spec = &one.handler.spec;
-    let lost = lost.iter().find(|lost| lost.topic == one.topic && lost.handler == spec.id);
-    let (progress, error) = match (&one.pending, lost) {
+fn receiver(alerting: &Alerting, status: &explain::Receiver<'_>, lost: &[&Lost], now: Time) -> Receiver {
+    let spec = &status.handler.spec;
+    let lost = lost.iter().find(|lost| lost.topic == status.topic && lost.handler == spec.id);
+    let (progress, error) = match (&status.pending, lost) {
         (Some(pending), _) => (format!("{} is pending.", pending.level.name()), pending.error.as_str()),
         (_, Some(lost)) => ("Dropped.".to_owned(), lost.why()),
-        _ if one.reason == Reason::Unwanted && !spec.matching.is_empty() => {
+        _ if status.reason == Reason::Unwanted && !spec.matching.is_empty() => {
             (format!("Accepts only alerts with {}.", spec.matching), "")
         }
-        _ if one.is_behind => ("Not sent.".to_owned(), ""),
-        _ if one.sent.is_some() => ("Delivered.".to_owned(), ""),
+        _ if status.is_behind => ("Not sent.".to_owned(), ""),
+        _ if status.sent.is_some() => ("Delivered.".to_owned(), ""),
         _ => ("Nothing is pending.".to_owned(), ""),
     };
 
-    let plan = match &one.hold {
+    let plan = match &status.hold {
         Some(hold) => Some(format!(" Held back: {}.", names::hold(hold))),
-        None => one.due.filter(|due| *due > now).and_then(|due| describe_next(one.reason, due - now)),
+        None => status.due.filter(|due| *due > now).and_then(|due| describe_next(status.reason, due - now)),
     };
 
     Receiver {
-        sent: one.sent.map(|sent| (sent.level, sent.at)),
+        sent: status.sent.map(|sent| (sent.level, sent.at)),
         status: format!("{progress}{}", plan.unwrap_or_default()),
         error: error.to_owned(),
-        name: names::receiver(alerting, &one.topic, &spec.id),
-        topic: one.topic.to_string(),
+        name: names::receiver(alerting, &status.topic, &spec.id),
+        topic: status.topic.to_string(),
         handler: spec.id.to_string(),
     }
 }

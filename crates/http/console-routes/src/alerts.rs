@@ -1,9 +1,9 @@
 //! The alert list, and the actions on alerts.
 
-use super::firing::{Firing, Found, distinct};
-use super::form::{Sent, back};
+use super::firing::{FiringAlerts, TopicAlert, distinct};
+use super::form::{Submission, back};
 use super::search::Search;
-use super::{Asked, Page};
+use super::{Page, PageRequest};
 use alert_types::labels::{Matcher, quoted, write};
 use alerting::record::Selected;
 use api::Server;
@@ -30,22 +30,23 @@ const TAG_SAMPLES: usize = 3;
 /// Unhandled alerts come first, then the worst, then those that began last.
 type Urgency = (bool, Reverse<Level>, Reverse<Time>);
 
-pub async fn alerts(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+pub async fn alerts(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let permit = server.cpu.acquire().await;
-    let mut alerts = permit.run(|| list(&Firing::new(server, &server.engine.catalog_in_turn()), asked));
-    alerts.may_act = asked.may(server, &Method::POST, ACKNOWLEDGE);
+    let mut alerts =
+        permit.run(|| list(&FiringAlerts::new(server, &server.engine.catalog_in_turn()), request));
+    alerts.may_act = request.may(server, &Method::POST, ACKNOWLEDGE);
     Ok(Page::new(Place::Alerts, "Alerts", console_pages::alerts::alerts(&alerts)).live())
 }
 
-fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
-    let search = Search::of(&asked.query);
-    let by = asked.query.get("by");
-    let hides = asked.query.get("handled") == "hide";
+fn list(firing: &FiringAlerts<'_>, request: &PageRequest) -> Alerts {
+    let search = Search::of(&request.query);
+    let by = request.query.get("by");
+    let hides = request.query.get("handled") == "hide";
     let mut alerts =
-        Alerts { query: asked.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
+        Alerts { query: request.query.clone(), problems: search.errors.clone(), ..Alerts::default() };
     let unhandled = firing.partly_handled();
 
-    let mut groups: HashMap<&str, Vec<(Urgency, Found<'_>)>> = HashMap::new();
+    let mut groups: HashMap<&str, Vec<(Urgency, TopicAlert<'_>)>> = HashMap::new();
     for found in distinct(firing.all().filter(|found| search.matches(&found.subject()))) {
         let is_handled = firing.is_handled(&found) && !unhandled.contains(&found.identity());
         let level = found.alert.state.level;
@@ -71,7 +72,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
     groups.sort_by_cached_key(|(name, all)| (all.iter().map(|(urgency, _)| *urgency).min(), *name));
 
     // A single group is paged by its alerts. Several share a page, so that a storm in one does not hide the others.
-    let skipped = (asked.page() - 1) * LENGTH;
+    let skipped = (request.page() - 1) * LENGTH;
     let (length, rows) = match &groups[..] {
         [(_, only)] => (only.len(), skipped..skipped + LENGTH),
         _ => (groups.len(), 0..ROWS_MAX / groups.len().clamp(1, LENGTH)),
@@ -83,7 +84,7 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
         let total = all.len();
         let counts = counts(all);
         let shared = shared_tags(all);
-        let order = |a: &(Urgency, Found<'_>), b: &(Urgency, Found<'_>)| {
+        let order = |a: &(Urgency, TopicAlert<'_>), b: &(Urgency, TopicAlert<'_>)| {
             (a.0, &a.1.alert.state.id).cmp(&(b.0, &b.1.alert.state.id))
         };
 
@@ -103,18 +104,20 @@ fn list(firing: &Firing<'_>, asked: &Asked) -> Alerts {
             (by, value) => (format!("{by}={value}"), format!("tag:{by}={}", quoted(value))),
         };
 
-        let row =
-            |(urgency, found): &(Urgency, Found<'_>)| Alert { is_handled: urgency.0, ..firing.row(found) };
+        let row = |(urgency, found): &(Urgency, TopicAlert<'_>)| Alert {
+            is_handled: urgency.0,
+            ..firing.row(found)
+        };
         let shown = all.iter().skip(rows.start).map(row).collect();
         alerts.groups.push(Group { name, term, counts, shared, shown });
     }
 
     let tags = tags.into_iter().map(str::to_owned).collect();
-    Alerts { search: search.text, tags, page: (asked.page(), length), ..alerts }
+    Alerts { search: search.text, tags, page: (request.page(), length), ..alerts }
 }
 
 /// By level, from INFO.
-fn counts(alerts: &[(Urgency, Found<'_>)]) -> [usize; 3] {
+fn counts(alerts: &[(Urgency, TopicAlert<'_>)]) -> [usize; 3] {
     let mut counts = [0; 3];
     for ((_, Reverse(level), _), _) in alerts.iter() {
         counts[*level as usize - 1] += 1;
@@ -122,10 +125,10 @@ fn counts(alerts: &[(Urgency, Found<'_>)]) -> [usize; 3] {
     counts
 }
 
-fn shared_tags(alerts: &[(Urgency, Found<'_>)]) -> Vec<(String, String)> {
+fn shared_tags(alerts: &[(Urgency, TopicAlert<'_>)]) -> Vec<(String, String)> {
     let [(_, first), _, ..] = alerts else { return Vec::new() };
     let is_shared = |(key, value): &(&str, &str)| {
-        alerts.iter().rev().all(|(_, one)| one.alert.tags.get(key) == Some(value))
+        alerts.iter().rev().all(|(_, found)| found.alert.tags.get(key) == Some(value))
     };
     first.alert.tags.iter().filter(is_shared).map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
@@ -161,16 +164,16 @@ fn one_of<'a>(label: &str, values: impl Iterator<Item = &'a Name>) -> String {
     }
 
     let mut starts = first.char_indices().map(|(at, _)| &first[..at]).rev();
-    let prefix = starts.find(|start| values.iter().all(|one| one.starts_with(start))).unwrap_or_default();
-    for one in values.iter_mut() {
-        *one = &one[prefix.len()..];
+    let prefix = starts.find(|start| values.iter().all(|value| value.starts_with(start))).unwrap_or_default();
+    for value in values.iter_mut() {
+        *value = &value[prefix.len()..];
     }
 
     let first = &first[prefix.len()..];
     let mut ends = first.char_indices().map(|(at, _)| &first[at..]);
-    let suffix = ends.find(|end| values.iter().all(|one| one.ends_with(end))).unwrap_or_default();
+    let suffix = ends.find(|end| values.iter().all(|value| value.ends_with(end))).unwrap_or_default();
     let middles: Vec<String> =
-        values.iter().map(|one| regex::escape(&one[..one.len() - suffix.len()])).collect();
+        values.iter().map(|value| regex::escape(&value[..value.len() - suffix.len()])).collect();
 
     write(
         label,
@@ -188,13 +191,14 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
     for Selected { topic, id, task, .. } in alerts {
         let all = catalog.alerting().topics.with_id(topic, id);
         has_namesakes |= all.len() > 1;
-        records.extend(all.iter().filter(|one| task.as_ref().is_none_or(|task| *task == one.source.task)));
+        records
+            .extend(all.iter().filter(|record| task.as_ref().is_none_or(|task| *task == record.source.task)));
     }
 
     let mut scope = vec![one_of("topic", alerts.iter().map(|alert| &alert.topic))];
     // A tag of that name hides the label.
-    if has_namesakes && records.iter().all(|one| one.tags.get("task").is_none()) {
-        scope.push(one_of("task", records.iter().map(|one| &one.source.task)));
+    if has_namesakes && records.iter().all(|record| record.tags.get("task").is_none()) {
+        scope.push(one_of("task", records.iter().map(|record| &record.source.task)));
     }
 
     let ids = one_of("id", alerts.iter().map(|alert| &alert.id));
@@ -203,20 +207,20 @@ fn matchers(catalog: &Catalog, alerts: &[Selected]) -> Vec<String> {
         return [vec![ids], scope].concat();
     }
 
-    let tags: Vec<_> = records.iter().map(|one| &one.tags).collect();
+    let tags: Vec<_> = records.iter().map(|record| &record.tags).collect();
     let shared = tags.first().into_iter().flat_map(|first| first.iter());
-    let shared = shared.filter(|(key, value)| tags.iter().all(|one| one.get(key) == Some(value)));
+    let shared = shared.filter(|(key, value)| tags.iter().all(|tag_set| tag_set.get(key) == Some(value)));
     shared.map(|(key, value)| format!("tag:{key}={}", quoted(value))).chain(scope).collect()
 }
 
-pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
-    let actor = &sent.actor;
-    let form = &sent.form;
-    let author = sent.asked.user_name();
+pub async fn act(submission: &Submission) -> Result<Reply, Reply> {
+    let actor = &submission.actor;
+    let form = &submission.form;
+    let author = submission.request.user_name();
     let comment = form.get("comment").to_owned();
-
     let matchers: Vec<String> = form.all("match").map(str::to_owned).collect();
-    match sent.asked.path.first().map(String::as_str) {
+
+    match submission.request.path.first().map(String::as_str) {
         // No page has these two forms, but earlier releases offered them.
         Some("acknowledge") => {
             let undo = form.get("undo") == "true";
@@ -228,15 +232,15 @@ pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
             let matchers = vec![format!("tag:{tag}={}", quoted(value))];
             actor.resolve(Resolution { matchers, author, comment, forget: true, undo: false }).await?;
         }
-        _ => return act_on_selected(sent, author, comment).await,
+        _ => return act_on_selected(submission, author, comment).await,
     }
 
     Ok(Reply::see_other(back(form)))
 }
 
-async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result<Reply, Reply> {
-    let actor = &sent.actor;
-    let form = &sent.form;
+async fn act_on_selected(submission: &Submission, author: String, comment: String) -> Result<Reply, Reply> {
+    let actor = &submission.actor;
+    let form = &submission.form;
     let is_row = !form.get("acknowledge").is_empty();
     let alerts = selected(form.all(if is_row { "acknowledge" } else { "alert" }))?;
     match if is_row { "acknowledge" } else { form.get("do") } {
@@ -245,8 +249,8 @@ async fn act_on_selected(sent: &Sent, author: String, comment: String) -> Result
         "resolve" => actor.resolve_selected(alerts, author, comment).await?,
         "silence" => {
             actor.authorize(&Method::POST, SILENCES)?;
-            let matchers = matchers(&sent.server.engine.catalog(), &alerts);
-            let mut query: Vec<_> = matchers.iter().map(|one| ("match", one.as_str())).collect();
+            let matchers = matchers(&submission.server.engine.catalog(), &alerts);
+            let mut query: Vec<_> = matchers.iter().map(|matcher| ("match", matcher.as_str())).collect();
             query.push(("comment", &comment));
             return Ok(Reply::see_other(&console_pages::url::page(&["silences"], &query)));
         }

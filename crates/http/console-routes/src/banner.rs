@@ -28,7 +28,8 @@ impl Banner {
             let mut refreshed = banner.refreshed.lock().await;
             if refreshed.is_none_or(|time| time.elapsed() > AGE_MAX) {
                 let notices = find.await;
-                (*banner.notices.lock(), *refreshed) = (notices, Some(Instant::now()));
+                *banner.notices.lock() = notices;
+                *refreshed = Some(Instant::now());
             }
         });
         let _ = tokio::time::timeout(patience, refresh).await;

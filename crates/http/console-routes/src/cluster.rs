@@ -1,4 +1,4 @@
-//! Gathers the members, the shards and what waits.
+//! Gathers the members, the shards and the backlog.
 
 use super::Page;
 use api::Server;
@@ -32,7 +32,7 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
     let shown = Cluster {
         is_standalone: status.state == State::Standalone,
         problems: status.problems.iter().map(problem).collect(),
-        members: status.members.iter().map(|one| member(&status, one)).collect(),
+        members: status.members.iter().map(|view| member(&status, view)).collect(),
         shards: status.shards.iter().map(shard).collect(),
         waiting: vec![
             ("points queued for tasks", waiting.points as u64),
@@ -48,10 +48,12 @@ pub async fn cluster(server: &Arc<Server>) -> Result<Page, Reply> {
 
 fn member(status: &ClusterStatus, member: &MemberView) -> Member {
     let groups = status.shards.iter().map(|shard| &shard.group).chain([&status.control]);
-    let role = match status.control.leader == Some(member.id.clone()) {
-        true => "leader",
-        false if member.voter => "voter",
-        false => "",
+    let role = if status.control.leader.as_ref() == Some(&member.id) {
+        "leader"
+    } else if member.voter {
+        "voter"
+    } else {
+        ""
     };
 
     Member {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// Characters of the manual beside a choice.
 const ABOUT_CHARS_MAX: usize = 300;
 
-/// Answers with the choices at a place, which browsers count in units of UTF-16.
+/// Responds with the completions at a position, which browsers count in UTF-16 code units.
 pub async fn complete(engine: &Engine, text: &str, at: usize) -> Reply {
     let at = offset(text, at);
     let arriving = if ide::is_name(text, at) { arriving(engine).await } else { Vec::new() };
@@ -47,10 +47,10 @@ async fn arriving(engine: &Engine) -> Vec<Measurement> {
     let mut all: BTreeMap<String, Measurement> = BTreeMap::new();
     for ((db, _, name), known) in engine.arrivals().await {
         if !db.starts_with('_') {
-            let one = all.entry(name.to_string()).or_default();
-            one.name = name.to_string();
-            one.fields.extend(known.fields.keys().map(ToString::to_string));
-            one.tags.extend(known.tags.keys().map(ToString::to_string));
+            let measurement = all.entry(name.to_string()).or_default();
+            measurement.name = name.to_string();
+            measurement.fields.extend(known.fields.keys().map(ToString::to_string));
+            measurement.tags.extend(known.tags.keys().map(ToString::to_string));
         }
     }
 

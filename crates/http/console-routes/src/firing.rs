@@ -4,14 +4,14 @@ use super::search::Subject;
 use alert_types::{Change, Labels};
 use alerting::{Alert, Alerting};
 use api::Server;
-use api::merged_alerts::{Identity, Merged, is_inhibited};
+use api::merged_alerts::{Identity, MergedAlert, is_inhibited};
 use catalog::Catalog;
 use hashbrown::HashSet;
 use insight::names::rule;
 use model::{Level, Name, Time};
 use serde_json::{Map, Value, json};
 
-pub struct Firing<'c> {
+pub struct FiringAlerts<'c> {
     pub catalog: &'c Catalog,
     pub now: Time,
     server: &'c Server,
@@ -21,7 +21,7 @@ pub struct Firing<'c> {
 
 /// An alert in one topic.
 #[derive(Clone, Copy)]
-pub struct Found<'c> {
+pub struct TopicAlert<'c> {
     pub topic: &'c Name,
     pub alert: &'c Alert,
     alerting: &'c Alerting,
@@ -29,7 +29,7 @@ pub struct Found<'c> {
     may_repeat: bool,
 }
 
-impl<'c> Found<'c> {
+impl<'c> TopicAlert<'c> {
     pub fn identity(&self) -> Identity<'c> {
         Identity::of(self.alert)
     }
@@ -57,9 +57,9 @@ impl<'c> Found<'c> {
 }
 
 /// Drops alerts that were seen in another topic.
-pub fn distinct<'c>(all: impl Iterator<Item = Found<'c>>) -> impl Iterator<Item = Found<'c>> {
+pub fn distinct<'c>(all: impl Iterator<Item = TopicAlert<'c>>) -> impl Iterator<Item = TopicAlert<'c>> {
     let mut seen = HashSet::new();
-    all.filter(move |one| !one.may_repeat || seen.insert(one.identity()))
+    all.filter(move |found| !found.may_repeat || seen.insert(found.identity()))
 }
 
 /// A JSON value as text: a string without its quotes.
@@ -72,24 +72,24 @@ fn overlapping(catalog: &Catalog) -> HashSet<&Name> {
     let topics = &catalog.alerting().topics;
     let is_open = |topic: &str| topics.get(topic).is_some_and(|topic| topic.is_open());
     let firing: Vec<_> = topics.firing_tasks().filter(|(_, topic)| is_open(topic)).collect();
-    let of_tasks = firing.chunk_by(|(one, _), (other, _)| one == other);
+    let of_tasks = firing.chunk_by(|(task, _), (next, _)| task == next);
     of_tasks.filter(|topics| topics.len() > 1).flatten().map(|(_, topic)| topic).collect()
 }
 
-impl<'c> Firing<'c> {
-    pub fn new(server: &'c Server, catalog: &'c Catalog) -> Firing<'c> {
-        Firing { catalog, now: engine::clock::wall(), server, overlapping: overlapping(catalog) }
+impl<'c> FiringAlerts<'c> {
+    pub fn new(server: &'c Server, catalog: &'c Catalog) -> FiringAlerts<'c> {
+        FiringAlerts { catalog, now: engine::clock::wall(), server, overlapping: overlapping(catalog) }
     }
 
-    pub fn all(&self) -> impl Iterator<Item = Found<'_>> {
+    pub fn all(&self) -> impl Iterator<Item = TopicAlert<'_>> {
         self.catalog.topics().flat_map(|(name, _)| self.of_topic(name))
     }
 
-    fn of_topic<'a>(&'a self, topic: &'a Name) -> impl Iterator<Item = Found<'a>> {
+    fn of_topic<'a>(&'a self, topic: &'a Name) -> impl Iterator<Item = TopicAlert<'a>> {
         let alerting = self.catalog.alerting();
         let may_repeat = self.overlapping.contains(&topic);
         let firing = self.catalog.topic(topic).into_iter().flat_map(|topic| topic.firing());
-        firing.map(move |(_, alert)| Found { topic, alert, alerting, may_repeat })
+        firing.map(move |(_, alert)| TopicAlert { topic, alert, alerting, may_repeat })
     }
 
     /// The alerts with an ID, at any level.
@@ -100,19 +100,20 @@ impl<'c> Firing<'c> {
     }
 
     /// The worst alert with an ID. An empty topic or task stands for any.
-    pub fn get<'a>(&'a self, topic: &str, id: &'a str, task: &str) -> Option<Found<'a>> {
+    pub fn get<'a>(&'a self, topic: &str, id: &'a str, task: &str) -> Option<TopicAlert<'a>> {
         // Links in routed notifications have `alertname` here, which need not be a task.
         let is_task = self.catalog.task(task).is_some() || self.catalog.alerting().topics.has_firing(task);
         let task = if is_task { task } else { "" };
-        let fits = |wanted: &str, name: &str| wanted.is_empty() || wanted == name;
-        let found =
-            self.with_id(id).filter(|(name, alert)| fits(topic, name) && fits(task, &alert.source.task));
+        let matches = |wanted: &str, name: &str| wanted.is_empty() || wanted == name;
+        let found = self
+            .with_id(id)
+            .filter(|(name, alert)| matches(topic, name) && matches(task, &alert.source.task));
         let (topic, alert) = found.max_by_key(|(_, alert)| alert.level())?;
-        Some(Found { topic, alert, alerting: self.catalog.alerting(), may_repeat: true })
+        Some(TopicAlert { topic, alert, alerting: self.catalog.alerting(), may_repeat: true })
     }
 
     /// Whether it is acknowledged, silenced or inhibited in its topic.
-    pub fn is_handled(&self, found: &Found<'_>) -> bool {
+    pub fn is_handled(&self, found: &TopicAlert<'_>) -> bool {
         found.alert.ack.is_some()
             || self.catalog.silences().covering(&found.labels(), self.now).is_some()
             || is_inhibited(found.alerting, found.topic, found.alert)
@@ -122,27 +123,27 @@ impl<'c> Firing<'c> {
     pub fn partly_handled(&self) -> HashSet<Identity<'_>> {
         let all = || self.overlapping.iter().flat_map(|name| self.of_topic(name));
         let handled: HashSet<_> =
-            all().filter(|one| self.is_handled(one)).map(|one| one.identity()).collect();
+            all().filter(|found| self.is_handled(found)).map(|found| found.identity()).collect();
         if handled.is_empty() {
             return handled;
         }
-        let others = all().filter(|one| handled.contains(&one.identity()) && !self.is_handled(one));
-        others.map(|one| one.identity()).collect()
+        let others = all().filter(|found| handled.contains(&found.identity()) && !self.is_handled(found));
+        others.map(|found| found.identity()).collect()
     }
 
     /// The alert in all topics that have it.
-    pub fn merged<'a>(&'a self, found: &Found<'a>) -> Merged<'a> {
-        let Found { topic, alert, alerting, may_repeat } = *found;
+    pub fn merged<'a>(&'a self, found: &TopicAlert<'a>) -> MergedAlert<'a> {
+        let TopicAlert { topic, alert, alerting, may_repeat } = *found;
         if !may_repeat {
-            return Merged { alerting, records: vec![(topic, alert)] };
+            return MergedAlert { alerting, records: vec![(topic, alert)] };
         }
         let records =
             self.with_id(&alert.state.id).filter(|(_, other)| Identity::of(other) == found.identity());
-        Merged { alerting, records: records.collect() }
+        MergedAlert { alerting, records: records.collect() }
     }
 
     /// The condition of the alert's level, and the fields of the point that reached it.
-    pub fn cause(&self, found: &Found<'_>) -> (String, Map<String, Value>) {
+    pub fn cause(&self, found: &TopicAlert<'_>) -> (String, Map<String, Value>) {
         let cause = found.changes().next().and_then(|(number, _)| self.catalog.history().cause(number));
         let task = self.server.engine.running_task(&found.alert.source.task);
         (
@@ -151,7 +152,7 @@ impl<'c> Firing<'c> {
         )
     }
 
-    pub fn row(&self, found: &Found<'_>) -> console_pages::alerts::Alert {
+    pub fn row(&self, found: &TopicAlert<'_>) -> console_pages::alerts::Alert {
         let alert = self.merged(found);
         let Alert { state, source, tags, .. } = found.alert;
         let (condition, fields) = self.cause(found);

@@ -1,17 +1,17 @@
 //! A submitted console form.
 
-use super::Asked;
+use super::PageRequest;
 use api::Server;
 use api::operations::Actor;
 use console_pages::url::Query;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// A form that somebody has sent.
-pub struct Sent {
+/// A submitted form, with the user and the page that it comes from.
+pub struct Submission {
     pub server: Arc<Server>,
     pub actor: Actor,
-    pub asked: Asked,
+    pub request: PageRequest,
     pub form: Query,
     pub client: IpAddr,
     pub is_secure: bool,
@@ -28,7 +28,7 @@ pub fn changed_meanwhile(what: &str) -> String {
     )
 }
 
-/// The page that a form names. Others are not ours.
+/// The page to return to after a form. Addresses outside of the console are ignored.
 pub fn back(form: &Query) -> &str {
     api::pages::own_page(form.get("back"))
 }

@@ -1,7 +1,7 @@
 //! Gathers the level changes of alerts.
 
 use super::search::{Search, Subject};
-use super::{Asked, Page};
+use super::{Page, PageRequest};
 use alert_types::Change;
 use api::Server;
 use api::merged_alerts::history_labels;
@@ -12,8 +12,8 @@ use console_pages::history::{History, LENGTH};
 use model::Name;
 use std::sync::Arc;
 
-pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    let search = Search::of(&asked.query);
+pub async fn history(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
+    let search = Search::of(&request.query);
     let matches = |catalog: &Catalog, change: &Change| {
         change.topics.iter().any(|topic: &Name| {
             search.matches(&Subject {
@@ -28,14 +28,14 @@ pub async fn history(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply>
         let catalog = server.engine.catalog_in_turn();
         let found: Vec<_> =
             catalog.history().iter().filter(|(_, change)| matches(&catalog, change)).collect();
-        let shown = found.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+        let shown = found.iter().skip((request.page() - 1) * LENGTH).take(LENGTH);
 
         History {
-            query: asked.query.clone(),
+            query: request.query.clone(),
             search: search.text.clone(),
             problems: search.errors.clone(),
             total: found.len(),
-            page: asked.page(),
+            page: request.page(),
             shown: shown.map(|(number, change)| row(&catalog, *number, change)).collect(),
         }
     });

@@ -38,7 +38,7 @@ use banner::Banner;
 use catalog::User;
 use console_pages::url::Query;
 use console_pages::{Frame, Markup, Place};
-use form::Sent;
+use form::Submission;
 use http::header::{ACCEPT, SET_COOKIE};
 use http::{Method, StatusCode};
 use std::sync::Arc;
@@ -65,9 +65,9 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// What a page is asked for.
+/// A request for a console page.
 #[derive(Clone)]
-struct Asked {
+struct PageRequest {
     /// The parts of the path below `/console`.
     path: Vec<String>,
     query: Query,
@@ -83,14 +83,14 @@ struct Asked {
     notices: Option<Vec<console_pages::frame::Notice>>,
 }
 
-impl Asked {
-    fn of(call: &Call, banner: &Banner) -> Asked {
+impl PageRequest {
+    fn of(call: &Call, banner: &Banner) -> PageRequest {
         let user = call.user().cloned();
         let change = call.server.auth.authorize(user.as_deref(), &Method::POST, "/tasks");
         let path = call.path.strip_prefix("/console").unwrap_or_default();
         let query = query::pairs(call.query()).map(|(name, value)| (name.into_owned(), value.into_owned()));
 
-        Asked {
+        PageRequest {
             path: path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect(),
             query: Query(query.collect()),
             may_change: change.is_ok(),
@@ -134,13 +134,13 @@ impl Page {
         Page { is_live: true, ..self }
     }
 
-    fn reply(&self, asked: &Asked) -> Reply {
-        let user = asked.user.as_ref().map(|user| &*user.name);
+    fn reply(&self, request: &PageRequest) -> Reply {
+        let user = request.user.as_ref().map(|user| &*user.name);
         let frame = Frame { title: &self.title, place: self.place, user, is_live: self.is_live };
         Reply::new(
             StatusCode::OK,
             Content::Page,
-            console_pages::frame::page_with_banner(&frame, asked.notices.as_deref(), &self.content),
+            console_pages::frame::page_with_banner(&frame, request.notices.as_deref(), &self.content),
         )
     }
 }
@@ -170,25 +170,26 @@ async fn show(call: Call, banner: Arc<Banner>) -> Reply {
         banner.get(PAGE_PATIENCE, notices::find(call.server.clone())).await;
     }
 
-    let asked = Asked::of(&call, &banner);
-    let renewed = call.parts.extensions.get::<Session>().and_then(|it| call.server.auth.renewed_token(it));
+    let request = PageRequest::of(&call, &banner);
+    let renewed =
+        call.parts.extensions.get::<Session>().and_then(|session| call.server.auth.renewed_token(session));
     let cookie = renewed.map(|token| cookies::set_session(&token, call.is_secure()));
     let cookie = cookie.unwrap_or_default();
-    let first = page(&call.server, &asked).await;
+    let first = page(&call.server, &request).await;
 
-    // The browser learns from a page instead of events that its session is over.
-    let reply = if asked.is_update && first.as_ref().is_ok_and(|page| page.is_live) {
+    // A page in place of events makes the browser notice that its session has ended.
+    let reply = if request.is_update && first.as_ref().is_ok_and(|page| page.is_live) {
         let server = call.server.clone();
         call.server.live_pages.open(call.address(), move || {
             let server = server.clone();
-            let asked = asked.clone();
+            let request = request.clone();
             async move {
-                let page = page(&server, &asked).await.ok().filter(|page| page.is_live)?;
+                let page = page(&server, &request).await.ok().filter(|page| page.is_live)?;
                 Some(server.settings.prefix.added_to_page(page.content.into_string()))
             }
         })
     } else {
-        first.map_or_else(|refusal| refusal, |page| page.reply(&asked))
+        first.map_or_else(|refusal| refusal, |page| page.reply(&request))
     };
     reply.header(SET_COOKIE, &cookie)
 }
@@ -216,9 +217,9 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
     }
 
     let form = query::pairs(&text).map(|(name, value)| (name.into_owned(), value.into_owned()));
-    let asked = Asked::of(&call, &banner);
+    let request = PageRequest::of(&call, &banner);
     let form = Query(form.collect());
-    let is_on_call = match asked.path.first().map(String::as_str) {
+    let is_on_call = match request.path.first().map(String::as_str) {
         Some("acknowledge" | "silence" | "end-silence" | "silences") => true,
         Some("alerts") => form.get("do") != "resolve",
         _ => false,
@@ -230,15 +231,22 @@ async fn act(mut call: Call, banner: Arc<Banner>) -> Result<Reply, Reply> {
         call.server = call.server.for_on_call().await?;
     }
 
-    let sent = Sent { server: call.server.clone(), actor: call.into_actor(), asked, form, client, is_secure };
-    match sent.asked.path.first().map(String::as_str) {
-        Some("login") => sent.log_in().await,
-        Some("acknowledge" | "resolve" | "alerts") => alerts::act(&sent).await,
-        Some("silence" | "end-silence" | "silences") => silences::act(&sent).await,
-        Some("receivers") => receivers::act(&sent).await,
-        Some("setup") => setup::install(&sent).await,
-        Some("tables") => tables::act(&sent).await,
-        _ => sent.carry_out().await,
+    let submission = Submission {
+        server: call.server.clone(),
+        actor: call.into_actor(),
+        request,
+        form,
+        client,
+        is_secure,
+    };
+    match submission.request.path.first().map(String::as_str) {
+        Some("login") => submission.log_in().await,
+        Some("acknowledge" | "resolve" | "alerts") => alerts::act(&submission).await,
+        Some("silence" | "end-silence" | "silences") => silences::act(&submission).await,
+        Some("receivers") => receivers::act(&submission).await,
+        Some("setup") => setup::install(&submission).await,
+        Some("tables") => tables::act(&submission).await,
+        _ => submission.carry_out().await,
     }
 }
 
@@ -260,40 +268,40 @@ fn asset(file: &str) -> Reply {
     }
 }
 
-async fn page(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    // While this member is alone, what it knows of tasks and alerts is in an engine of its own.
+async fn page(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
+    // While this member is isolated, its current tasks and alerts are in a separate engine.
     let own = server;
     let server = &server.clone().for_reading();
 
-    let path: Vec<&str> = asked.path.iter().map(String::as_str).collect();
+    let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
     match path[..] {
-        [] if start::is_fresh(server) => start::start(server, asked, None, None).await,
-        [] => alerts::alerts(server, asked).await,
-        ["alert"] => alert::alert(server, asked).await,
-        ["history"] => history::history(server, asked).await,
-        ["noisy"] => noisy::noisy(server, asked).await,
-        ["why"] => Ok(why::why(server, asked).await),
-        ["targets"] => Ok(targets::targets(own, asked).await),
-        ["setup"] => setup::show(server, asked, &Query::default(), None).await,
-        ["silences", ..] => silences::show(server, asked).await,
-        ["receivers", ..] => receivers::show(server, asked).await,
-        ["routes"] => routing::show(server, asked).await,
-        ["tables", ..] => tables::show(server, asked).await,
-        ["tasks"] => tasks::tasks(server, asked).await,
-        ["tasks", id] => tasks::task(server, asked, id, None).await,
-        ["tasks", id, node] => tasks::node(server, asked, id, node).await,
-        ["edit"] => Ok(tasks::new(console_pages::task::New {
+        [] if start::is_fresh(server) => start::start(server, request, None, None).await,
+        [] => alerts::alerts(server, request).await,
+        ["alert"] => alert::alert(server, request).await,
+        ["history"] => history::history(server, request).await,
+        ["noisy"] => noisy::noisy(server, request).await,
+        ["why"] => Ok(why::why(server, request).await),
+        ["targets"] => Ok(targets::targets(own, request).await),
+        ["setup"] => setup::show(server, request, &Query::default(), None).await,
+        ["silences", ..] => silences::show(server, request).await,
+        ["receivers", ..] => receivers::show(server, request).await,
+        ["routes"] => routing::show(server, request).await,
+        ["tables", ..] => tables::show(server, request).await,
+        ["tasks"] => tasks::tasks(server, request).await,
+        ["tasks", id] => tasks::task(server, request, id, None).await,
+        ["tasks", id, node] => tasks::node(server, request, id, node).await,
+        ["edit"] => Ok(tasks::new(console_pages::task::TaskEditor {
             id: String::new(),
             dbrp: String::new(),
             script: script::unchanged("stream\n    |from()\n"),
             trials: trial::choices(server, None),
             tried: None,
-            may_change: asked.may_change,
+            may_change: request.may_change,
         })),
-        ["templates", id] => templates::template(server, asked, id).await,
+        ["templates", id] => templates::template(server, request, id).await,
         ["cluster"] => cluster::cluster(own).await,
-        ["start"] => start::start(server, asked, None, None).await,
-        ["login"] => Ok(login::show(server, asked)),
+        ["start"] => start::start(server, request, None, None).await,
+        ["login"] => Ok(login::show(server, request)),
         _ => Err(Reply::not_found()),
     }
 }

@@ -1,7 +1,7 @@
 //! Logging in and out.
 
-use super::form::{Sent, back};
-use super::{Asked, Page};
+use super::form::{Submission, back};
+use super::{Page, PageRequest};
 use api::Server;
 use api::guard::{self, cookies, proxy_user};
 use api::pages::{self, LOGIN};
@@ -13,13 +13,13 @@ use http::StatusCode;
 use http::header::SET_COOKIE;
 use http::request::Parts;
 
-pub fn show(server: &Server, asked: &Asked) -> Page {
+pub fn show(server: &Server, request: &PageRequest) -> Page {
     let has_sso = server.settings.auth.oidc.is_some();
-    let login = Login { back: asked.query.get("back"), name: "", problem: None, has_sso };
+    let login = Login { back: request.query.get("back"), name: "", problem: None, has_sso };
     Page::new(Place::Other, "Log in", console_pages::login::form(&login))
 }
 
-impl Sent {
+impl Submission {
     pub async fn log_in(&self) -> Result<Reply, Reply> {
         let back = back(&self.form);
         let name = self.form.get("name");
@@ -37,7 +37,7 @@ impl Sent {
             }
             Err(error) => {
                 let (status, problem) = match error {
-                    // With its own status, the browser would ask for a password by itself.
+                    // With 401, the browser would show its own password prompt.
                     AuthError::Unauthenticated(_) => {
                         (StatusCode::FORBIDDEN, "Incorrect user name or password.".to_owned())
                     }
@@ -54,7 +54,7 @@ impl Sent {
     }
 }
 
-/// Ends the session on all members. The browser forgets it whatever becomes of that.
+/// Ends the session on all members. The browser's cookie is deleted even if that fails.
 pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
     if matches!(proxy_user(server, parts), Ok(Some(_))) {
         return pages::anonymous(StatusCode::OK, "Log out", &console_pages::login::log_out_at_proxy());
@@ -66,14 +66,14 @@ pub async fn log_out(server: &Server, parts: &Parts) -> Reply {
         Err(error) => Err(error.to_string()),
     };
 
-    let reply = ended.map_or_else(
-        |error| {
+    let reply = match ended {
+        Ok(()) => Reply::see_other(LOGIN),
+        Err(error) => {
             let text = format!(
                 "You are logged out in this browser, but the server could not record it: {error}. If someone may have a copy of your cookie, change your password: this ends all your sessions."
             );
             Reply::error(StatusCode::SERVICE_UNAVAILABLE, &text)
-        },
-        |()| Reply::see_other(LOGIN),
-    );
+        }
+    };
     reply.header(SET_COOKIE, &cookies::delete_session())
 }

@@ -13,7 +13,7 @@ pub async fn find(own: Arc<Server>) -> Vec<Notice> {
     let server = own.clone().for_reading();
     let (status, tasks) = tokio::join!(own.engine.cluster_status(), tasks::failing(&server));
 
-    // A problem that is over needs no action.
+    // A resolved problem needs no action.
     let open = status.problems.iter().filter(|problem| !problem.advice.starts_with("nothing"));
 
     // Neither a trial nor another problem may hide the other.

@@ -1,6 +1,6 @@
 //! Gathers the routing tree, and tests labels against it.
 
-use super::{Asked, Page};
+use super::{Page, PageRequest};
 use alert_types::Role;
 use api::Server;
 use api::reply::Reply;
@@ -13,14 +13,14 @@ use routing::{Route, Routes};
 use serde_json::Value;
 use std::sync::Arc;
 
-pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+pub async fn show(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let permit = server.cpu.acquire().await;
     let content = permit.run(|| {
         let catalog = server.engine.catalog_in_turn();
         let Some(routes) = catalog.routes().cloned() else { return view::empty() };
         let topics = routed_topics(&catalog);
         drop(catalog);
-        view::routes(&gather(&routes, topics, asked.query.get("labels")))
+        view::routes(&gather(&routes, topics, request.query.get("labels")))
     });
     Ok(Page::new(Place::Routes, "Routes", content))
 }
@@ -45,7 +45,7 @@ fn gather(routes: &Routes, topics: Vec<String>, typed: &str) -> view::Routes {
             .get(&end.receiver)
             .into_iter()
             .flatten()
-            .map(|one| one.kind.clone())
+            .map(|integration| integration.kind.clone())
             .collect(),
         settings: settings(end, &current),
     };
@@ -110,11 +110,11 @@ fn items(list: &Value) -> &[Value] {
 /// The time intervals as the file words them.
 fn intervals(document: &Value, current: &[Name]) -> Vec<Interval> {
     let all = ["time_intervals", "mute_time_intervals"].into_iter().flat_map(|key| items(&document[key]));
-    let interval = |one: &Value| {
-        let name = words(&one["name"]);
+    let interval = |entry: &Value| {
+        let name = words(&entry["name"]);
         Interval {
             is_current: current.iter().any(|known| **known == *name),
-            ranges: items(&one["time_intervals"]).iter().map(range).collect(),
+            ranges: items(&entry["time_intervals"]).iter().map(range).collect(),
             name,
         }
     };

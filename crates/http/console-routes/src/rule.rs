@@ -1,8 +1,8 @@
 //! Gathers the groups of a task's alerts from the summaries of all shards.
 
-use super::{Asked, search};
+use super::{PageRequest, search};
 use alert_types::labels::quoted;
-use alerting::{Alert, Alerting};
+use alerting::{Alert, Alerting, HoldScope};
 use api::Server;
 use chart::{Chart, Line};
 use console_pages::rule::{Group, Groups, LENGTH, State};
@@ -43,10 +43,11 @@ fn state(state: summaries::State) -> State {
 }
 
 /// `None` for a task without alert nodes.
-pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Groups> {
+pub async fn groups(server: &Server, request: &PageRequest, task: &Task) -> Option<Groups> {
     task.alerts.first()?;
-    let matchers: Vec<String> = search::split(asked.query.get("q")).into_iter().map(str::to_owned).collect();
-    let query = asked.query.clone();
+    let matchers: Vec<String> =
+        search::split(request.query.get("q")).into_iter().map(str::to_owned).collect();
+    let query = request.query.clone();
     let tags = match insight::tag_matchers(&matchers) {
         Ok(tags) => tags,
         Err(why) => return Some(Groups { query, problems: vec![why.to_string()], ..Groups::default() }),
@@ -54,7 +55,7 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
     let mut summary = list(server, &task.id, matchers, LENGTH).await;
     let mut problems = insight::gaps(&server.engine, &summary);
 
-    let lacks = |tag: &str| summary.groups.first().is_some_and(|one| one.group.tags.get(tag).is_none());
+    let lacks = |tag: &str| summary.groups.first().is_some_and(|first| first.group.tags.get(tag).is_none());
     let ungrouped = tags.iter().filter(|(tag, _)| lacks(tag));
     problems.extend(
         ungrouped.map(|(tag, _)| format!("The alert is not grouped by {tag}, so that does not filter.")),
@@ -67,7 +68,7 @@ pub async fn groups(server: &Server, asked: &Asked, task: &Task) -> Option<Group
     });
 
     let counts = summary.counts.iter().rev().filter(|(_, count)| **count > 0);
-    let counts = counts.map(|(one, count)| (state(*one), *count)).collect();
+    let counts = counts.map(|(group_state, count)| (state(*group_state), *count)).collect();
     Some(Groups { query, problems, counts, shown })
 }
 
@@ -77,11 +78,12 @@ fn end_resolved(alerting: &Alerting, task: &Task, summary: &mut TaskSummary) {
     let alerts = resets.filter_map(|((topic, id), _)| alerting.topics.latest(topic, id));
     let own = alerts.filter(|alert| alert.source.task == task.id && !alert.is_firing());
     let resolved: HashSet<(&str, &str)> = own.map(|alert| (&*alert.source.node, &*alert.group)).collect();
-    for one in summary.groups.iter_mut().filter(|one| matches!(one.state, summaries::State::Firing(_))) {
-        if task.names.get(one.node).is_some_and(|node| resolved.contains(&(&**node, &*one.group.id()))) {
-            summary.counts.entry(one.state).and_modify(|count| *count -= 1);
-            one.state = summaries::State::Ok;
-            *summary.counts.entry(one.state).or_default() += 1;
+    for entry in summary.groups.iter_mut().filter(|entry| matches!(entry.state, summaries::State::Firing(_)))
+    {
+        if task.names.get(entry.node).is_some_and(|node| resolved.contains(&(&**node, &*entry.group.id()))) {
+            summary.counts.entry(entry.state).and_modify(|count| *count -= 1);
+            entry.state = summaries::State::Ok;
+            *summary.counts.entry(entry.state).or_default() += 1;
         }
     }
 }
@@ -92,8 +94,8 @@ fn firing<'a>(
     task: &Task,
     groups: &[GroupSummary],
 ) -> HashMap<String, Vec<(&'a Name, &'a Alert)>> {
-    let firing = groups.iter().filter(|one| one.readings.level != Level::Ok);
-    let mut found: HashMap<_, _> = firing.map(|one| (one.group.id(), Vec::new())).collect();
+    let firing = groups.iter().filter(|entry| entry.readings.level != Level::Ok);
+    let mut found: HashMap<_, _> = firing.map(|entry| (entry.group.id(), Vec::new())).collect();
     if found.is_empty() {
         return found;
     }
@@ -101,7 +103,7 @@ fn firing<'a>(
     let is_fed = |name: &str| task.nodes_feeding(name).next().is_some();
     for (name, topic) in alerting.topics.iter().filter(|(name, _)| is_fed(name)) {
         for (_, alert) in topic.firing().filter(|(_, alert)| alert.source.task == task.id) {
-            for all in found.get_mut(&*alert.group) {
+            if let Some(all) = found.get_mut(&*alert.group) {
                 all.push((name, alert));
             }
         }
@@ -118,9 +120,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
             |(topic, _): &&(&Name, &Alert)| task.nodes_feeding(topic).any(|feeding| feeding == *node);
         let own = firing.get(&group.id()).into_iter().flatten().filter(is_own);
         let alert = own.max_by_key(|(_, alert)| alert.source.node == task.names[*node]);
-        let hold = |(topic, alert): &(&Name, &Alert)| {
-            alerting.hold(topic, alert, now).or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0))
-        };
+        let hold = |(topic, alert): &(&Name, &Alert)| alerting.hold(HoldScope::Tree, topic, alert, now);
         let node = &task.graph.nodes[*node];
 
         let is_silent = is_silent(&readings.activity, now, latency);
@@ -148,7 +148,7 @@ fn rows(alerting: &Alerting, task: &Task, groups: &[GroupSummary]) -> Vec<Group>
     };
 
     // A member that has not applied an edit yet may report another script's nodes.
-    let mut rows: Vec<Group> = groups.iter().filter(|one| one.node < task.names.len()).map(row).collect();
+    let mut rows: Vec<Group> = groups.iter().filter(|entry| entry.node < task.names.len()).map(row).collect();
     rows.sort_by_key(|row| (!matches!(row.state, State::Firing(_)), row.hold.is_some()));
     rows
 }
@@ -158,9 +158,10 @@ pub async fn day(server: &Server, task: &str, tags: &TagSet, chart: &Chart) -> C
     let summary = list(server, task, matchers_of(tags), NODES_MAX).await;
     let running = server.engine.running_task(task);
     let title = |node: usize| running.as_ref()?.graph.nodes.get(node)?.definition.traced();
-    let group = summary.groups.iter().find(|one| title(one.node).is_some_and(|title| title == chart.title));
+    let group =
+        summary.groups.iter().find(|entry| title(entry.node).is_some_and(|title| title == chart.title));
     let now = chart.now.unwrap_or(Time::MAX);
-    let hours = group.into_iter().flat_map(|one| one.readings.hours());
+    let hours = group.into_iter().flat_map(|entry| entry.readings.hours());
     let is_never = |value: f32| running.as_ref().is_some_and(|task| task.graph.is_never(&chart.title, value));
     let points = hours.filter_map(|hour| {
         let peak = hour.peak.filter(|peak| !is_never(peak.value))?;

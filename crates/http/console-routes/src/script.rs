@@ -11,23 +11,23 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tick::ast::Span;
 
-/// A mistake, with the bytes of the script that it is about.
-struct Mistake {
+/// An error or a warning, with its byte range in the script.
+struct Finding {
     span: Option<(usize, usize)>,
     message: String,
     is_warning: bool,
 }
 
-pub struct Checked {
-    mistakes: Vec<Mistake>,
+pub struct CheckReport {
+    findings: Vec<Finding>,
     /// `None` if the script cannot be parsed.
     formatted: Option<String>,
 }
 
-/// Finds mistakes. The server's own compiler decides whether there is one, since it knows the variables and functions of the
-/// task. It stops at the first; the crate `ide` finds the others, and warns of scripts that do something else than they seem.
-/// The variables of a template need no values: there `vars` is `None`. To be called within [`Engine::check_script`].
-pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>) -> Checked {
+/// Finds errors and warnings. The server's compiler decides whether the script is valid, since it knows the task's
+/// variables and functions. It stops at the first error; the crate `ide` finds the others, and warns of misleading
+/// scripts. `vars` is `None` for a template, whose variables need no values. Call this within [`Engine::check_script`].
+pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>) -> CheckReport {
     let functions = engine.functions();
     let compile = || match vars {
         Some(vars) => compile_script(script, vars, &functions),
@@ -36,14 +36,16 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
     let (compiled, found) = tick::re2::sharing(|| (compile(), ide::diagnostics(script)));
     let severity = if compiled.is_ok() { Severity::Warning } else { Severity::Error };
 
-    let found = found.into_iter().filter(|found| found.severity == severity).map(|found| Mistake {
+    let found = found.into_iter().filter(|found| found.severity == severity).map(|found| Finding {
         span: (found.span != Span::default()).then_some((found.span.start as usize, found.span.end as usize)),
         message: with_help(found.message, found.help),
         is_warning: severity == Severity::Warning,
     });
-    let mut mistakes: Vec<Mistake> = found.collect();
+    let mut findings: Vec<Finding> = found.collect();
 
-    if let (true, Err(error)) = (mistakes.is_empty(), compiled) {
+    if findings.is_empty()
+        && let Err(error) = compiled
+    {
         let (span, message) = match error {
             DefinitionError::Script { diagnostic, .. } => {
                 let span = (diagnostic.span.start as usize, diagnostic.span.end as usize);
@@ -51,10 +53,10 @@ pub fn check(engine: &Engine, script: &str, vars: Option<&BTreeMap<String, Var>>
             }
             error => (None, error.to_string()),
         };
-        mistakes.push(Mistake { span, message, is_warning: false });
+        findings.push(Finding { span, message, is_warning: false });
     }
 
-    Checked { mistakes, formatted: ide::format(script).ok() }
+    CheckReport { findings, formatted: ide::format(script).ok() }
 }
 
 /// Warnings are whole sentences, and the compiler's errors are not.
@@ -63,35 +65,35 @@ fn with_help(message: String, help: Option<String>) -> String {
     help.map_or_else(|| message.clone(), |help| format!("{message}{separator}{help}"))
 }
 
-impl Checked {
+impl CheckReport {
     pub fn problems(&self, script: &str) -> Vec<Problem> {
         let place = |(start, _)| {
             let place = tick::position(script, start);
             (place.line, place.char)
         };
 
-        self.mistakes
+        self.findings
             .iter()
-            .map(|one| Problem {
-                place: one.span.map(place),
-                message: one.message.clone(),
-                is_warning: one.is_warning,
+            .map(|finding| Problem {
+                place: finding.span.map(place),
+                message: finding.message.clone(),
+                is_warning: finding.is_warning,
             })
             .collect()
     }
 
     /// For the editor in the browser, which counts in UTF-16.
     pub fn json(&self, script: &str) -> Value {
-        let problems = self.mistakes.iter().map(|one| {
-            let (start, end) = one.span.unwrap_or_default();
+        let problems = self.findings.iter().map(|finding| {
+            let (start, end) = finding.span.unwrap_or_default();
             let place = tick::position(script, start);
             json!({
-                "line": if one.span.is_some() { place.line } else { 0 },
+                "line": if finding.span.is_some() { place.line } else { 0 },
                 "character": place.char,
                 "start": units(script, start),
                 "end": units(script, end.max(start)),
-                "message": one.message,
-                "warning": one.is_warning,
+                "message": finding.message,
+                "warning": finding.is_warning,
             })
         });
 
@@ -100,12 +102,12 @@ impl Checked {
     }
 }
 
-/// A place in a text as browsers count it.
+/// Converts a byte offset to UTF-16 code units, in which browsers count.
 pub fn units(text: &str, end: usize) -> usize {
     text[..text.floor_char_boundary(end)].encode_utf16().count()
 }
 
-/// A script that was sent and not saved; `notice` says why. Without one, the reader wanted it formatted.
+/// A submitted script that was not saved, for the reason in `notice`. If that is empty, the script is formatted.
 pub async fn edited(
     engine: &Engine,
     text: String,

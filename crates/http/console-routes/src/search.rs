@@ -80,7 +80,7 @@ impl Term {
             Term::Text(text) => [*message, labels.id, rule(labels)]
                 .into_iter()
                 .chain(labels.tags.iter().map(|(_, value)| value))
-                .any(|one| text.is_match(one)),
+                .any(|value| text.is_match(value)),
         }
     }
 }
@@ -88,29 +88,29 @@ impl Term {
 impl Search {
     /// Reads `q`, and the parameters `match`, `task`, `topic` and `level` of earlier links.
     pub fn of(query: &Query) -> Search {
-        let mut texts: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
+        let mut terms: Vec<String> = split(query.get("q")).into_iter().map(str::to_owned).collect();
         let given = |name| query.all(name).filter(|text| !text.is_empty());
-        texts.extend(
-            given("match").map(|one| Matcher::parse(one).as_ref().map_or_else(|_| one.to_owned(), text)),
-        );
+        terms.extend(given("match").map(|expression| {
+            Matcher::parse(expression).as_ref().map_or_else(|_| expression.to_owned(), text)
+        }));
 
         for name in ["task", "topic"] {
-            texts.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
+            terms.extend(given(name).map(|value| format!("{name}={}", quoted(value))));
         }
 
-        texts.extend(given("level").filter_map(|level| match Level::parse(level)? {
+        terms.extend(given("level").filter_map(|level| match Level::parse(level)? {
             Level::Warning => Some("level=~WARNING|CRITICAL".to_owned()),
             Level::Critical => Some("level=CRITICAL".to_owned()),
             Level::Ok | Level::Info => None,
         }));
 
-        let mut search = Search { text: texts.join(" "), terms: Vec::new(), errors: Vec::new() };
-        if texts.len() > TERMS_MAX {
+        let mut search = Search { text: terms.join(" "), terms: Vec::new(), errors: Vec::new() };
+        if terms.len() > TERMS_MAX {
             search.errors.push(format!("Enter at most {TERMS_MAX} search terms."));
             return search;
         }
 
-        for text in texts {
+        for text in terms {
             match Term::parse(&text) {
                 Ok(term) => search.terms.push((text, term)),
                 Err(error) => search.errors.push(error),

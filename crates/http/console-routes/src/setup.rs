@@ -1,8 +1,8 @@
 //! Installs a set of the library, and a receiver for its alerts.
 
-use super::form::Sent;
+use super::form::Submission;
 use super::receivers::quick;
-use super::{Asked, Page, start};
+use super::{Page, PageRequest, start};
 use api::reply::Reply;
 use api::task_request::new_task;
 use api::{ApiError, Server, handler_request};
@@ -18,8 +18,8 @@ use http::{Method, StatusCode};
 use offline::library::{self, SETS, Set};
 
 /// The set that the address names, and where its data arrives.
-async fn chosen(server: &Server, asked: &Asked) -> Result<(&'static Set, Measurement), Reply> {
-    let set = SETS.iter().find(|set| set.name == asked.query.get("set")).ok_or_else(Reply::not_found)?;
+async fn chosen(server: &Server, request: &PageRequest) -> Result<(&'static Set, Measurement), Reply> {
+    let set = SETS.iter().find(|set| set.name == request.query.get("set")).ok_or_else(Reply::not_found)?;
     let source = start::source(set, &start::measurements(server).await).cloned();
     let absent = || format!("No measurement {} has arrived since the server started.", set.measurement);
     Ok((set, source.ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &absent()))?))
@@ -28,11 +28,11 @@ async fn chosen(server: &Server, asked: &Asked) -> Result<(&'static Set, Measure
 /// `typed` is a form that was refused.
 pub async fn show(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     typed: &Query,
     refused: Option<String>,
 ) -> Result<Page, Reply> {
-    let (set, source) = chosen(server, asked).await?;
+    let (set, source) = chosen(server, request).await?;
     let handlers: Vec<String> =
         handler_request::specs(&server.engine.catalog(), TOPIC).map(|spec| spec.id.to_string()).collect();
     let delivers = |id: &&String| {
@@ -40,17 +40,17 @@ pub async fn show(
         catalog
             .alerting()
             .handler(TOPIC, id)
-            .is_some_and(|one| matches!(one.role, alert_types::Role::Deliver))
+            .is_some_and(|handler| matches!(handler.role, alert_types::Role::Deliver))
     };
     let testable = handlers.iter().filter(delivers).cloned().collect();
 
     let existing = (!handlers.is_empty()).then_some((EXISTING, "Existing handlers"));
-    let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, asked)).collect();
-    let kind = kinds.iter().find(|(kind, _)| *kind == asked.query.get("kind")).or(kinds.first());
+    let kinds: Vec<_> = existing.into_iter().chain(quick::kinds(server, request)).collect();
+    let kind = kinds.iter().find(|(kind, _)| *kind == request.query.get("kind")).or(kinds.first());
     let kind = kind.map_or("", |(kind, _)| kind);
 
     let setup = Setup {
-        query: asked.query.with("kind", kind),
+        query: request.query.with("kind", kind),
         offer: start::offer(set, &source),
         is_installed: start::is_installed(server, set),
         handlers,
@@ -58,38 +58,43 @@ pub async fn show(
         fields: quick::fields(server, kind, typed),
         kinds,
         refused,
-        may_change: asked.may_change,
+        may_change: request.may_change,
     };
     Ok(Page::new(Place::Start, "Set up rules", console_pages::setup::setup(&setup)))
 }
 
-pub async fn install(sent: &Sent) -> Result<Reply, Reply> {
-    let server = &sent.server;
-    let asked = &sent.asked;
-    let (set, source) = chosen(server, asked).await?;
+pub async fn install(submission: &Submission) -> Result<Reply, Reply> {
+    let server = &submission.server;
+    let request = &submission.request;
+    let (set, source) = chosen(server, request).await?;
     let installed = async {
-        sent.actor.authorize(&Method::POST, "/tasks")?;
+        submission.actor.authorize(&Method::POST, "/tasks")?;
         // A new task may alert immediately, so its receiver comes first.
-        if asked.query.get("kind") != EXISTING {
-            quick::add(sent, asked.query.get("kind"), TOPIC).await?;
+        if request.query.get("kind") != EXISTING {
+            quick::add(submission, request.query.get("kind"), TOPIC).await?;
         }
-        install_set(sent, set, &source).await
+        install_set(submission, set, &source).await
     };
 
     match installed.await {
         Ok(()) => Ok(Reply::see_other(&console_pages::url::page(&["setup"], &[("set", set.name)]))),
-        Err(refusal) => Ok(show(server, asked, &sent.form, Some(refusal.into_notice()?)).await?.reply(asked)),
+        Err(refusal) => {
+            Ok(show(server, request, &submission.form, Some(refusal.into_notice()?)).await?.reply(request))
+        }
     }
 }
 
 /// Templates and tasks that exist stay as they are.
-async fn install_set(sent: &Sent, set: &Set, source: &Measurement) -> Result<(), ApiError> {
-    let engine = &sent.server.engine;
+async fn install_set(submission: &Submission, set: &Set, source: &Measurement) -> Result<(), ApiError> {
+    let engine = &submission.server.engine;
     for id in set.templates() {
         let script = library::template(id).unwrap_or_default();
-        sent.create_table_for(script).await?;
+        submission.create_table_for(script).await?;
         if engine.catalog().template(id).is_none() {
-            sent.actor.create_template(NewTemplate { id: id.to_owned(), script: script.to_owned() }).await?;
+            submission
+                .actor
+                .create_template(NewTemplate { id: id.to_owned(), script: script.to_owned() })
+                .await?;
         }
     }
 
@@ -104,9 +109,10 @@ async fn install_set(sent: &Sent, set: &Set, source: &Measurement) -> Result<(),
             continue;
         }
 
-        let request = library::task_request(file).map_err(ApiError::Invalid)?;
-        let task = new_task(serde_json::from_value(request.into()).map_err(ApiError::invalid)?)?;
-        sent.actor
+        let definition = library::task_request(file).map_err(ApiError::Invalid)?;
+        let task = new_task(serde_json::from_value(definition.into()).map_err(ApiError::invalid)?)?;
+        submission
+            .actor
             .create_task(NewTask {
                 id: (*id).to_owned(),
                 dbrps: dbrps.clone(),

@@ -3,8 +3,8 @@
 mod preview;
 mod schedule;
 
-use super::form::Sent;
-use super::{Asked, Page};
+use super::form::Submission;
+use super::{Page, PageRequest};
 use alert_types::{Silence, SilenceSpec, SilenceState};
 use api::Server;
 use api::operations::SILENCES;
@@ -22,38 +22,38 @@ use tick::duration::format_influx;
 
 const DEFAULT_DURATION: &str = "2h";
 
-pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    let query = &asked.query;
-    match &asked.path[1..] {
+pub async fn show(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
+    let query = &request.query;
+    match &request.path[1..] {
         [] if query.0.iter().any(|(name, _)| name == "match" || name == "new") => {
             let mut fields = query.with("match", &preview::lines(query.all("match")));
             if query.get("duration").is_empty() && query.get("end").is_empty() {
                 fields = fields.with("duration", DEFAULT_DURATION);
             }
             let preview = preview::of(server, fields.get("match")).await;
-            Ok(editor(server, asked, None, fields, preview, None))
+            Ok(editor(server, request, None, fields, preview, None))
         }
-        [] => Ok(list(server, asked)),
+        [] => Ok(list(server, request)),
         [id] => {
             let stored = find(server, id)?;
             let fields = fields(&stored.spec);
             let preview = preview::of(server, fields.get("match")).await;
-            Ok(editor(server, asked, Some(&stored.spec), fields, preview, None))
+            Ok(editor(server, request, Some(&stored.spec), fields, preview, None))
         }
         _ => Err(Reply::not_found()),
     }
 }
 
-pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
-    match sent.asked.path.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+pub async fn act(submission: &Submission) -> Result<Reply, Reply> {
+    match submission.request.path.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["end-silence"] => {
-            sent.actor.end_silence(sent.form.get("id")).await?;
+            submission.actor.end_silence(submission.form.get("id")).await?;
             Ok(Reply::see_other(&page(&["silences"], &[("ended", "yes")])))
         }
         // Forms that have no preview post here.
-        ["silence"] => save(sent, None, false).await,
-        ["silences"] => save(sent, None, true).await,
-        ["silences", id] => save(sent, Some(&find(&sent.server, id)?.spec), true).await,
+        ["silence"] => save(submission, None, false).await,
+        ["silences"] => save(submission, None, true).await,
+        ["silences", id] => save(submission, Some(&find(&submission.server, id)?.spec), true).await,
         _ => Err(Reply::not_found()),
     }
 }
@@ -69,7 +69,7 @@ fn find(server: &Server, id: &str) -> Result<Arc<Silence>, Reply> {
         .ok_or_else(|| Reply::error(StatusCode::NOT_FOUND, &text))
 }
 
-fn list(server: &Server, asked: &Asked) -> Page {
+fn list(server: &Server, request: &PageRequest) -> Page {
     let now = engine::clock::wall();
     let mut all: Vec<Arc<Silence>> = server.engine.catalog().silences().iter().cloned().collect();
 
@@ -81,13 +81,13 @@ fn list(server: &Server, asked: &Asked) -> Page {
     });
 
     let states = [SilenceState::Active, SilenceState::Pending, SilenceState::Expired];
-    let shown = all.iter().skip((asked.page() - 1) * LENGTH).take(LENGTH);
+    let shown = all.iter().skip((request.page() - 1) * LENGTH).take(LENGTH);
     let silences = console_pages::silences::Silences {
-        query: asked.query.clone(),
+        query: request.query.clone(),
         counts: states.map(|state| all.iter().filter(|silence| silence.spec.state(now) == state).count()),
-        page: asked.page(),
+        page: request.page(),
         shown: shown.map(|silence| view(&silence.spec, now)).collect(),
-        may_change: asked.may(server, &Method::POST, SILENCES),
+        may_change: request.may(server, &Method::POST, SILENCES),
     };
     Page::new(Place::Silences, "Silences", console_pages::silences::silences(&silences))
 }
@@ -133,7 +133,7 @@ fn version(spec: &SilenceSpec) -> String {
 
 fn editor(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     stored: Option<&SilenceSpec>,
     fields: Query,
     preview: Preview,
@@ -144,22 +144,26 @@ fn editor(
         fields,
         preview,
         refused,
-        asks_author: asked.user.is_none(),
-        may_change: asked.may(server, &Method::POST, SILENCES),
+        asks_author: request.user.is_none(),
+        may_change: request.may(server, &Method::POST, SILENCES),
     };
 
     let Some(spec) = stored else {
         return Page::new(Place::Silences, "New silence", console_pages::silences::new(&form));
     };
-    let is_saved = !asked.query.get("saved").is_empty();
+    let is_saved = !request.query.get("saved").is_empty();
     let content = console_pages::silences::silence(&view(spec, engine::clock::wall()), &form, is_saved);
     Page::new(Place::Silences, &format!("Silence {}", spec.id), content)
 }
 
 /// Saves the form, or returns it with the reason. `stored` is the silence that it edits.
-async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> Result<Reply, Reply> {
-    let lines = sent.form.all("match").collect::<Vec<_>>().join("\n");
-    let preview = preview::of(&sent.server, &lines).await;
+async fn save(
+    submission: &Submission,
+    stored: Option<&SilenceSpec>,
+    has_preview: bool,
+) -> Result<Reply, Reply> {
+    let lines = submission.form.all("match").collect::<Vec<_>>().join("\n");
+    let preview = preview::of(&submission.server, &lines).await;
     let is_expired = stored.is_some_and(|spec| spec.state(engine::clock::wall()) == SilenceState::Expired);
     let id = stored.map_or_else(api::silence_request::new_id, |spec| spec.id.to_string());
 
@@ -167,29 +171,30 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
         None => Err("Enter at least one matcher.".to_owned()),
         Some(Err(_)) => Err("Correct the matchers.".to_owned()),
         _ if is_expired => Err("The silence has ended since you opened it. Saving creates a new one.".to_owned()),
-        _ if stored.is_some_and(|spec| version(spec) != sent.form.get("version")) => Err(
+        _ if stored.is_some_and(|spec| version(spec) != submission.form.get("version")) => Err(
             "Someone has changed this silence since you opened it. Their version is above; save again to replace it."
                 .to_owned(),
         ),
-        Some(Ok(matches)) if has_preview && !preview::is_seen(sent.form.get("seen"), &lines, matches.count) => {
+        Some(Ok(matches)) if has_preview && !preview::is_seen(submission.form.get("seen"), &lines, matches.count) => {
             let alerts = console_pages::text::plural(matches.count, "alert");
             Err(format!("It now matches {alerts}. Check the list, then save again."))
         }
-        Some(Ok(_)) => schedule::read(&sent.form, stored),
+        Some(Ok(_)) => schedule::read(&submission.form, stored),
     };
 
     let why = match body {
         Err(why) => why,
         Ok(times) => {
-            let author = sent.asked.user.as_ref().map_or(sent.form.get("author"), |user| &*user.name);
-            let request = NewSilence {
+            let author =
+                submission.request.user.as_ref().map_or(submission.form.get("author"), |user| &*user.name);
+            let silence = NewSilence {
                 id: id.clone(),
                 matchers: preview::matchers(&lines).into_iter().map(str::to_owned).collect(),
                 author: author.to_owned(),
-                comment: sent.form.get("comment").to_owned(),
+                comment: submission.form.get("comment").to_owned(),
                 ..times
             };
-            let saved = async { sent.actor.put_silence(api::silence_request::spec(request)?).await };
+            let saved = async { submission.actor.put_silence(api::silence_request::spec(silence)?).await };
 
             match saved.await {
                 Ok(()) => return Ok(Reply::see_other(&page(&["silences", &id], &[("saved", "yes")]))),
@@ -199,9 +204,10 @@ async fn save(sent: &Sent, stored: Option<&SilenceSpec>, has_preview: bool) -> R
     };
 
     let stored = stored.filter(|_| !is_expired);
-    let zone = Some(sent.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
-    let fields = sent.form.with("match", &lines).with("zone", zone);
+    let zone = Some(submission.form.get("zone")).filter(|zone| !zone.is_empty()).unwrap_or("UTC");
+    let fields = submission.form.with("match", &lines).with("zone", zone);
     let fields = fields.with("version", &stored.map(version).unwrap_or_default());
     let refused = Some(format!("Not saved: {why}"));
-    Ok(editor(&sent.server, &sent.asked, stored, fields, preview, refused).reply(&sent.asked))
+    Ok(editor(&submission.server, &submission.request, stored, fields, preview, refused)
+        .reply(&submission.request))
 }

@@ -1,13 +1,13 @@
 //! Gathers what the rule builder needs: the data that arrives, the templates and the receivers.
 
-use super::{Asked, Page, script, trial};
+use super::{Page, PageRequest, script, trial};
 use api::Server;
 use api::reply::Reply;
 use catalog::{Selector, TaskKind};
 use console_pages::Place;
 use console_pages::setup::Offer;
 use console_pages::start::{Draft, Measurement, Start};
-use console_pages::trial::Tried;
+use console_pages::trial::TrialResult;
 use http::Method;
 use offline::library::{SETS, Set};
 use std::collections::BTreeMap;
@@ -19,22 +19,22 @@ pub fn is_fresh(server: &Server) -> bool {
     catalog.tasks().next().is_none() && catalog.topics().next().is_none()
 }
 
-/// `draft` is a task that the reader has sent, and that was not made.
+/// `draft` is a task that the user has submitted, but that was not created.
 pub async fn start(
     server: &Arc<Server>,
-    asked: &Asked,
+    request: &PageRequest,
     draft: Option<Draft>,
-    tried: Option<Tried>,
+    tried: Option<TrialResult>,
 ) -> Result<Page, Reply> {
-    let made = server.engine.catalog().task(asked.query.get("made")).cloned();
+    let made = server.engine.catalog().task(request.query.get("made")).cloned();
     let made = made.map(|task| Draft { id: task.id.to_string(), script: task.script.clone(), refusal: None });
     let measurements = measurements(server).await;
     let mut start = Start {
         offers: offers(server, &measurements),
-        address: asked.address.clone(),
-        user: asked.user.as_ref().map(|user| user.name.to_string()),
+        address: request.address.clone(),
+        user: request.user.as_ref().map(|user| user.name.to_string()),
         measurements,
-        query: asked.query.clone(),
+        query: request.query.clone(),
         receivers: server.engine.ready_receivers(),
         problems: Vec::new(),
         templates: offline::library::GENERAL,
@@ -42,8 +42,8 @@ pub async fn start(
         draft: draft.or(made),
         trials: trial::choices(server, Some(TaskKind::Stream)),
         tried,
-        may_change: asked.may_change,
-        may_write: asked.may(server, &Method::POST, "/write"),
+        may_change: request.may_change,
+        may_write: request.may(server, &Method::POST, "/write"),
     };
 
     start.is_retained = start.chosen().is_some_and(|Measurement { db, rp, name, .. }| {
@@ -55,15 +55,15 @@ pub async fn start(
         start.trials.retain(|choice| trial::period(&choice.value).is_none());
     }
 
-    if asked.query.get("made").is_empty()
+    if request.query.get("made").is_empty()
         && let Some(id) = start.rule().map(|rule| rule.id)
     {
         start.query = start.query.with("id", &free(server, id));
     }
 
     let written = start.rule().map(|rule| rule.script);
-    let sent = start.draft.as_ref().map(|draft| draft.script.clone());
-    if let Some(written) = sent.or(written) {
+    let submitted = start.draft.as_ref().map(|draft| draft.script.clone());
+    if let Some(written) = submitted.or(written) {
         let engine = &server.engine;
         let checked = engine
             .check_script(|| script::check(engine, &written, Some(&BTreeMap::new())).problems(&written));
@@ -86,7 +86,10 @@ pub fn is_installed(server: &Server, set: &Set) -> bool {
 
 /// Where most of the data of a set's agent arrives.
 pub fn source<'m>(set: &Set, measurements: &'m [Measurement]) -> Option<&'m Measurement> {
-    measurements.iter().filter(|one| one.name == set.measurement).max_by_key(|one| one.points)
+    measurements
+        .iter()
+        .filter(|measurement| measurement.name == set.measurement)
+        .max_by_key(|measurement| measurement.points)
 }
 
 pub fn offer(set: &Set, source: &Measurement) -> Offer {
@@ -101,7 +104,7 @@ fn free(server: &Server, id: String) -> String {
     free.next().unwrap_or(id)
 }
 
-/// What was written to all members. A server's own statistics are left out.
+/// The measurements that were written to any member, except for the server's own statistics.
 pub async fn measurements(server: &Server) -> Vec<Measurement> {
     let (arrivals, ingress) = tokio::join!(server.engine.arrivals(), server.engine.ingress());
     let mut all: BTreeMap<(String, String, String), Measurement> = BTreeMap::new();
@@ -119,10 +122,10 @@ pub async fn measurements(server: &Server) -> Vec<Measurement> {
         all.insert((db.to_string(), rp.to_string(), name.to_string()), measurement);
     }
 
-    for taken in ingress.into_iter().filter(|taken| taken.points > 0) {
-        let place = (taken.db, taken.rp, taken.measurement);
-        let new = named(&place.0, &place.1, &place.2);
-        all.entry(place).or_insert(new).points = taken.points;
+    for accepted in ingress.into_iter().filter(|accepted| accepted.points > 0) {
+        let key = (accepted.db, accepted.rp, accepted.measurement);
+        let new = named(&key.0, &key.1, &key.2);
+        all.entry(key).or_insert(new).points = accepted.points;
     }
-    all.into_values().filter(|one| !one.db.starts_with('_')).collect()
+    all.into_values().filter(|measurement| !measurement.db.starts_with('_')).collect()
 }

@@ -3,8 +3,8 @@
 mod cell;
 mod edits;
 
-use super::form::Sent;
-use super::{Asked, Page};
+use super::form::Submission;
+use super::{Page, PageRequest};
 use api::Server;
 use api::reply::Reply;
 use catalog::tables::Table;
@@ -26,22 +26,22 @@ const CELLS_MAX: usize = 100;
 /// Lines of the form that add a value.
 const ADDITIONS: usize = 3;
 
-pub async fn show(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
-    match &asked.path[1..] {
-        [] => Ok(list(server, asked, None)),
-        [name] => Ok(editor(server, asked, name, &*find(server, name)?, Edits::default())),
+pub async fn show(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
+    match &request.path[1..] {
+        [] => Ok(list(server, request, None)),
+        [name] => Ok(editor(server, request, name, &*find(server, name)?, Edits::default())),
         _ => Err(Reply::not_found()),
     }
 }
 
-pub async fn act(sent: &Sent) -> Result<Reply, Reply> {
-    match &sent.asked.path[1..] {
-        [] => create(sent).await,
-        [name] if sent.form.get("do") == "delete" => {
-            sent.actor.delete_table(name).await?;
+pub async fn act(submission: &Submission) -> Result<Reply, Reply> {
+    match &submission.request.path[1..] {
+        [] => create(submission).await,
+        [name] if submission.form.get("do") == "delete" => {
+            submission.actor.delete_table(name).await?;
             Ok(Reply::see_other(&page(&["tables"], &[])))
         }
-        [name] => save(sent, name).await,
+        [name] => save(submission, name).await,
         _ => Err(Reply::not_found()),
     }
 }
@@ -52,32 +52,32 @@ fn find(server: &Server, name: &str) -> Result<Arc<Table>, Reply> {
     server.engine.catalog().tables().get(name).cloned().ok_or_else(unknown)
 }
 
-async fn create(sent: &Sent) -> Result<Reply, Reply> {
-    let name = sent.form.get("name").trim();
-    let why = match find(&sent.server, name) {
+async fn create(submission: &Submission) -> Result<Reply, Reply> {
+    let name = submission.form.get("name").trim();
+    let why = match find(&submission.server, name) {
         Ok(_) => format!("The table {name} already exists."),
-        Err(_) => match sent.actor.merge_table(name, &Table::new()).await {
+        Err(_) => match submission.actor.merge_table(name, &Table::new()).await {
             Ok(()) => return Ok(Reply::see_other(&page(&["tables", name], &[]))),
             Err(refusal) => refusal.into_notice()?,
         },
     };
-    Ok(list(&sent.server, &sent.asked, Some((name.to_owned(), why))).reply(&sent.asked))
+    Ok(list(&submission.server, &submission.request, Some((name.to_owned(), why))).reply(&submission.request))
 }
 
-async fn save(sent: &Sent, name: &str) -> Result<Reply, Reply> {
-    let table = find(&sent.server, name)?;
-    let permit = sent.server.cpu.acquire().await;
-    let mut edits = permit.run(|| Edits::read(&sent.form, &table))?;
+async fn save(submission: &Submission, name: &str) -> Result<Reply, Reply> {
+    let table = find(&submission.server, name)?;
+    let permit = submission.server.cpu.acquire().await;
+    let mut edits = permit.run(|| Edits::read(&submission.form, &table))?;
     if edits.errors.is_empty() {
-        let Err(refusal) = sent.actor.merge_table(name, &edits.patch).await else {
-            let query = &sent.asked.query;
+        let Err(refusal) = submission.actor.merge_table(name, &edits.patch).await else {
+            let query = &submission.request.query;
             let query = [("q", query.get("q")), ("page", query.get("page")), ("saved", "yes")];
             return Ok(Reply::see_other(&page(&["tables", name], &query)));
         };
         edits.errors.push(refusal.into_notice()?);
     }
 
-    Ok(editor(&sent.server, &sent.asked, name, &table, edits).reply(&sent.asked))
+    Ok(editor(&submission.server, &submission.request, name, &table, edits).reply(&submission.request))
 }
 
 /// The running tasks that read each table.
@@ -92,7 +92,7 @@ fn readers(server: &Server) -> BTreeMap<String, Vec<String>> {
     readers
 }
 
-fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Page {
+fn list(server: &Server, request: &PageRequest, refused: Option<(String, String)>) -> Page {
     let tables = server.engine.catalog().tables().clone();
     let mut readers = readers(server);
     let summary = |(name, rows): (&model::Name, &Arc<Table>)| Summary {
@@ -103,19 +103,19 @@ fn list(server: &Server, asked: &Asked, refused: Option<(String, String)>) -> Pa
     let mut all: Vec<Summary> = tables.iter().map(summary).collect();
     all.extend(readers.into_iter().map(|(name, readers)| Summary { name, rows: None, readers }));
 
-    let may_change = asked.may(server, &Method::PATCH, "/tables/");
+    let may_change = request.may(server, &Method::PATCH, "/tables/");
     let content = console_pages::tables::tables(&console_pages::tables::Tables { all, refused, may_change });
     Page::new(Place::Tables, "Tables", content)
 }
 
 /// A page of the stored rows, with the edits of a form that was not saved.
-fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edits) -> Page {
-    let filter = asked.query.get("q").to_lowercase();
+fn editor(server: &Server, request: &PageRequest, name: &str, table: &Table, edits: Edits) -> Page {
+    let filter = request.query.get("q").to_lowercase();
     let found: Vec<&str> =
         table.keys().map(String::as_str).filter(|row| row.to_lowercase().contains(&filter)).collect();
 
     // Deleting rows may have removed the last page.
-    let number = asked.page().min(found.len().div_ceil(LENGTH).max(1));
+    let number = request.page().min(found.len().div_ceil(LENGTH).max(1));
     let on_page = found.iter().copied().skip((number - 1) * LENGTH).take(LENGTH);
     let names: BTreeSet<&str> = on_page.chain(edits.typed.keys().map(String::as_str)).collect();
     let keys = |row: &str| {
@@ -155,14 +155,14 @@ fn editor(server: &Server, asked: &Asked, name: &str, table: &Table, edits: Edit
     let content = console_pages::tables::table(&console_pages::tables::Table {
         name: name.to_owned(),
         readers: readers(server).remove(name).unwrap_or_default(),
-        query: asked.query.clone(),
+        query: request.query.clone(),
         total: found.len(),
         page: number,
         rows,
         additions,
         errors: edits.errors,
         warnings: server.engine.table_warnings(name),
-        may_change: asked.may(server, &Method::PATCH, &format!("/tables/{name}")),
+        may_change: request.may(server, &Method::PATCH, &format!("/tables/{name}")),
     });
     Page::new(Place::Tables, &format!("Table {name}"), content)
 }

@@ -1,16 +1,19 @@
 //! Gathers the scrape targets of all members.
 
-use super::{Asked, Page};
+use super::{Page, PageRequest};
 use api::Server;
 use console_pages::Place;
 use console_pages::targets::{LENGTH, Target, Targets};
 use engine::targets::Scrape;
 
-pub async fn targets(server: &Server, asked: &Asked) -> Page {
+pub async fn targets(server: &Server, request: &PageRequest) -> Page {
     let (mut all, missing) = server.engine.targets().await;
-    let text = asked.query.get("q").trim();
-    all.retain(|one| {
-        [&one.scraper, &one.address].into_iter().chain(one.tags.values()).any(|name| name.contains(text))
+    let text = request.query.get("q").trim();
+    all.retain(|scrape| {
+        [&scrape.scraper, &scrape.address]
+            .into_iter()
+            .chain(scrape.tags.values())
+            .any(|name| name.contains(text))
     });
 
     let is_clustered = server.engine.options().cluster.is_some();
@@ -25,11 +28,11 @@ pub async fn targets(server: &Server, asked: &Asked) -> Page {
     };
 
     let targets = Targets {
-        query: asked.query.clone(),
+        query: request.query.clone(),
         total: all.len(),
-        down: all.iter().filter(|one| !one.error.is_empty()).count(),
-        page: asked.page(),
-        shown: all.into_iter().skip((asked.page() - 1) * LENGTH).take(LENGTH).map(target).collect(),
+        down: all.iter().filter(|scrape| !scrape.error.is_empty()).count(),
+        page: request.page(),
+        shown: all.into_iter().skip((request.page() - 1) * LENGTH).take(LENGTH).map(target).collect(),
         missing,
     };
     Page::new(Place::Targets, "Scrape targets", console_pages::targets::targets(&targets)).live()

@@ -1,6 +1,6 @@
 //! Gathers tasks and their nodes.
 
-use super::{Asked, Page, rule, script, trial, variables};
+use super::{Page, PageRequest, rule, script, trial, variables};
 use alert_types::{Change, Lost};
 use api::Server;
 use api::reply::Reply;
@@ -10,7 +10,7 @@ use console_pages::graph::Node;
 use console_pages::node::History;
 use console_pages::task::{Detail, Reason, Script};
 use console_pages::tasks::{Row, State, Trend};
-use console_pages::trial::Tried;
+use console_pages::trial::TrialResult;
 use console_pages::url::Query;
 use engine::TaskView;
 use engine::definition::compile_script;
@@ -48,11 +48,11 @@ fn trend(samples: Option<&Samples>) -> Trend {
     }
 }
 
-pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
+pub async fn tasks(server: &Arc<Server>, request: &PageRequest) -> Result<Page, Reply> {
     let views = server.engine.task_views().await;
-    let name = asked.query.get("q");
-    let wanted = asked.query.get("state");
-    let page = asked.page();
+    let name = request.query.get("q");
+    let wanted = request.query.get("state");
+    let page = request.page();
     let mut found: Vec<(State, &TaskView)> = views.iter().map(|view| (state(view), view)).collect();
     found
         .retain(|(state, view)| view.task.id.contains(name) && (wanted.is_empty() || wanted == state.name()));
@@ -77,28 +77,28 @@ pub async fn tasks(server: &Arc<Server>, asked: &Asked) -> Result<Page, Reply> {
     let templates = catalog.templates().map(|template| template.id.to_string());
     let templates = templates.filter(|id| id.contains(name)).take(length).collect();
 
-    let query = asked.query.clone();
-    let may_change = asked.may_change;
+    let query = request.query.clone();
+    let may_change = request.may_change;
     let tasks = console_pages::tasks::Tasks { query, counts, page, shown, templates, may_change };
     Ok(Page::new(Place::Tasks, "Tasks", console_pages::tasks::tasks(&tasks)).live())
 }
 
-/// What the reader has sent, if it was not saved.
-pub struct Unsaved {
+/// The user's submitted changes, if they were not saved.
+pub struct UnsavedEdit {
     pub script: Script,
     pub form: Query,
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
 }
 
 pub async fn task(
     server: &Arc<Server>,
-    asked: &Asked,
+    request: &PageRequest,
     id: &str,
-    unsaved: Option<Unsaved>,
+    unsaved: Option<UnsavedEdit>,
 ) -> Result<Page, Reply> {
     let view = server.engine.task(id).await.ok_or(engine::TaskError::NoTask)?;
     let groups =
-        async { rule::groups(server, asked, view.running.as_deref().filter(|_| view.executing())?).await };
+        async { rule::groups(server, request, view.running.as_deref().filter(|_| view.executing())?).await };
     let ids = [id.to_owned()];
     let (trends, groups, diagnoses) =
         tokio::join!(server.engine.trends(&ids), groups, server.engine.diagnose(&view));
@@ -110,7 +110,7 @@ pub async fn task(
         });
         let undeclared = catalog::vars::undeclared(&view.task.script, view.task.vars.keys());
         let variables =
-            if asked.is_update { Vec::new() } else { variables::of(&view.task, &view.task.script) };
+            if request.is_update { Vec::new() } else { variables::of(&view.task, &view.task.script) };
         (nodes(&view), [undeclared, warnings.unwrap_or_default()].concat(), variables)
     });
     warnings.extend(diagnoses);
@@ -130,11 +130,11 @@ pub async fn task(
 
     let task = &view.task;
     let unchanged = || {
-        let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
+        let notice = if request.query.get("saved").is_empty() { "" } else { "Saved." };
         let script = Script { notice: notice.to_owned(), ..script::unchanged(&task.script) };
-        Unsaved { script, form: Query::default(), tried: None }
+        UnsavedEdit { script, form: Query::default(), tried: None }
     };
-    let Unsaved { script, form, tried } = unsaved.unwrap_or_else(unchanged);
+    let UnsavedEdit { script, form, tried } = unsaved.unwrap_or_else(unchanged);
 
     let lost = |(change, lost): &(Change, Lost)| {
         let receiver =
@@ -159,10 +159,10 @@ pub async fn task(
         groups,
         variables,
         sent: form,
-        script: (!asked.is_update).then_some(script),
-        trials: if asked.is_update { Vec::new() } else { trial::choices(server, Some(task.kind)) },
+        script: (!request.is_update).then_some(script),
+        trials: if request.is_update { Vec::new() } else { trial::choices(server, Some(task.kind)) },
         tried,
-        may_change: asked.may_change,
+        may_change: request.may_change,
         missing: view.missing.clone(),
     };
     Ok(Page::new(Place::Tasks, id, console_pages::task::task(&shown)).live())
@@ -173,7 +173,7 @@ fn place(dbrp: &Dbrp) -> String {
     if dbrp.rp.is_empty() { dbrp.db.to_string() } else { format!("{}.{}", dbrp.db, dbrp.rp) }
 }
 
-/// The nodes of the graph. A task that does not run has no figures.
+/// The nodes of the graph. A task that does not run has no statistics.
 fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
     let node = |graph: &Graph, at: usize, sent, errors| Node {
         name: graph.name(at),
@@ -183,7 +183,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
     };
 
     if let Some(running) = &view.running {
-        let of = |at: usize| {
+        let with_stats = |at: usize| {
             let stats = view.stats(running, at);
             let detail = Detail {
                 collected: stats.collected.get(),
@@ -194,7 +194,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
             let errors = stats.errors.load(Relaxed);
             (node(&running.graph, at, sent, errors), detail)
         };
-        return (0..running.names.len()).map(of).unzip();
+        return (0..running.names.len()).map(with_stats).unzip();
     }
 
     let none = Detail { collected: 0, groups: 0, takes: 0 };
@@ -207,7 +207,7 @@ fn nodes(view: &TaskView) -> (Vec<Node>, Vec<Detail>) {
     }
 }
 
-pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> Result<Page, Reply> {
+pub async fn node(server: &Arc<Server>, request: &PageRequest, id: &str, name: &str) -> Result<Page, Reply> {
     let running = server.engine.running_task(id);
     let Some(running) = running else {
         // Without a run there are no results.
@@ -215,7 +215,7 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
         return Err(Reply::see_other(&console_pages::url::page(&["tasks", id], &[])));
     };
 
-    // What the source has is what comes in: the nodes below it show that.
+    // The source node has no page: its children show the same points.
     let at = running.names.iter().skip(1).position(|node| **node == *name).ok_or_else(Reply::not_found)? + 1;
     let results = server.engine.recent(id, at).await;
     let graph = &running.graph.nodes[at];
@@ -224,15 +224,15 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
     };
     let near = thresholds_near(&running.graph, Some(at)).into_iter();
 
-    let history = match trial::period(asked.query.get("data")).filter(|_| !asked.is_cross_site) {
-        Some(past) => Some(history(server, asked, id, name, past).await),
+    let history = match trial::period(request.query.get("data")).filter(|_| !request.is_cross_site) {
+        Some(past) => Some(history(server, request, id, name, past).await),
         None => None,
     };
-    let may_try = trial::may_try(server, asked).is_ok();
+    let may_try = trial::may_try(server, request).is_ok();
 
     let shown = console_pages::node::Node {
         thresholds: near.map(|(_, compared)| (compared.title, compared.constants)).collect(),
-        query: asked.query.clone(),
+        query: request.query.clone(),
         periods: trial::periods().filter(|_| may_try).collect(),
         history,
         task: id.to_owned(),
@@ -251,19 +251,21 @@ pub async fn node(server: &Arc<Server>, asked: &Asked, id: &str, name: &str) -> 
 
 async fn history(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     id: &str,
     node: &str,
     past: Duration,
 ) -> Result<History, String> {
-    trial::may_try(server, asked)?;
+    trial::may_try(server, request)?;
     let task = server.engine.stored_task(id).map_err(|error| error.to_string())?;
-    // Without authentication, a page does not know who asks, so the limit of one trial at a time applies to the node.
-    let who = asked.user.as_ref().map_or_else(|| format!("{id}/{node}"), |user| user.name.to_string());
-    let tried = server.jobs.plot_node(&who, &task, node, past).await.map_err(|error| error.to_string())?;
+    // Without authentication the user is unknown, so the limit of one trial at a time applies to the node.
+    let requester =
+        request.user.as_ref().map_or_else(|| format!("{id}/{node}"), |user| user.name.to_string());
+    let tried =
+        server.jobs.plot_node(&requester, &task, node, past).await.map_err(|error| error.to_string())?;
     Ok(History { plots: tried.plots, remark: tried.remark })
 }
 
-pub fn new(new: console_pages::task::New) -> Page {
+pub fn new(new: console_pages::task::TaskEditor) -> Page {
     Page::new(Place::Tasks, "New task", console_pages::task::new(&new))
 }

@@ -1,15 +1,15 @@
 //! Shows, changes and tries templates.
 
-use super::form::{Sent, changed_meanwhile, lines};
+use super::form::{Submission, changed_meanwhile, lines};
 use super::trial::{choices, unsaved};
-use super::{Asked, Page, script};
+use super::{Page, PageRequest, script};
 use api::reply::Reply;
 use api::{Server, var_json};
 use api_types::NewTemplate;
 use catalog::{Dbrp, Task, Template};
 use console_pages::Place;
 use console_pages::task::Script;
-use console_pages::trial::Tried;
+use console_pages::trial::TrialResult;
 use console_pages::url::page;
 use engine::definition::compile_template;
 use engine::{Engine, TaskError};
@@ -21,19 +21,19 @@ use tick::ast::Span;
 const GIVEN_BYTES_MAX: usize = 2000;
 
 /// `task` in the address names a task whose variables and databases the template is tried with.
-pub async fn template(server: &Server, asked: &Asked, id: &str) -> Result<Page, Reply> {
+pub async fn template(server: &Server, request: &PageRequest, id: &str) -> Result<Page, Reply> {
     let template = stored(server, id)?;
-    let task = server.engine.catalog().task(asked.query.get("task")).cloned();
-    let kept = asked.query.get("given");
+    let task = server.engine.catalog().task(request.query.get("task")).cloned();
+    let kept = request.query.get("given");
     let given = match task {
         _ if !kept.is_empty() => kept.to_owned(),
         Some(task) => server.engine.check_script(|| declarations(&task)).await?,
         None => String::new(),
     };
 
-    let notice = if asked.query.get("saved").is_empty() { "" } else { "Saved." };
+    let notice = if request.query.get("saved").is_empty() { "" } else { "Saved." };
     let script = Script { notice: notice.to_owned(), ..script::unchanged(&template.script) };
-    Ok(shown(server, asked, &template, script, given, None))
+    Ok(shown(server, request, &template, script, given, None))
 }
 
 fn stored(server: &Server, id: &str) -> Result<Arc<Template>, Reply> {
@@ -42,11 +42,11 @@ fn stored(server: &Server, id: &str) -> Result<Arc<Template>, Reply> {
 
 fn shown(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     template: &Template,
     script: Script,
     given: String,
-    tried: Option<Tried>,
+    tried: Option<TrialResult>,
 ) -> Page {
     let Template { id, kind, modified, .. } = template;
     let tasks = server.engine.catalog().tasks_of_template(id).map(|task| task.id.to_string()).collect();
@@ -59,7 +59,7 @@ fn shown(
         given,
         trials: choices(server, Some(*kind)),
         tried,
-        may_change: asked.may_change,
+        may_change: request.may_change,
     };
     Page::new(Place::Tasks, id, console_pages::template::template(&shown))
 }
@@ -74,7 +74,7 @@ fn declarations(task: &Task) -> String {
     task.dbrps.iter().map(dbrp).chain(vars).collect()
 }
 
-/// A task with the databases and variables that a text declares. The variables must be those of `scripts`.
+/// A task with the databases and variables that `text` declares. The variables must be those of `scripts`.
 async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> Result<Task, String> {
     let script = format!("{text}\nstream|from()");
     let read = || {
@@ -82,7 +82,7 @@ async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> 
         let (_, compiled) = compile_template(&script, &functions).map_err(|error| error.to_string())?;
         let known = scripts.map(|script| compile_template(script, &functions).map(|(_, known)| known.vars));
 
-        // The trial says what is wrong with a script.
+        // If a script does not compile, the trial reports that instead.
         if let [Ok(saved), Ok(changed)] = &known {
             let known: BTreeSet<&str> = saved.keys().chain(changed.keys()).map(String::as_str).collect();
             if let Some(name) = compiled.vars.keys().find(|name| !known.contains(name.as_str())) {
@@ -98,7 +98,7 @@ async fn declared(engine: &Engine, id: &str, text: &str, scripts: [&str; 2]) -> 
     engine.check_script(read).await.map_err(|error| error.to_string())?
 }
 
-impl Sent {
+impl Submission {
     pub async fn change_template(&self, id: &str) -> Result<Reply, Reply> {
         let engine = &self.server.engine;
         let template = stored(&self.server, id)?;
@@ -121,7 +121,7 @@ impl Sent {
                 Err(notice) => script::edited(engine, text, None, notice).await,
             },
         };
-        Ok(shown(&self.server, &self.asked, &template, script, given, tried).reply(&self.asked))
+        Ok(shown(&self.server, &self.request, &template, script, given, tried).reply(&self.request))
     }
 
     /// The error says why the script is not saved.
@@ -134,14 +134,16 @@ impl Sent {
         saved.map(drop).map_err(|error| format!("Not saved: {error}"))
     }
 
-    async fn try_template(&self, template: &Template, script: &str, given: &str) -> Tried {
+    async fn try_template(&self, template: &Template, script: &str, given: &str) -> TrialResult {
         let scripts = [&*template.script, script];
         match declared(&self.server.engine, &template.id, given, scripts).await {
             Ok(task) => {
                 let saved = Task { script: template.script.clone(), ..task.clone() };
                 self.try_script(&task, Some(&saved), script).await
             }
-            Err(why) => Tried { data: String::new(), outcome: Err(format!("Values for the trial: {why}")) },
+            Err(why) => {
+                TrialResult { data: String::new(), outcome: Err(format!("Values for the trial: {why}")) }
+            }
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Tries a script that is not saved, with the permissions of recordings and replays.
 
-use super::Asked;
-use super::form::Sent;
+use super::PageRequest;
+use super::form::Submission;
 use api::Server;
 use catalog::{Dbrp, JobStatus, Recording, Status, Task, TaskKind, Var};
 use console_pages::trial::plots::GROUP;
-use console_pages::trial::{Choice, Comparison, Tried};
+use console_pages::trial::{Choice, Comparison, TrialResult};
 use http::Method;
 use jiff::tz::TimeZone;
 use jobs::TrialData;
@@ -24,11 +24,11 @@ const PAST: [(u64, &str); 2] = [(10, "the last 10 minutes"), (60, "the last hour
 /// The data that a script can be tried over. `kind` is unknown as long as the script is not written.
 pub fn choices(server: &Server, kind: Option<TaskKind>) -> Vec<Choice> {
     let catalog = server.engine.catalog();
-    let fits = |recording: &&Recording| {
+    let is_usable = |recording: &&Recording| {
         kind.is_none_or(|kind| recording.kind == kind) && recording.status == JobStatus::Finished
     };
     let mut recordings: Vec<&Recording> =
-        catalog.recordings().map(|recording| &**recording).filter(fits).collect();
+        catalog.recordings().map(|recording| &**recording).filter(is_usable).collect();
     recordings.sort_by_key(|recording| Reverse(recording.date));
 
     let of_recording = |recording: &Recording| {
@@ -57,10 +57,12 @@ pub fn period(value: &str) -> Option<Duration> {
 }
 
 /// A trial needs the permissions of recordings and replays.
-pub fn may_try(server: &Server, asked: &Asked) -> Result<(), String> {
-    let may = |path: &&str| server.auth.authorize(asked.user.as_deref(), &Method::POST, path);
-    let paths = ["/recordings/stream", "/replays"];
-    paths.iter().try_for_each(may).map_err(|refusal| refusal.to_string())
+pub fn may_try(server: &Server, request: &PageRequest) -> Result<(), String> {
+    for path in ["/recordings/stream", "/replays"] {
+        let authorized = server.auth.authorize(request.user.as_deref(), &Method::POST, path);
+        authorized.map_err(|refusal| refusal.to_string())?;
+    }
+    Ok(())
 }
 
 /// A task without a script that is not stored. It may have no name yet.
@@ -81,26 +83,26 @@ pub fn unsaved(id: &str, dbrps: Vec<Dbrp>, vars: BTreeMap<String, Var>) -> Task 
     }
 }
 
-impl Sent {
+impl Submission {
     /// Runs a script over the data that the form names, and the saved task if there is one. `task` has the script's
     /// variables and databases.
-    pub async fn try_script(&self, task: &Task, saved: Option<&Task>, script: &str) -> Tried {
+    pub async fn try_script(&self, task: &Task, saved: Option<&Task>, script: &str) -> TrialResult {
         let server = &self.server;
-        let user = self.asked.user.as_deref();
-        let chosen = choices(server, None).into_iter().find(|one| one.value == self.form.get("data"));
+        let user = self.request.user.as_deref();
+        let chosen = choices(server, None).into_iter().find(|choice| choice.value == self.form.get("data"));
         let Some(Choice { value, name }) = chosen else {
             let why = "The data is no longer available. Reload the page and choose other data.".to_owned();
-            return Tried { data: String::new(), outcome: Err(why) };
+            return TrialResult { data: String::new(), outcome: Err(why) };
         };
         let data = match period(&value) {
             Some(past) => TrialData::Last(past),
             None => TrialData::Recording(value.replacen(RECORDING, "", 1)),
         };
 
-        let who = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
-        let outcome = match may_try(server, &self.asked) {
+        let requester = user.map_or_else(|| network(self.client).to_string(), |user| user.name.to_string());
+        let outcome = match may_try(server, &self.request) {
             Ok(()) => {
-                let tried = server.jobs.try_script(&who, task, saved, script, &data).await;
+                let tried = server.jobs.try_script(&requester, task, saved, script, &data).await;
                 tried.map_err(|error| error.to_string())
             }
             Err(why) => Err(why),
@@ -116,6 +118,6 @@ impl Sent {
             groups: self.form.all(GROUP).map(str::to_owned).collect(),
             zone: TimeZone::get(self.form.get("zone")).unwrap_or(TimeZone::UTC),
         };
-        Tried { data: name, outcome: outcome.map(shown) }
+        TrialResult { data: name, outcome: outcome.map(shown) }
     }
 }

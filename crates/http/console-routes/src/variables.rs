@@ -6,7 +6,7 @@ use console_pages::url::Query;
 use console_pages::variable::{self, Variable};
 use std::cmp::Reverse;
 
-/// Those of a script, with the values of a task.
+/// The variables of a script, with the values of a task.
 pub fn of(task: &Task, script: &str) -> Vec<Variable> {
     variable::all(script, &catalog::vars::values(&task.vars).unwrap_or_default())
 }
@@ -23,7 +23,10 @@ pub fn apply(task: &Task, script: &str, form: &Query) -> Result<Task, String> {
             changed.vars.extend(var_json::of_value(&value).map(|var| (saved.name, var)));
             continue;
         }
-        let default = current.iter().find(|one| one.name == saved.name).and_then(|one| one.default.clone());
+        let default = current
+            .iter()
+            .find(|variable| variable.name == saved.name)
+            .and_then(|variable| variable.default.clone());
         let lost = || format!("The changed script has an error, or no plain value for {}.", saved.name);
         edits.push((default.ok_or_else(lost)?, variable::literal(&value)));
     }

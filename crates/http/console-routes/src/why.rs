@@ -1,6 +1,6 @@
 //! Gathers why an alert did not fire.
 
-use super::{Asked, Page, search};
+use super::{Page, PageRequest, search};
 use api::{ApiError, Server};
 use console_pages::Place;
 use console_pages::why::Question;
@@ -9,21 +9,22 @@ use jiff::tz::TimeZone;
 /// Tasks that the form suggests.
 const SUGGESTIONS_MAX: usize = 1000;
 
-pub async fn why(server: &Server, asked: &Asked) -> Page {
-    let query = &asked.query;
-    let task = asked.query.get("task").trim();
-    let ask = async || -> Result<_, ApiError> {
+pub async fn why(server: &Server, request: &PageRequest) -> Page {
+    let query = &request.query;
+    let task = request.query.get("task").trim();
+    let explain = async || -> Result<_, ApiError> {
         let zone = TimeZone::get(query.get("zone")).unwrap_or(TimeZone::UTC);
         let matchers: Vec<String> = search::split(query.get("q")).into_iter().map(str::to_owned).collect();
         Ok(insight::why(&server.engine, task, &matchers, api::fields::past(query.get("at"), zone)?).await?)
     };
-    let answer = if task.is_empty() { None } else { Some(ask().await.map_err(|error| error.to_string())) };
+    let explanation =
+        if task.is_empty() { None } else { Some(explain().await.map_err(|error| error.to_string())) };
 
     let tasks =
         server.engine.catalog().tasks().take(SUGGESTIONS_MAX).map(|task| task.id.to_string()).collect();
     Page::new(
         Place::Tasks,
         "Why did it not fire?",
-        console_pages::why::why(&Question { query: query.clone(), tasks, answer }),
+        console_pages::why::why(&Question { query: query.clone(), tasks, explanation }),
     )
 }

@@ -1,15 +1,15 @@
 //! Adds a handler to a topic, or a service to the configuration.
 
-use super::fields::{self, Declared};
+use super::fields::{self, OptionField};
 use super::{essentials, services};
-use crate::form::Sent;
-use crate::{Asked, Page};
+use crate::form::Submission;
+use crate::{Page, PageRequest};
 use alert_types::HandlerSpec;
 use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
 use catalog::Task;
 use console_pages::Place;
-use console_pages::receivers::{Field, Input, New, Sort};
+use console_pages::receivers::{Field, Input, NewReceiver, Sort};
 use console_pages::url::Query;
 use handler::{KINDS, Kind, OptionKind};
 use http::{Method, StatusCode};
@@ -18,11 +18,11 @@ use serde_json::{Map, Value};
 /// Topics that the form suggests.
 const SUGGESTIONS_MAX: usize = 200;
 
-pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
+pub fn may(server: &Server, request: &PageRequest, sort: Sort) -> bool {
     match sort {
-        Sort::Handler => asked.may(server, &Method::POST, "/alerts/topics/"),
+        Sort::Handler => request.may(server, &Method::POST, "/alerts/topics/"),
         Sort::Service => {
-            asked.may(server, &Method::POST, "/config/") && server.engine.overridden_config().is_some()
+            request.may(server, &Method::POST, "/config/") && server.engine.overridden_config().is_some()
         }
     }
 }
@@ -31,73 +31,76 @@ pub fn may(server: &Server, asked: &Asked, sort: Sort) -> bool {
 fn kinds(sort: Sort) -> impl Iterator<Item = &'static Kind> {
     let mut kinds = KINDS.to_vec();
     kinds.sort_by_key(|kind| {
-        essentials::ALL.iter().position(|one| one.kind == kind.name).unwrap_or(usize::MAX)
+        essentials::ALL.iter().position(|common| common.kind == kind.name).unwrap_or(usize::MAX)
     });
     kinds.into_iter().filter(move |kind| sort == Sort::Handler || !services::template(kind).is_empty())
 }
 
-fn chosen(asked: &Asked, sort: Sort) -> Result<&'static Kind, Reply> {
-    let name = asked.query.get("kind");
+fn chosen(request: &PageRequest, sort: Sort) -> Result<&'static Kind, Reply> {
+    let name = request.query.get("kind");
     let unknown = || Reply::error(StatusCode::NOT_FOUND, &format!("There is no kind {}.", tick::quote(name)));
     kinds(sort).find(|kind| kind.name == name).ok_or_else(unknown)
 }
 
-pub fn declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+pub fn declared(sort: Sort, kind: &Kind) -> Vec<OptionField> {
     let mut all = all_declared(sort, kind);
-    for one in all.iter_mut() {
-        one.is_advanced = essentials::is_advanced(kind.name, sort, one.name);
+    for option in all.iter_mut() {
+        option.is_advanced = essentials::is_advanced(kind.name, sort, option.name);
     }
     all
 }
 
-fn all_declared(sort: Sort, kind: &Kind) -> Vec<Declared> {
+fn all_declared(sort: Sort, kind: &Kind) -> Vec<OptionField> {
     if sort == Sort::Service {
         let settings =
             services::template(kind).into_iter().filter(|(field, _)| field.key != services::ENABLED);
-        return settings.map(|(field, sample)| Declared::of_setting(field, &sample)).collect();
+        return settings.map(|(field, sample)| OptionField::of_setting(field, &sample)).collect();
     }
 
     let reminds = "Sends reminders at this interval until the alert is acknowledged.";
     let common = [
-        Declared::new(alert_types::REPEAT_INTERVAL, OptionKind::Duration, reminds),
-        Declared::new(
+        OptionField::new(alert_types::REPEAT_INTERVAL, OptionKind::Duration, reminds),
+        OptionField::new(
             alert_types::CATCH_UP,
             OptionKind::Flag,
             "Also sends the alerts that are already firing.",
         ),
     ];
     let common = common.into_iter().filter(|_| kind.method.is_some());
-    kind.options.iter().map(Declared::of_option).chain(common).collect()
+    kind.options.iter().map(OptionField::of_option).chain(common).collect()
 }
 
-pub fn show(server: &Server, asked: &Asked, sort: Sort) -> Result<Page, Reply> {
-    let kind = (!asked.query.get("kind").is_empty()).then(|| chosen(asked, sort)).transpose()?;
-    Ok(form(server, asked, sort, kind, &Query::default(), None))
+pub fn show(server: &Server, request: &PageRequest, sort: Sort) -> Result<Page, Reply> {
+    let kind = (!request.query.get("kind").is_empty()).then(|| chosen(request, sort)).transpose()?;
+    Ok(form(server, request, sort, kind, &Query::default(), None))
 }
 
 fn form(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     sort: Sort,
     kind: Option<&'static Kind>,
     typed: &Query,
     refused: Option<String>,
 ) -> Page {
     let mut fields = if sort == Sort::Handler { handler_fields(server, typed) } else { Vec::new() };
-    fields.extend(kind.into_iter().flat_map(|kind| declared(sort, kind)).map(|one| one.field(typed)));
+    if let Some(kind) = kind {
+        fields.extend(declared(sort, kind).iter().map(|option| option.field(typed)));
+    }
+
     let lacks_service = |kind: &Kind| {
         services::template(kind).iter().any(|(field, _)| field.key == services::ENABLED)
             && services::of_kind(server, kind).is_none()
     };
 
-    let content = console_pages::receivers::new(&New {
+    let content = console_pages::receivers::new(&NewReceiver {
         sort,
         kinds: kinds(sort).map(|kind| (kind.name, kind.about)).collect(),
         kind: kind.map(|kind| kind.name),
         fields,
         lacks_service: sort == Sort::Handler && kind.is_some_and(lacks_service),
         refused,
-        may_add: may(server, asked, sort),
+        may_add: may(server, request, sort),
     });
     Page::new(Place::Receivers, if sort == Sort::Handler { "New handler" } else { "New service" }, content)
 }
@@ -137,13 +140,13 @@ fn text_field(typed: &Query, name: &str, label: &str, about: &str) -> Field {
     }
 }
 
-pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
-    let kind = chosen(&sent.asked, sort)?;
-    let added = match (fields::read(&declared(sort, kind), &sent.form), sort) {
+pub async fn save(submission: &Submission, sort: Sort) -> Result<Reply, Reply> {
+    let kind = chosen(&submission.request, sort)?;
+    let added = match (fields::read(&declared(sort, kind), &submission.form), sort) {
         (Err(why), _) => Err(ApiError::Invalid(why)),
-        (Ok(options), Sort::Handler) => add_handler(sent, kind, options).await,
+        (Ok(options), Sort::Handler) => add_handler(submission, kind, options).await,
         (Ok(settings), Sort::Service) => {
-            services::add(sent, kind, settings).await.map(|name| services::address(kind, &name))
+            services::add(submission, kind, settings).await.map(|name| services::address(kind, &name))
         }
     };
 
@@ -151,18 +154,23 @@ pub async fn save(sent: &Sent, sort: Sort) -> Result<Reply, Reply> {
         Ok(address) => Ok(Reply::see_other(&format!("{address}&added=yes"))),
         Err(refusal) => {
             let why = Some(refusal.into_notice()?);
-            Ok(form(&sent.server, &sent.asked, sort, Some(kind), &sent.form, why).reply(&sent.asked))
+            Ok(form(&submission.server, &submission.request, sort, Some(kind), &submission.form, why)
+                .reply(&submission.request))
         }
     }
 }
 
 /// Returns the address of its page.
-async fn add_handler(sent: &Sent, kind: &Kind, options: Map<String, Value>) -> Result<String, ApiError> {
-    let [topic, id, matching] = ["topic", "id", "match"].map(|name| sent.form.get(name).trim());
+async fn add_handler(
+    submission: &Submission,
+    kind: &Kind,
+    options: Map<String, Value>,
+) -> Result<String, ApiError> {
+    let [topic, id, matching] = ["topic", "id", "match"].map(|name| submission.form.get(name).trim());
     // The operation's error would name the handler instead, as in Kapacitor.
     alert_types::check_topic_name(topic).map_err(ApiError::invalid)?;
     let spec = HandlerSpec { matching: matching.to_owned(), ..HandlerSpec::new(id, kind.name, options) };
-    let handler = handler_request::Asked { spec, topic: topic.to_owned(), ignored: Vec::new() };
-    sent.actor.create_handler(topic, &handler).await?;
+    let handler = handler_request::HandlerRequest { spec, topic: topic.to_owned(), ignored: Vec::new() };
+    submission.actor.create_handler(topic, &handler).await?;
     Ok(console_pages::receivers::handler_address(topic, id))
 }

@@ -1,11 +1,11 @@
 //! Edits a handler or a service. Only the fields that the user has changed are saved.
 
 use super::add;
-use super::fields::{self, Declared};
+use super::fields::{self, OptionField};
 use super::inventory::{Entry, Target};
 use super::services::Service;
-use crate::form::{Sent, changed_meanwhile};
-use crate::{Asked, Page};
+use crate::form::{Submission, changed_meanwhile};
+use crate::{Page, PageRequest};
 use alert_types::HandlerSpec;
 use api::reply::Reply;
 use api::{ApiError, Server, handler_request};
@@ -20,7 +20,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// A receiver's fields with their values, as the API shows them.
 struct Form {
-    declared: Vec<Declared>,
+    declared: Vec<OptionField>,
     saved: Query,
 }
 
@@ -48,7 +48,7 @@ impl Form {
             }
             Target::Service(service) => {
                 let mut declared = add::declared(Sort::Service, service.kind);
-                declared.retain(|one| Some(one.name) != service.element_key);
+                declared.retain(|setting| Some(setting.name) != service.element_key);
                 let settings = service.settings(server);
                 Some(Form { saved: fields::write(&declared, |name| settings.get(name).cloned()), declared })
             }
@@ -56,7 +56,7 @@ impl Form {
         }
     }
 
-    /// Tells a form that was opened before someone else's edit.
+    /// Detects a form that was opened before someone else's edit.
     fn revision(&self) -> String {
         BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.saved.0).to_string()
     }
@@ -69,18 +69,18 @@ fn not_editable() -> Reply {
 /// `refused` is a form that was sent, and why it was not saved.
 pub fn show(
     server: &Server,
-    asked: &Asked,
+    request: &PageRequest,
     entry: &Entry,
     refused: Option<(&Query, String)>,
 ) -> Result<Page, Reply> {
-    let receiver = entry.view(server, asked);
+    let receiver = entry.view(server, request);
     let form = Form::of(server, entry).filter(|_| receiver.may_change).ok_or_else(not_editable)?;
     let (typed, why) = refused.unzip();
     let typed = typed.unwrap_or(&form.saved);
     let condition = matches!(entry.target, Target::Handler { .. }).then(|| add::condition(typed));
     let all: Vec<_> = condition
         .into_iter()
-        .chain(form.declared.iter().map(|one| one.edited_field(typed, &form.saved)))
+        .chain(form.declared.iter().map(|option| option.edited_field(typed, &form.saved)))
         .collect();
 
     let address = receiver.address.unwrap_or_default();
@@ -89,58 +89,67 @@ pub fn show(
     Ok(Page::new(Place::Receivers, &receiver.name, content))
 }
 
-pub async fn save(sent: &Sent, entry: &Entry) -> Result<Reply, Reply> {
-    let server = &sent.server;
-    let asked = &sent.asked;
+pub async fn save(submission: &Submission, entry: &Entry) -> Result<Reply, Reply> {
+    let server = &submission.server;
+    let request = &submission.request;
     let form = Form::of(server, entry).ok_or_else(not_editable)?;
-    if sent.form.get("revision") != form.revision() {
-        return Ok(
-            show(server, asked, entry, Some((&sent.form, changed_meanwhile("receiver"))))?.reply(asked)
-        );
+    if submission.form.get("revision") != form.revision() {
+        return Ok(show(server, request, entry, Some((&submission.form, changed_meanwhile("receiver"))))?
+            .reply(request));
     }
 
-    let saved = match (fields::changes(&form.declared, &form.saved, &sent.form), &entry.target) {
+    let saved = match (fields::changes(&form.declared, &form.saved, &submission.form), &entry.target) {
         (Err(why), _) => Err(ApiError::Invalid(why)),
         (Ok(changes), Target::Handler { topic, handler }) => {
-            save_handler(sent, topic, &handler.spec, changes).await
+            save_handler(submission, topic, &handler.spec, changes).await
         }
-        (Ok(changes), Target::Service(service)) => save_service(sent, service, changes).await,
+        (Ok(changes), Target::Service(service)) => save_service(submission, service, changes).await,
         _ => return Err(not_editable()),
     };
 
     match saved {
         Ok(()) => Ok(Reply::see_other(&format!(
             "{}&saved=yes",
-            entry.view(server, asked).address.unwrap_or_default()
+            entry.view(server, request).address.unwrap_or_default()
         ))),
         Err(refusal) => {
             let why = format!("Not saved: {}", refusal.into_notice()?);
-            Ok(show(server, asked, entry, Some((&sent.form, why)))?.reply(asked))
+            Ok(show(server, request, entry, Some((&submission.form, why)))?.reply(request))
         }
     }
 }
 
 async fn save_handler(
-    sent: &Sent,
+    submission: &Submission,
     topic: &str,
     before: &HandlerSpec,
     changes: fields::Changes,
 ) -> Result<(), ApiError> {
-    let mut spec = HandlerSpec { matching: sent.form.get("match").trim().to_owned(), ..before.clone() };
+    let mut spec = HandlerSpec { matching: submission.form.get("match").trim().to_owned(), ..before.clone() };
     for (name, value) in changes {
         spec.options.retain(|key, _| !is_key_of(before, name, key));
-        spec.options.extend(value.map(|value| (name.to_owned(), value)));
+        if let Some(value) = value {
+            spec.options.insert(name.to_owned(), value);
+        }
     }
+
     handler::restore_secrets(&mut spec, before);
-    spec.options.iter().try_for_each(|(name, value)| check_revealed(name, value))?;
-    let handler = handler_request::Asked { spec, topic: topic.to_owned(), ignored: Vec::new() };
-    sent.actor.replace_handler(topic, &before.id, &handler).await.map(drop)
+    for (name, value) in &spec.options {
+        check_revealed(name, value)?;
+    }
+
+    let handler = handler_request::HandlerRequest { spec, topic: topic.to_owned(), ignored: Vec::new() };
+    submission.actor.replace_handler(topic, &before.id, &handler).await.map(drop)
 }
 
-async fn save_service(sent: &Sent, service: &Service, changes: fields::Changes) -> Result<(), ApiError> {
+async fn save_service(
+    submission: &Submission,
+    service: &Service,
+    changes: fields::Changes,
+) -> Result<(), ApiError> {
     let mut set = Vec::new();
     let mut delete = Vec::new();
-    let before = service.settings(&sent.server);
+    let before = service.settings(&submission.server);
     for (name, value) in changes {
         let Some(value) = value else {
             delete.push(name.to_owned());
@@ -157,7 +166,7 @@ async fn save_service(sent: &Sent, service: &Service, changes: fields::Changes) 
     }
 
     let change = Change { set: Some(set.into_iter().collect()), delete: Some(delete), ..Change::default() };
-    sent.actor.change_config(service.kind.table, Some(&service.name), change).await.map(drop)
+    submission.actor.change_config(service.kind.table, Some(&service.name), change).await.map(drop)
 }
 
 /// The placeholder of a secret must not be saved in its place.

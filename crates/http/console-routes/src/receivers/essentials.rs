@@ -31,11 +31,14 @@ pub const ALL: [Essentials; 8] = [
 ];
 
 pub fn of(kind: &str) -> Option<&'static Essentials> {
-    ALL.iter().find(|one| one.kind == kind)
+    ALL.iter().find(|essentials| essentials.kind == kind)
 }
 
 /// Whether most users leave a field of a form empty.
 pub fn is_advanced(kind: &str, sort: Sort, name: &str) -> bool {
-    of(kind)
-        .is_some_and(|one| one.sort == sort && !one.required.contains(&name) && !one.optional.contains(&name))
+    of(kind).is_some_and(|essentials| {
+        essentials.sort == sort
+            && !essentials.required.contains(&name)
+            && !essentials.optional.contains(&name)
+    })
 }

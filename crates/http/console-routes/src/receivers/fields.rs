@@ -7,10 +7,10 @@ use console_pages::url::Query;
 use handler::{OptionDef, OptionKind};
 use serde_json::{Map, Value};
 
-/// Keeps the names of options apart from the form's other fields.
+/// Separates the names of options from the form's other fields.
 const PREFIX: &str = "option-";
 
-pub struct Declared {
+pub struct OptionField {
     pub name: &'static str,
     pub is_advanced: bool,
     about: String,
@@ -19,17 +19,17 @@ pub struct Declared {
     hide: Option<fn(&Value) -> Value>,
 }
 
-impl Declared {
-    pub fn new(name: &'static str, kind: OptionKind, about: &str) -> Declared {
-        Declared { name, is_advanced: false, about: about.to_owned(), kind, hide: None }
+impl OptionField {
+    pub fn new(name: &'static str, kind: OptionKind, about: &str) -> OptionField {
+        OptionField { name, is_advanced: false, about: about.to_owned(), kind, hide: None }
     }
 
-    pub fn of_option(option: &OptionDef) -> Declared {
-        Declared { hide: option.hide, ..Declared::new(option.name, option.kind, option.about) }
+    pub fn of_option(option: &OptionDef) -> OptionField {
+        OptionField { hide: option.hide, ..OptionField::new(option.name, option.kind, option.about) }
     }
 
     /// `sample` has the setting's type.
-    pub fn of_setting(field: &config::Field, sample: &Value) -> Declared {
+    pub fn of_setting(field: &config::Field, sample: &Value) -> OptionField {
         let kind = match sample {
             Value::Bool(_) => OptionKind::Flag,
             Value::Number(_) => OptionKind::Int,
@@ -46,7 +46,7 @@ impl Declared {
                 value.as_str().map_or_else(|| value.clone(), |url| config::replace_password(url, "").into())
             }
         };
-        Declared { hide: Some(hide), ..Declared::new(field.option(), kind, &about) }
+        OptionField { hide: Some(hide), ..OptionField::new(field.option(), kind, &about) }
     }
 
     fn is_secret(&self, value: &Value) -> bool {
@@ -151,22 +151,26 @@ impl Declared {
 }
 
 /// The values of the fields that are filled in.
-pub fn read(declared: &[Declared], form: &Query) -> Result<Map<String, Value>, String> {
-    let read = |one: &Declared| Some(one.read(form).transpose()?.map(|value| (one.name.to_owned(), value)));
+pub fn read(declared: &[OptionField], form: &Query) -> Result<Map<String, Value>, String> {
+    let read = |option: &OptionField| {
+        Some(option.read(form).transpose()?.map(|value| (option.name.to_owned(), value)))
+    };
     declared.iter().filter_map(read).collect()
 }
 
 /// A form whose fields have these values.
-pub fn write(declared: &[Declared], value: impl Fn(&str) -> Option<Value>) -> Query {
-    let field = |one: &Declared| Some((format!("{PREFIX}{}", one.name), one.format(&value(one.name)?)));
+pub fn write(declared: &[OptionField], value: impl Fn(&str) -> Option<Value>) -> Query {
+    let field = |option: &OptionField| {
+        Some((format!("{PREFIX}{}", option.name), option.format(&value(option.name)?)))
+    };
     Query(declared.iter().filter_map(field).collect())
 }
 
 /// Names with their new values. `None` for a field that was emptied.
 pub type Changes = Vec<(&'static str, Option<Value>)>;
 
-pub fn changes(declared: &[Declared], saved: &Query, form: &Query) -> Result<Changes, String> {
-    let is_sent = |one: &&Declared| form.all(&format!("{PREFIX}{}", one.name)).next().is_some();
-    let changed = declared.iter().filter(is_sent).filter(|one| one.typed(form) != one.typed(saved));
-    changed.map(|one| Ok((one.name, one.read(form)?))).collect()
+pub fn changes(declared: &[OptionField], saved: &Query, form: &Query) -> Result<Changes, String> {
+    let is_sent = |option: &&OptionField| form.all(&format!("{PREFIX}{}", option.name)).next().is_some();
+    let changed = declared.iter().filter(is_sent).filter(|option| option.typed(form) != option.typed(saved));
+    changed.map(|option| Ok((option.name, option.read(form)?))).collect()
 }

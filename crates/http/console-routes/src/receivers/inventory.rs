@@ -1,10 +1,9 @@
 //! Collects all receivers with the state of their queues. The outbox is replicated, so every member shows the same queues.
 
 use super::services::{self, Service};
-use crate::Asked;
+use crate::PageRequest;
 use crate::firing::plain;
-use alert_types::{Handler, HandlerSpec, RECEIVER_PREFIX, Role};
-use alerting::subscription::receiver_topic;
+use alert_types::{Handler, HandlerSpec, ReceiverKind, Role, receiver_topic};
 use api::Server;
 use catalog::{Catalog, Task};
 use console_pages::receivers::{Queue, Receiver, Section, Source, handler_address};
@@ -12,7 +11,7 @@ use http::Method;
 use model::Name;
 use std::collections::BTreeMap;
 
-/// The settings of an integration that say where it sends. No others are shown, so that no secret can be.
+/// The settings of an integration that name its destination. No others are shown, so that no secret can be.
 const DESTINATIONS: [&str; 6] = ["channel", "to", "chat_id", "room_id", "project", "topic_arn"];
 
 pub struct Entry {
@@ -40,7 +39,9 @@ pub enum Target {
 
 pub fn all(server: &Server) -> Vec<Entry> {
     let mut entries = handlers(&server.engine.catalog_in_turn());
-    let (config, broken) = (server.engine.configuration().borrow().clone(), server.engine.broken_services());
+    let config = server.engine.configuration().borrow().clone();
+    let broken = server.engine.broken_services();
+
     for service in services::enabled(&config) {
         let mut queue = Queue::default();
         for entry in entries.iter().filter(|entry| entry.spec().is_some_and(|spec| service.serves(spec))) {
@@ -118,7 +119,7 @@ impl Entry {
     pub fn tree_receiver(&self) -> Option<&str> {
         match &self.target {
             Target::Handler { topic, .. } | Target::Removed { topic, .. } => {
-                topic.strip_prefix(RECEIVER_PREFIX)
+                ReceiverKind::of(topic).routed_name()
             }
             Target::Unused { receiver } => Some(receiver),
             Target::Service(_) => None,
@@ -135,7 +136,7 @@ impl Entry {
         }
     }
 
-    /// Whether its name, topic or kind contains a text, which is in lower case.
+    /// Whether its name, topic or kind contains `text`, which must be in lower case.
     pub fn contains(&self, text: &str) -> bool {
         let names: [&str; 3] = match &self.target {
             Target::Handler { topic, handler } => [topic, &handler.spec.id, &handler.spec.kind],
@@ -167,7 +168,7 @@ impl Entry {
         }
     }
 
-    pub fn view(&self, server: &Server, asked: &Asked) -> Receiver {
+    pub fn view(&self, server: &Server, request: &PageRequest) -> Receiver {
         let base = |name: String, source: Source| Receiver {
             address: None,
             name,
@@ -176,8 +177,8 @@ impl Entry {
             settings: Vec::new(),
             queue: self.queue.clone(),
             warnings: Vec::new(),
-            may_test: self.test_path().is_some_and(|path| asked.may(server, &Method::POST, &path)),
-            may_change: self.delete_call().is_some_and(|(method, path)| asked.may(server, &method, &path)),
+            may_test: self.test_path().is_some_and(|path| request.may(server, &Method::POST, &path)),
+            may_change: self.delete_call().is_some_and(|(method, path)| request.may(server, &method, &path)),
         };
 
         let in_topic =
@@ -230,7 +231,7 @@ fn options(spec: &HandlerSpec) -> Vec<(String, String)> {
 /// The kind and destination of an integration of the routing tree.
 fn integration(server: &Server, receiver: &str, id: &str) -> Option<(String, Vec<(String, String)>)> {
     let routes = server.engine.catalog().routes().cloned()?;
-    let integration = routes.receivers.get(receiver)?.iter().find(|one| *one.id == *id)?;
+    let integration = routes.receivers.get(receiver)?.iter().find(|integration| *integration.id == *id)?;
     let settings = routes.settings(integration);
     let settings =
         DESTINATIONS.into_iter().filter_map(|key| Some((key.to_owned(), plain(settings.get(key)?))));

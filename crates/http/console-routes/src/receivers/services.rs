@@ -1,7 +1,7 @@
 //! The notification services in the configuration. The console changes them with overrides, and shows their settings only in
 //! the form that edits them.
 
-use crate::form::Sent;
+use crate::form::Submission;
 use alert_types::HandlerSpec;
 use api::{ApiError, Server};
 use config::{Change, Config, Shape, Shown, Table};
@@ -63,8 +63,12 @@ pub fn address(kind: &Kind, name: &str) -> String {
 }
 
 /// Enables a service with these settings, and returns the name of its element.
-pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> Result<String, ApiError> {
-    let config = sent.server.engine.configuration().borrow().clone();
+pub async fn add(
+    submission: &Submission,
+    kind: &Kind,
+    mut settings: Map<String, Value>,
+) -> Result<String, ApiError> {
+    let config = submission.server.engine.configuration().borrow().clone();
     let key = config.section(kind.table).and_then(|(section, _)| section.element_key);
     let name = key.and_then(|key| settings.get(key)?.as_str()).unwrap_or_default().to_owned();
     if enabled(&config).iter().any(|service| service.kind.table == kind.table && service.name == name) {
@@ -84,10 +88,11 @@ pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> 
     };
 
     if let Some(first) = enabled(&config).into_iter().find(is_implied) {
-        sent.actor.change_config(kind.table, Some(&first.name), set("default", true)).await?;
+        submission.actor.change_config(kind.table, Some(&first.name), set("default", true)).await?;
     }
 
-    let exists = config.shown().get(kind.table).is_some_and(|all| all.iter().any(|one| one.name == name));
+    let exists =
+        config.shown().get(kind.table).is_some_and(|all| all.iter().any(|element| element.name == name));
     let (element, change) = match key {
         Some(key) if !exists => {
             settings.insert(key.to_owned(), name.as_str().into());
@@ -95,7 +100,7 @@ pub async fn add(sent: &Sent, kind: &Kind, mut settings: Map<String, Value>) -> 
         }
         _ => (Some(&*name), Change { set: Some(settings.into_iter().collect()), ..Change::default() }),
     };
-    sent.actor.change_config(kind.table, element, change).await?;
+    submission.actor.change_config(kind.table, element, change).await?;
     Ok(name)
 }
 
@@ -136,7 +141,7 @@ impl Service {
         let elements =
             server.engine.configuration().borrow().shown().remove(self.kind.table).unwrap_or_default();
         let Some(Shown { mut options, redacted, .. }) =
-            elements.into_iter().find(|one| one.name == self.name)
+            elements.into_iter().find(|element| element.name == self.name)
         else {
             return BTreeMap::new();
         };
@@ -181,8 +186,8 @@ impl Service {
     }
 
     /// Removes an element that the API has added. Any other service is disabled, and loses its overrides.
-    pub async fn delete(&self, sent: &Sent) -> Result<(), ApiError> {
-        let actor = &sent.actor;
+    pub async fn delete(&self, submission: &Submission) -> Result<(), ApiError> {
+        let actor = &submission.actor;
         let section = self.kind.table;
         if self.element_key.is_some() {
             let removal = Change { remove: Some(vec![self.name.clone()]), ..Change::default() };

@@ -1,12 +1,12 @@
 //! What the matchers in a silence form match, and whether the user has seen that.
 
-use crate::firing::{Firing, Found, distinct};
+use crate::firing::{FiringAlerts, TopicAlert, distinct};
 use crate::search::{as_pattern, text};
 use alert_types::labels::Matcher;
 use alert_types::{Silence, SilenceSpec};
 use api::Server;
 use catalog::Catalog;
-use console_pages::silences::{Matched, Matches, Preview};
+use console_pages::silences::{MatchedAlert, Matches, Preview};
 use model::{TagSet, Time};
 use std::cmp::Reverse;
 use xxhash_rust::xxh3::xxh3_64;
@@ -32,14 +32,14 @@ pub fn lines<'t>(matchers: impl Iterator<Item = &'t str>) -> String {
 }
 
 pub async fn of(server: &Server, lines: &str) -> Preview {
-    let texts = matchers(lines);
-    if texts.is_empty() {
+    let expressions = matchers(lines);
+    if expressions.is_empty() {
         return Preview { matches: None, seen: String::new() };
     }
 
     let spec = SilenceSpec {
         id: "preview".into(),
-        matchers: texts.iter().map(|text| (*text).to_owned()).collect(),
+        matchers: expressions.iter().map(|text| (*text).to_owned()).collect(),
         start: 0,
         end: 1,
         every: 0,
@@ -53,8 +53,8 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
     let matches: Result<Matches, String> = permit.run(|| {
         let silence = Silence::new(spec).map_err(|error| error.to_string())?;
         let catalog = server.engine.catalog_in_turn();
-        let (count, first) = matching(&Firing::new(server, &catalog), &silence);
-        let warnings = silence.matchers().iter().filter_map(|one| warning(&catalog, one, count));
+        let (count, first) = matching(&FiringAlerts::new(server, &catalog), &silence);
+        let warnings = silence.matchers().iter().filter_map(|matcher| warning(&catalog, matcher, count));
         Ok(Matches { count, first, warnings: warnings.collect() })
     });
     let seen = matches.as_ref().map(|matches| format!("{}-{}", digest(lines), matches.count));
@@ -62,11 +62,12 @@ pub async fn of(server: &Server, lines: &str) -> Preview {
 }
 
 /// The number of firing alerts that a silence matches, and the most severe ones. An alert in several topics counts once.
-fn matching(firing: &Firing<'_>, silence: &Silence) -> (usize, Vec<Matched>) {
-    let mut found: Vec<_> = distinct(firing.all().filter(|one| silence.matches(&one.labels()))).collect();
+fn matching(firing: &FiringAlerts<'_>, silence: &Silence) -> (usize, Vec<MatchedAlert>) {
+    let mut found: Vec<_> =
+        distinct(firing.all().filter(|candidate| silence.matches(&candidate.labels()))).collect();
     // Stable and nearly sorted already, so it takes about one pass.
-    found.sort_by_key(|one| Reverse(one.alert.level()));
-    let first = found.iter().take(LISTED_MAX).map(|Found { topic, alert, .. }| Matched {
+    found.sort_by_key(|candidate| Reverse(candidate.alert.level()));
+    let first = found.iter().take(LISTED_MAX).map(|TopicAlert { topic, alert, .. }| MatchedAlert {
         topic: topic.to_string(),
         id: alert.state.id.clone(),
         level: alert.level(),

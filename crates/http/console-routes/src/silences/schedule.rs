@@ -34,12 +34,14 @@ pub fn fields(spec: &SilenceSpec) -> Vec<(&'static str, String)> {
     if spec.every > 0 {
         fields.push(("every", format_influx(spec.every)));
         fields.push(("zone", zone.iana_name().unwrap_or(UTC).to_owned()));
-        fields.extend((spec.until < Time::MAX).then(|| ("until", local(spec.until, &zone))));
+        if spec.until < Time::MAX {
+            fields.push(("until", local(spec.until, &zone)));
+        }
     }
     fields
 }
 
-/// The members of the API request that say when a silence is active. `stored` is the silence that the form edits.
+/// The members of the API request that define when a silence is active. `stored` is the silence that the form edits.
 pub fn read(form: &Query, stored: Option<&SilenceSpec>) -> Result<NewSilence, String> {
     let name = Some(form.get("zone").trim()).filter(|name| !name.is_empty()).unwrap_or(UTC);
     let zone = time_zone(name)?;
@@ -49,7 +51,7 @@ pub fn read(form: &Query, stored: Option<&SilenceSpec>) -> Result<NewSilence, St
             return Ok(String::new());
         }
 
-        // The form has no seconds, and cannot tell apart the two hours that a change of the clocks repeats.
+        // The form has no seconds, and cannot distinguish the two hours that a change of the clocks repeats.
         let unchanged = before.filter(|time| local(*time, &zone) == text);
         let parsed = || {
             let moment = zone.to_timestamp(text.parse::<DateTime>().ok()?).ok()?;

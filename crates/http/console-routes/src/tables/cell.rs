@@ -14,13 +14,13 @@ pub fn text(value: &Value) -> String {
     }
 }
 
-/// Reads a value of the same type as `model`, or of any type if that is null. An empty text deletes the value.
+/// Reads a value of the same type as `model`, or of any type if that is null. An empty string deletes the value.
 pub fn parse(text: &str, model: &Value) -> Result<Value, &'static str> {
     let text = text.trim();
     let float = || text.parse().ok().and_then(Number::from_f64).map(Value::Number);
     let number = || text.parse::<i64>().map(Value::from).ok().or_else(float);
-
     let boolean = || text.parse::<bool>().map(Value::from).ok();
+
     match model {
         _ if text.is_empty() => Ok(Value::Null),
         _ if text.starts_with('"') => {
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_read_back() {
+    fn values_round_trip() {
         for value in [
             json!(1),
             json!(1.0),

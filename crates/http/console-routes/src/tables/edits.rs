@@ -15,14 +15,14 @@ pub struct Edits {
     /// The rows for `PATCH /tables/NAME`.
     pub patch: Table,
     /// The changed cells, by row and key.
-    pub typed: BTreeMap<String, BTreeMap<String, Typed>>,
+    pub typed: BTreeMap<String, BTreeMap<String, CellInput>>,
     pub deleted: BTreeSet<String>,
     /// Row, key and value.
     pub additions: Vec<[String; 3]>,
     pub errors: Vec<String>,
 }
 
-pub struct Typed {
+pub struct CellInput {
     pub text: String,
     pub is_invalid: bool,
 }
@@ -101,7 +101,7 @@ impl Edits {
                     "{key} of {row} was {change} since you opened the table. Save again to use your value."
                 ))
             });
-            let typed = Typed { text: text.to_owned(), is_invalid: value.is_err() };
+            let typed = CellInput { text: text.to_owned(), is_invalid: value.is_err() };
             edits.set(&row, &key, value);
             edits.typed.entry(row).or_default().insert(key, typed);
         }
