@@ -10,40 +10,39 @@ use limits::budget::NoRoom;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// Limits on the rest of a refused body, which is still read: most clients send everything before they look
-/// at the answer.
+/// Limits on draining a refused body. Most clients send the whole body before they read the response.
 const DRAIN_BYTES_MAX: usize = 64 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Unreadable {
+pub enum BodyError {
     /// Nothing arrived for this long.
     Silent(Duration),
     /// The connection ended before the body did, or the body is not valid HTTP.
     Broken,
 }
 
-impl Unreadable {
-    pub fn answer(&self) -> (StatusCode, String) {
+impl BodyError {
+    pub fn status_and_message(&self) -> (StatusCode, String) {
         match self {
-            Unreadable::Silent(waited) => {
+            BodyError::Silent(waited) => {
                 let text = format!("the body did not arrive: nothing was received for {waited:?}");
                 (StatusCode::REQUEST_TIMEOUT, text)
             }
-            Unreadable::Broken => (StatusCode::BAD_REQUEST, "unexpected EOF".to_owned()),
+            BodyError::Broken => (StatusCode::BAD_REQUEST, "unexpected EOF".to_owned()),
         }
     }
 }
 
 /// The next piece of a body; `None` at its end. The client may pause for up to `limit`.
-pub async fn next(body: &mut Body, limit: Duration) -> Result<Option<Bytes>, Unreadable> {
+pub async fn next(body: &mut Body, limit: Duration) -> Result<Option<Bytes>, BodyError> {
     loop {
         match timeout(limit, body.frame()).await {
-            Err(_) => return Err(Unreadable::Silent(limit)),
+            Err(_) => return Err(BodyError::Silent(limit)),
             Ok(None) => return Ok(None),
-            Ok(Some(Err(_))) => return Err(Unreadable::Broken),
+            Ok(Some(Err(_))) => return Err(BodyError::Broken),
             Ok(Some(Ok(frame))) => {
-                // Trailers say nothing that we need.
+                // Trailers are ignored.
                 if let Ok(data) = frame.into_data() {
                     return Ok(Some(data));
                 }
@@ -64,21 +63,21 @@ pub async fn drain(body: &mut Body) {
         }
     };
 
-    // A client that takes longer gets the answer, and its connection is closed.
+    // A slower client still gets the response, and then its connection is closed.
     let _ = timeout(DRAIN_TIME_MAX, read).await;
 }
 
-/// Does the same for a request that is refused by its head. Most clients send everything before they look at the answer.
-pub async fn drain_unasked(headers: &HeaderMap, body: &mut Body) {
+/// Drains the body of a request that was refused for its headers, unless the client waits for `100 Continue`.
+pub async fn drain_refused(headers: &HeaderMap, body: &mut Body) {
     if !headers.contains_key(EXPECT) {
         drain(body).await;
     }
 }
 
-/// The answer to a body for which there is no memory. `error` makes it of a status and a text.
-pub fn without_memory(no_room: NoRoom, error: fn(StatusCode, &str) -> Reply) -> Reply {
-    let text = no_room.to_string();
-    match no_room {
+/// The response to a body for which there is no memory. `error` builds it from a status and a message.
+pub fn without_memory(shortage: NoRoom, error: fn(StatusCode, &str) -> Reply) -> Reply {
+    let text = shortage.to_string();
+    match shortage {
         NoRoom::Now => error(StatusCode::SERVICE_UNAVAILABLE, &text).retry_after(1),
         NoRoom::Ever { .. } => error(StatusCode::PAYLOAD_TOO_LARGE, &text),
     }

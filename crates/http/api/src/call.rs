@@ -45,7 +45,7 @@ impl Call {
         self.parts.extensions.get::<Client>()?.user()
     }
 
-    /// For the operation that the request stands for.
+    /// The actor that performs the request's operation.
     pub fn into_actor(self) -> Actor {
         let user = self.user().cloned();
         Actor::new(self.server, user, self.memory)

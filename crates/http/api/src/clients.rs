@@ -1,9 +1,9 @@
-//! Limits what the clients of one address may take together, so that others get their share.
+//! Limits the connections, requests and memory of each client address, so that one cannot starve the others.
 
-pub mod heads;
+pub mod header_memory;
 
 use crate::reply::Reply;
-use heads::HeadMemory;
+use header_memory::HeaderMemory;
 use http::StatusCode;
 use limits::MemoryBudget;
 use limits::fair_queue::network;
@@ -16,72 +16,72 @@ use std::time::Instant;
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Addresses that are kept before those are looked for that can be forgotten.
+/// Idle addresses are not evicted while fewer than this many are tracked.
 const KEPT_MIN: usize = 1024;
 
 /// Limits for one address; 0 for none.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClientLimits {
-    /// At the same time.
+    /// Concurrent connections.
     pub connections: usize,
-    /// In a second.
+    /// Requests per second.
     pub requests: u64,
 }
 
 pub struct Clients {
     pub limits: ClientLimits,
-    /// The memory for the heads of all requests.
-    pub heads: Arc<MemoryBudget>,
+    /// The memory for the headers of all requests.
+    pub header_memory: Arc<MemoryBudget>,
     begun: Instant,
-    known: Mutex<Known>,
+    addresses: Mutex<AddressTable>,
     pub connections_refused: AtomicU64,
     pub requests_refused: AtomicU64,
-    pub heads_refused: AtomicU64,
+    pub headers_refused: AtomicU64,
 }
 
 #[derive(Default)]
-struct Known {
+struct AddressTable {
     by_address: HashMap<IpAddr, Arc<Client>>,
-    /// Number of addresses at which the idle ones are forgotten.
+    /// The number of addresses at which the idle ones are evicted.
     kept_max: usize,
 }
 
 /// The clients of one address. Each connection has a clone.
 pub struct Client {
-    /// When its requests so far fit the limit, in nanoseconds since the server began.
+    /// The time up to which its requests have used the rate limit, in nanoseconds since the server started.
     paid_until: AtomicU64,
-    /// Half of that for all.
-    heads: Arc<MemoryBudget>,
+    /// Its memory for request headers: half of the server's.
+    header_memory: Arc<MemoryBudget>,
 }
 
 impl Clients {
-    /// `head_bytes_max` is the memory for the heads of all requests.
-    pub fn new(limits: ClientLimits, head_bytes_max: u64) -> Clients {
+    /// `header_bytes_max` is the memory for the headers of all requests.
+    pub fn new(limits: ClientLimits, header_bytes_max: u64) -> Clients {
         Clients {
             limits,
-            heads: MemoryBudget::new(head_bytes_max),
+            header_memory: MemoryBudget::new(header_bytes_max),
             begun: Instant::now(),
-            known: Mutex::default(),
+            addresses: Mutex::default(),
             connections_refused: AtomicU64::default(),
             requests_refused: AtomicU64::default(),
-            heads_refused: AtomicU64::default(),
+            headers_refused: AtomicU64::default(),
         }
     }
 
     /// Admits a connection, which ends when the client is dropped. `None` if there are too many.
     pub fn connect(&self, address: IpAddr) -> Option<Arc<Client>> {
-        let mut known = self.known.lock();
-        if known.by_address.len() >= known.kept_max.max(KEPT_MIN) {
+        let mut addresses = self.addresses.lock();
+        if addresses.by_address.len() >= addresses.kept_max.max(KEPT_MIN) {
             let now = self.now();
-            known
+            addresses
                 .by_address
                 .retain(|_, client| Arc::strong_count(client) > 1 || client.paid_until.load(Relaxed) > now);
-            known.kept_max = known.by_address.len() * 2;
+            addresses.kept_max = addresses.by_address.len() * 2;
         }
 
-        let client = known.by_address.entry(network(address)).or_insert_with(|| {
-            let heads = MemoryBudget::new(self.heads.bytes_max() / 2);
-            Arc::new(Client { paid_until: AtomicU64::default(), heads })
+        let client = addresses.by_address.entry(network(address)).or_insert_with(|| {
+            let header_memory = MemoryBudget::new(self.header_memory.bytes_max() / 2);
+            Arc::new(Client { paid_until: AtomicU64::default(), header_memory })
         });
 
         if self.limits.connections > 0 && Arc::strong_count(client) > self.limits.connections {
@@ -91,18 +91,20 @@ impl Clients {
         Some(client.clone())
     }
 
-    /// The answer to a request beyond the limit.
+    /// Counts a request, and returns a 429 if it exceeds the rate limit.
     pub fn refuse(&self, client: &Client) -> Option<Reply> {
-        let text = || {
-            let max = self.limits.requests;
-            format!(
-                "more than {max} requests per second from your address: send larger batches, or raise [http] max-requests-per-client"
-            )
-        };
-        (!self.admit(client)).then(|| Reply::error(StatusCode::TOO_MANY_REQUESTS, &text()).retry_after(1))
+        if self.admit(client) {
+            return None;
+        }
+
+        let max = self.limits.requests;
+        let text = format!(
+            "more than {max} requests per second from your address: send larger batches, or raise [http] max-requests-per-client"
+        );
+        Some(Reply::error(StatusCode::TOO_MANY_REQUESTS, &text).retry_after(1))
     }
 
-    /// Admits a request. Those that were left out for up to a second may follow at once.
+    /// Admits a request within the rate limit, allowing a burst of one second's requests.
     fn admit(&self, client: &Client) -> bool {
         if self.limits.requests == 0 {
             return true;
@@ -120,9 +122,9 @@ impl Clients {
         paid.is_ok()
     }
 
-    /// The memory for the heads of a connection.
-    pub fn heads(&self, client: &Client) -> HeadMemory {
-        HeadMemory::new(&client.heads, &self.heads)
+    /// The memory for the request headers of a connection.
+    pub fn header_memory(&self, client: &Client) -> HeaderMemory {
+        HeaderMemory::new(&client.header_memory, &self.header_memory)
     }
 
     fn now(&self) -> u64 {
@@ -142,12 +144,12 @@ mod tests {
     fn connections_count_by_host() {
         let clients = Clients::new(ClientLimits { connections: 2, requests: 0 }, 0);
         let connect = |text: &str| clients.connect(address(text));
-        let one = connect("10.0.0.1");
-        let other = connect("::ffff:10.0.0.1");
-        assert!(one.is_some() && other.is_some() && connect("10.0.0.1").is_none());
+        let first = connect("10.0.0.1");
+        let second = connect("::ffff:10.0.0.1");
+        assert!(first.is_some() && second.is_some() && connect("10.0.0.1").is_none());
         assert!(connect("10.0.0.2").is_some(), "others have their own");
 
-        drop(one);
+        drop(first);
         assert!(connect("10.0.0.1").is_some());
 
         let _two = (connect("2001:db8::1"), connect("2001:db8::2"));
@@ -156,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_paid_for_by_time() {
+    fn the_rate_limit_outlives_a_connection() {
         let clients = Clients::new(ClientLimits { connections: 0, requests: 1 }, 0);
         let client = clients.connect(address("10.0.0.1")).expect("no limit");
         let admitted = (0..100).filter(|_| clients.admit(&client)).count();
@@ -175,7 +177,7 @@ mod tests {
         for number in 0..100_000u32 {
             clients.connect(std::net::Ipv4Addr::from_bits(number).into());
         }
-        assert!(clients.known.lock().by_address.len() <= KEPT_MIN);
+        assert!(clients.addresses.lock().by_address.len() <= KEPT_MIN);
         assert!(kept.is_some() && clients.connect(address("10.0.0.1")).is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! Profiles of the processor time of this process, for `go tool pprof` and all that read its format.
+//! CPU profiles of this process, in the format of `go tool pprof`.
 
 #[cfg(not(feature = "profiler"))]
 mod disabled;

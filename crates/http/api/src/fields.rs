@@ -22,7 +22,7 @@ pub fn moment(given: &str, name: &str) -> Result<Option<Time>, ApiError> {
     Ok(Time::try_from(time.as_nanosecond()).ok())
 }
 
-/// A time as [`api_types::past_time`] reads it; nothing for an empty text.
+/// Parses a time with [`api_types::past_time`]; `None` for an empty string.
 pub fn past(given: &str, zone: jiff::tz::TimeZone) -> Result<Option<Time>, ApiError> {
     if given.trim().is_empty() {
         return Ok(None);
@@ -32,7 +32,7 @@ pub fn past(given: &str, zone: jiff::tz::TimeZone) -> Result<Option<Time>, ApiEr
     Ok(Some(time.as_nanosecond().clamp(0, Time::MAX.into()) as Time))
 }
 
-/// A duration above zero; nothing for an empty text.
+/// Parses a positive duration; `None` for an empty string.
 pub fn span(given: &str, name: &str) -> Result<Option<i64>, ApiError> {
     let wrong = || ApiError::Invalid(format!("{name} must be a duration such as 90m, 2h or 1w, not {given}"));
     match given {
@@ -41,7 +41,7 @@ pub fn span(given: &str, name: &str) -> Result<Option<i64>, ApiError> {
     }
 }
 
-/// Notifications for an empty text.
+/// An empty string ranks by notifications.
 pub fn noise_order(given: &str) -> Result<NoiseOrder, ApiError> {
     let order = serde_json::from_value(if given.is_empty() { "notifications" } else { given }.into());
     order.map_err(|_| ApiError::Invalid(format!("by must be notifications, flapping or brief, not {given}")))

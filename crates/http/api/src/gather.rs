@@ -50,7 +50,7 @@ impl Stat {
         self.tags.iter().map(|(key, value)| (*key, &**value)).chain(own)
     }
 
-    /// As `/debug/vars` shows it: with the mean time of a node as a text.
+    /// The form in `/debug/vars`, where a node's mean time is a string.
     pub fn json(mut self, server: &pipeline::Server) -> Value {
         if let Some(time) = self.values.get_mut(EXEC_TIME) {
             *time = gofmt::duration(time.as_i64().unwrap_or(i64::MAX)).into();
@@ -81,8 +81,8 @@ impl Stat {
     }
 }
 
-pub fn all(engine: &Engine, inputs: &[InputView], tasks: &[TaskView], taken: Vec<Ingress>) -> Vec<Stat> {
-    let mut stats = ingress(taken);
+pub fn all(engine: &Engine, inputs: &[InputView], tasks: &[TaskView], accepted: Vec<Ingress>) -> Vec<Stat> {
+    let mut stats = ingress(accepted);
     for (name, topic) in engine.catalog().topics() {
         stats.push(Stat::new("topics", [("id", name.to_string())]).with("collected", topic.collected()));
     }
@@ -98,7 +98,7 @@ pub fn all(engine: &Engine, inputs: &[InputView], tasks: &[TaskView], taken: Vec
     stats
 }
 
-/// The membership figures of Kapacitor Enterprise, and Farad's own. `None` for a standalone server.
+/// The membership statistics of Kapacitor Enterprise, and Farad's own. `None` for a standalone server.
 fn cluster(status: &ClusterStatus) -> Option<Stat> {
     if status.state == State::Standalone {
         return None;
@@ -126,10 +126,10 @@ fn cluster(status: &ClusterStatus) -> Option<Stat> {
     Some(stat.with("rpc_rejected", refused))
 }
 
-fn ingress(taken: Vec<Ingress>) -> Vec<Stat> {
+fn ingress(accepted: Vec<Ingress>) -> Vec<Stat> {
     let mut total = 0;
     let mut stats = Vec::new();
-    for ingress in taken {
+    for ingress in accepted {
         total += ingress.points;
         let tags = [
             ("task_master", "main".to_owned()),
@@ -164,8 +164,8 @@ fn edge(task: &str, parent: &str, child: &str, kind: &str, messages: u64) -> Sta
 fn edges(stats: &mut Vec<Stat>, view: &TaskView, task: &Task) {
     let graph = &task.graph;
     if let (Some(source), Some(name)) = (graph.nodes.first(), task.names.first()) {
-        let taken = view.stats(task, 0).collected.get();
-        stats.push(edge(&task.id, source.provides.name(), name, source.provides.name(), taken));
+        let collected = view.stats(task, 0).collected.get();
+        stats.push(edge(&task.id, source.provides.name(), name, source.provides.name(), collected));
     }
 
     for (number, node) in graph.nodes.iter().enumerate() {

@@ -23,7 +23,7 @@ pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
         let step = match name.get(n) {
             None if p == pattern.len() => return Ok(true),
             None => None,
-            Some(&c) => one(&pattern[p..], c)?,
+            Some(&c) => match_element(&pattern[p..], c)?,
         };
 
         if let Some(read) = step {
@@ -43,7 +43,7 @@ pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
 }
 
 /// The length of the pattern element that matches `c`; `None` when it does not match.
-fn one(pattern: &[char], c: char) -> Result<Option<usize>, BadPattern> {
+fn match_element(pattern: &[char], c: char) -> Result<Option<usize>, BadPattern> {
     match pattern {
         [] => Ok(None),
         ['?', ..] => Ok((c != '/').then_some(1)),

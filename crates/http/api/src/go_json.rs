@@ -1,4 +1,4 @@
-//! Reads JSON with the error texts of Go's decoder, which some answers quote.
+//! Reads JSON with the error messages of Go's decoder, which some responses quote.
 
 mod typed;
 
@@ -7,7 +7,7 @@ pub use typed::{parse, parse_verbatim, text};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// Reads the first value of a text, as Go's decoder does.
+/// Reads the first JSON value and ignores the rest, as Go's decoder does.
 pub fn read(bytes: &[u8]) -> Result<Value, String> {
     Value::deserialize(&mut serde_json::Deserializer::from_slice(bytes))
         .map_err(|error| describe(bytes, &error))
@@ -56,7 +56,7 @@ mod tests {
     use super::read;
 
     #[test]
-    fn in_the_words_of_go() {
+    fn errors_match_those_of_go() {
         for (text, expected) in [
             ("x", "invalid character 'x' looking for beginning of value"),
             ("", "EOF"),

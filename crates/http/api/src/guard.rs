@@ -25,13 +25,13 @@ use std::time::Duration;
 /// Paths to which InfluxDB sends the points of its subscriptions.
 const SUBSCRIBED: [&str; 2] = ["/write", "/kapacitor/v1/write"];
 
-/// Interval at which the user of an answer that goes on is checked again.
+/// How often the user of a streaming response is authorized again.
 const REVOKED_CHECK: Duration = Duration::from_secs(1);
 
 /// Marks the request of a single sign-on user. This server cannot see a change to their account, so a streaming
 /// response ends at the latest when a session would.
 #[derive(Clone, Copy)]
-struct SignedOn {
+struct SignOn {
     at: Time,
 }
 
@@ -42,22 +42,24 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
     let user = match admit(&server, &mut parts, &client).await {
         Ok(user) => user,
         Err(error) => {
-            body::drain_unasked(&parts.headers, &mut body).await;
+            body::drain_refused(&parts.headers, &mut body).await;
             // Browsers send a password that they remember with every page, also when it is an old one.
-            let asks = matches!(error, AuthError::Unauthenticated(_)) && pages::is_page(parts.uri.path());
-            let reply = if asks { pages::log_in_first(&parts) } else { Reply::from(error) };
+            let needs_login =
+                matches!(error, AuthError::Unauthenticated(_)) && pages::is_page(parts.uri.path());
+            let reply = if needs_login { pages::log_in_first(&parts) } else { Reply::from(error) };
             return reply.closing().into_response();
         }
     };
 
     let path = parts.uri.path();
     let is_silent = permissions::resource(path) == permissions::WRITE || pages::is_typing(path);
-    let place = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
+    let audited = (!is_silent).then(|| (parts.method.clone(), path.to_owned()));
     let client = client.address();
     let session = parts.extensions.get::<Session>().cloned();
-    let signed_on = parts.extensions.get::<SignedOn>().copied();
+    let signed_on = parts.extensions.get::<SignOn>().copied();
+
     let mut response = next.run(Request::from_parts(parts, body)).await;
-    let (Some(user), Some((method, path))) = (user, place) else { return response };
+    let (Some(user), Some((method, path))) = (user, audited) else { return response };
 
     let Some(reply) = response.extensions_mut().get_mut::<Reply>() else { return response };
     if !method.is_safe() {
@@ -67,8 +69,8 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
 
     if reply.stream.is_some() {
         reply.end_stream_after(async move {
-            let is_over = || session.as_ref().is_some_and(|session| server.auth.is_logged_out(session));
-            while !is_over() && is_still_allowed(&server, &user, signed_on, &method, &path).await {
+            let is_logged_out = || session.as_ref().is_some_and(|session| server.auth.is_logged_out(session));
+            while !is_logged_out() && is_still_allowed(&server, &user, signed_on, &method, &path).await {
                 tokio::time::sleep(REVOKED_CHECK).await;
             }
         });
@@ -80,19 +82,21 @@ pub async fn guard(State(server): State<Arc<Server>>, request: Request, next: Ne
 async fn is_still_allowed(
     server: &Server,
     user: &User,
-    signed_on: Option<SignedOn>,
+    signed_on: Option<SignOn>,
     method: &Method,
     path: &str,
 ) -> bool {
-    if let Some(SignedOn { at }) = signed_on {
+    if let Some(SignOn { at }) = signed_on {
         return wall() < server.auth.end_of_life(at);
     }
-    // Without an answer nothing is known to have changed.
-    let Ok(now) = server.auth.user(&user.name).await else { return true };
-    now.is_some_and(|now| now.hash == user.hash && permissions::check(&now, method, path).is_ok())
+    // If the lookup fails, nothing is known to have changed, so the stream continues.
+    let Ok(current) = server.auth.user(&user.name).await else { return true };
+    current.is_some_and(|current| {
+        current.hash == user.hash && permissions::check(&current, method, path).is_ok()
+    })
 }
 
-/// Checks credentials and permissions. `None` is somebody unknown who may ask for the health.
+/// Checks credentials and permissions. `None` is an anonymous client on a path that needs no login.
 async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Option<Arc<User>>, AuthError> {
     let is_page = pages::is_page(parts.uri.path());
     if is_page && pages::is_open_page(parts.uri.path()) {
@@ -100,7 +104,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     }
 
     if let Some(user) = proxy_user(server, parts)? {
-        parts.extensions.insert(SignedOn { at: wall() });
+        parts.extensions.insert(SignOn { at: wall() });
         let method = if is_page { &Method::GET } else { &parts.method };
         return permit(client, Arc::new(user), method, parts.uri.path()).map(Some);
     }
@@ -108,7 +112,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
     if is_page && let Some(session) = session(server, parts).await? {
         let user = session.user.clone();
         if session.is_external() {
-            parts.extensions.insert(SignedOn { at: session.begun });
+            parts.extensions.insert(SignOn { at: session.begun });
         }
         parts.extensions.insert(session);
         return permit(client, user, &Method::GET, parts.uri.path()).map(Some);
@@ -136,7 +140,7 @@ async fn admit(server: &Server, parts: &mut Parts, client: &Client) -> Result<Op
         }
     };
 
-    // What a page changes is permitted with the call of the API that it stands for.
+    // A page needs only read access here. A form's operation checks the permission of its API route.
     let user = permit(client, user, if is_page { &Method::GET } else { &parts.method }, path)?;
     if let Some(enterprise) = &server.settings.auth.enterprise
         && permissions::resource(path) == permissions::WRITE

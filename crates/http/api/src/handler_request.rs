@@ -8,15 +8,15 @@ use catalog::Catalog;
 use engine::Engine;
 use serde_json::{Map, Value};
 
-/// A handler, and the topic beside it, which only patches and files look at.
-pub struct Asked {
+/// A handler's definition with its topic, which only patches and files use.
+pub struct HandlerRequest {
     pub spec: HandlerSpec,
     pub topic: String,
     /// Warnings about keys that have no effect.
     pub ignored: Vec<String>,
 }
 
-impl Asked {
+impl HandlerRequest {
     /// Logs the warnings about a definition that was accepted, and returns them.
     pub fn log_warnings(&self, engine: &Engine, topic: &str) -> Vec<String> {
         let warnings = [self.ignored.clone(), engine.handler_warnings(&self.spec)].concat();
@@ -49,11 +49,11 @@ pub fn check_names(topic: &str, spec: &HandlerSpec) -> Result<(), String> {
     Ok(())
 }
 
-/// The members of a handler. Answers have `link`, and clients send it back.
+/// The JSON keys of a handler. Responses include `link`, and clients send it back.
 const MEMBERS: [&str; 6] = ["link", "id", "topic", "kind", "options", "match"];
 
 /// Reads a handler. Unknown members are ignored unless they look misspelt, and null counts as missing.
-pub fn read(value: &Value) -> Result<Asked, String> {
+pub fn read(value: &Value) -> Result<HandlerRequest, String> {
     if !value.is_object() && !value.is_null() {
         return Err(format!(
             "json: cannot unmarshal {} into Go value of type alert.HandlerSpec",
@@ -85,5 +85,9 @@ pub fn read(value: &Value) -> Result<Asked, String> {
     };
     let spec = HandlerSpec::new(&text("id")?, &text("kind")?, options);
     let ignored = value.as_object().map(handler::definition::ignored_keys).unwrap_or_default();
-    Ok(Asked { spec: HandlerSpec { matching: text("match")?, ..spec }, topic: text("topic")?, ignored })
+    Ok(HandlerRequest {
+        spec: HandlerSpec { matching: text("match")?, ..spec },
+        topic: text("topic")?,
+        ignored,
+    })
 }

@@ -5,18 +5,18 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// Time that a failure counts if it may go away by itself.
+/// How long a transient failure keeps the member unhealthy.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub struct Health {
-    seen: Mutex<Seen>,
+    recent: Mutex<Failures>,
     /// The log had no space for the last write.
     disk_full: AtomicBool,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Failures {
     /// Failed attempts to write the control state, up to the last check.
     control_failures: u64,
     /// When they last grew.
@@ -27,28 +27,29 @@ struct Seen {
 struct LogFailure {
     at: Instant,
     text: String,
-    /// It goes away by itself.
-    mends: bool,
+    /// It may clear without intervention.
+    is_transient: bool,
 }
 
 impl Health {
     /// Notes the number of failed attempts to write the control state.
-    pub fn look(&self, control_failures: u64) {
-        let mut seen = self.seen.lock();
-        if control_failures > seen.control_failures {
-            seen.control_failures = control_failures;
-            seen.control_failed = Some(Instant::now());
+    pub fn record_control_failures(&self, control_failures: u64) {
+        let mut recent = self.recent.lock();
+        if control_failures > recent.control_failures {
+            recent.control_failures = control_failures;
+            recent.control_failed = Some(Instant::now());
         }
     }
 
     pub fn log_failed(&self, error: &store::Error) {
         if matches!(error, store::Error::DiskFull { .. }) {
             self.disk_full.store(true, Relaxed);
-            // The server's log leaves out lines that repeat word for word.
+            // The server's log suppresses identical lines, so this does not flood it.
             tracing::error!("no space left for the log: writes are rejected");
         }
-        let failure = LogFailure { at: Instant::now(), text: error.to_string(), mends: error.is_retriable() };
-        self.seen.lock().log = Some(failure);
+        let failure =
+            LogFailure { at: Instant::now(), text: error.to_string(), is_transient: error.is_retriable() };
+        self.recent.lock().log = Some(failure);
     }
 
     pub fn log_written(&self) {
@@ -69,15 +70,15 @@ impl Health {
 
     /// Why the member cannot do its work; empty when it can.
     pub fn reasons(&self) -> Vec<String> {
-        let seen = self.seen.lock();
+        let recent = self.recent.lock();
         let mut reasons = Vec::new();
-        if seen.control_failed.is_some_and(|at| at.elapsed() < FAILURE_LIFETIME) {
+        if recent.control_failed.is_some_and(|at| at.elapsed() < FAILURE_LIFETIME) {
             reasons
                 .push("the control state cannot be written: see the server's log, check the disk".to_owned());
         }
 
-        if let Some(failure) = &seen.log
-            && (!failure.mends || failure.at.elapsed() < FAILURE_LIFETIME)
+        if let Some(failure) = &recent.log
+            && (!failure.is_transient || failure.at.elapsed() < FAILURE_LIFETIME)
         {
             reasons.push(format!("the log does not accept writes: {}", failure.text));
         }
@@ -92,9 +93,9 @@ mod tests {
     #[test]
     fn failures_are_reasons() {
         let health = Health::default();
-        health.look(0);
+        health.record_control_failures(0);
         assert!(health.reasons().is_empty());
-        health.look(1);
+        health.record_control_failures(1);
         health.log_failed(&store::Error::Closed);
         let reasons = health.reasons();
         assert_eq!(reasons.len(), 2, "{reasons:?}");

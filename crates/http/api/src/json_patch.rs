@@ -9,15 +9,15 @@ const OPERATIONS_MAX: usize = 1000;
 pub struct Patch(Vec<Map<String, Value>>);
 
 impl Patch {
-    /// The error has Go's words for a patch that is not a list of objects.
+    /// A patch that is not a list of objects gets Go's error message.
     pub fn read(patch: Value) -> Result<Patch, String> {
-        let no = |value: &Value, what| {
+        let wrong_type = |value: &Value, what| {
             format!("json: cannot unmarshal {} into Go value of type jsonpatch.{what}", kind(value))
         };
         let operations = match patch {
             Value::Null => Vec::new(),
             Value::Array(operations) => operations,
-            other => return Err(no(&other, "Patch")),
+            other => return Err(wrong_type(&other, "Patch")),
         };
 
         if operations.len() > OPERATIONS_MAX {
@@ -26,20 +26,19 @@ impl Patch {
 
         let read = operations.into_iter().map(|operation| match operation {
             Value::Object(operation) => Ok(operation),
-            other => Err(no(&other, "Operation")),
+            other => Err(wrong_type(&other, "Operation")),
         });
         read.collect::<Result<_, _>>().map(Patch)
     }
 
-    /// Changes a document. The error says which operation does not apply, in the words of the library
-    /// that Kapacitor uses.
+    /// Changes a document. The error names the failing operation, worded as by the library that Kapacitor uses.
     pub fn apply(&self, document: &mut Value) -> Result<(), String> {
         for operation in &self.0 {
             let text = |name: &str| operation.get(name).and_then(Value::as_str);
             let path = text("path").ok_or("patch has no path: give each operation one")?;
             let value = || operation.get("value").cloned().unwrap_or(Value::Null);
-
             let from = || text("from").ok_or("patch has no from: give move and copy one");
+
             match text("op").unwrap_or("unknown") {
                 "add" => add(document, path, value(), "add")?,
                 "remove" => {
@@ -214,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_apply() {
+    fn invalid_patches_are_refused() {
         for (patch, expected) in [
             (json!({}), "json: cannot unmarshal object into Go value of type jsonpatch.Patch"),
             (json!([1]), "json: cannot unmarshal number into Go value of type jsonpatch.Operation"),

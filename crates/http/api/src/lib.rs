@@ -1,8 +1,8 @@
 //! The HTTP API of one member: Kapacitor's routes and JSON over the [`engine::Engine`].
 //!
-//! [`bind`] takes the address, [`serve`] answers until it is told to stop. `routes.rs` lists the routes; each
-//! family has a file of its own. Routes use the shared state in `state.rs`; `server.rs` accepts connections and calls them.
-//! The public modules are for the console's routes, in the crate `api_console`.
+//! [`bind`] opens the port, and [`serve`] handles requests until shutdown. `routes.rs` lists the routes, with one file
+//! for each family. Routes use the shared state in `state.rs`; `server.rs` accepts connections and calls them. The public
+//! modules are for the crate `console-routes`.
 
 mod access;
 mod body;
@@ -30,7 +30,6 @@ mod origin;
 mod own_stats;
 pub mod pages;
 mod path;
-mod places;
 mod prefix;
 pub mod query;
 pub mod reply;
@@ -39,6 +38,7 @@ mod routes;
 mod server;
 mod settings;
 pub mod silence_request;
+mod slots;
 mod state;
 mod task_json;
 pub mod task_request;

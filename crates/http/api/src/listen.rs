@@ -14,14 +14,14 @@ pub struct Listener {
     pub(crate) api: TcpListener,
     /// `None` to speak HTTP.
     pub(crate) tls: Option<Arc<Tls>>,
-    /// Connections to the port of `[opentsdb]` on which HTTP is spoken.
+    /// HTTP connections to the port of `[opentsdb]`.
     pub(crate) opentsdb: Option<mpsc::Receiver<HttpConnection>>,
     /// The port of `[opentelemetry]`.
     pub(crate) opentelemetry: Option<TcpListener>,
 }
 
 impl Listener {
-    /// The bound address. After a bind to port 0 it has the port that was taken.
+    /// The bound address. After a bind to port 0 it has the assigned port.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.api.local_addr()
     }
@@ -42,20 +42,20 @@ impl Listener {
     }
 }
 
-/// Binds an address: `:9092` for all interfaces (IPv4 too where the machine has both), `host:9092` for one. `table` is
-/// the table of the configuration that has the address.
-pub async fn bind(address: &str, table: &str) -> io::Result<Listener> {
+/// Binds an address: `:9092` for all interfaces (IPv4 too where the machine has both), `host:9092` for one. `section` is
+/// the configuration section that sets the address, for the error message.
+pub async fn bind(address: &str, section: &str) -> io::Result<Listener> {
     let listener = |api| Listener { api, tls: None, opentsdb: None, opentelemetry: None };
-    let explained = |error: io::Error| io::Error::new(error.kind(), explain(address, table, &error));
+    let explained = |error: io::Error| io::Error::new(error.kind(), explain(address, section, &error));
     cluster::listen(address).await.map(listener).map_err(explained)
 }
 
-fn explain(address: &str, table: &str, error: &io::Error) -> String {
+fn explain(address: &str, section: &str, error: &io::Error) -> String {
     let advice = match error.kind() {
         io::ErrorKind::AddrInUse => "another process listens there: stop it, or",
         io::ErrorKind::PermissionDenied => "ports below 1024 need privileges:",
         io::ErrorKind::AddrNotAvailable => "the machine has no such address:",
         _ => "it must be :PORT or HOST:PORT:",
     };
-    format!("cannot listen on {address}: {error}; {advice} set [{table}] bind-address")
+    format!("cannot listen on {address}: {error}; {advice} set [{section}] bind-address")
 }

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 /// The length of a list, unless the request gives another.
 const LIMIT: i64 = 100;
 
-/// The items that are asked for.
+/// The items that `pattern`, `offset` and `limit` select.
 pub fn page<T>(
     call: &Call,
     items: impl IntoIterator<Item = T>,
@@ -28,9 +28,10 @@ pub fn page<T>(
 /// The requested fields, sorted as Go sorts them; `id` and `link` are always there. `usual` names the default fields and
 /// `more` those that a list has only on request, with spaces between them.
 pub fn fields(call: &Call, usual: &'static str, more: &'static str) -> Result<Vec<&'static str>, Reply> {
-    let asked: Vec<_> = query::all(call.query(), "fields").collect();
-    let mut fields = if asked.is_empty() { usual.split_whitespace().collect() } else { vec!["id", "link"] };
-    for name in asked {
+    let requested: Vec<_> = query::all(call.query(), "fields").collect();
+    let mut fields =
+        if requested.is_empty() { usual.split_whitespace().collect() } else { vec!["id", "link"] };
+    for name in requested {
         let known = usual.split_whitespace().chain(more.split_whitespace()).find(|field| *field == name);
         let unknown = || Reply::bad_request(&format!("unsupported field {}", tick::quote(&name)));
         fields.push(known.ok_or_else(unknown)?);

@@ -1,10 +1,10 @@
 //! Keeps open pages up to date: a page's own address sends its content as server-sent events whenever it has changed.
 //!
-//! Whoever reads slowly gets fewer events, because the next one is only made when there is room for it. The server cuts
+//! A slow client gets fewer events, because the next one is rendered only when it can be sent. The server closes
 //! connections that are not read at all (`server/pulse.rs`).
 
-use crate::places::{Place, Places};
 use crate::reply::{Content, Reply};
+use crate::slots::{Slot, Slots};
 use bytes::Bytes;
 use futures::{Stream, stream};
 use http::StatusCode;
@@ -19,49 +19,49 @@ use tokio::time::{Instant, sleep};
 
 const PAGES_MAX: usize = 100;
 
-/// The browser comes back after this time. Then its session is checked again.
+/// The browser must reconnect after this time, so that its session is checked again.
 const TIME_MAX: Duration = Duration::from_secs(300);
 
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// A page may take one part in this many of a processor.
+/// Rendering one page may use 1/`SHARE` of a core.
 const SHARE: u32 = 200;
 
-/// Longest silence. Proxies cut connections on which nothing happens.
+/// The longest interval between events. Proxies close idle connections.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 pub struct LivePages {
     /// Shortest interval between two renderings of a page.
     pause_min: Duration,
-    places: Places<PAGES_MAX>,
+    slots: Slots<PAGES_MAX>,
     stopped: watch::Sender<bool>,
 }
 
 struct Page<F> {
-    make: F,
+    render: F,
     begun: Instant,
-    /// When something was sent.
+    /// When the last event was sent.
     sent: Instant,
-    /// Of the last content.
+    /// The hash of the last content.
     hash: u64,
     pause: Duration,
     pause_min: Duration,
     stopped: watch::Receiver<bool>,
-    _place: Place,
+    _slot: Slot,
 }
 
 impl LivePages {
     pub fn new(pause_min: Duration) -> LivePages {
-        LivePages { pause_min, places: Places::default(), stopped: watch::Sender::default() }
+        LivePages { pause_min, slots: Slots::default(), stopped: watch::Sender::default() }
     }
 
-    /// Sends a client what `make` returns. `None` from it ends the page.
-    pub fn open<F, M>(&self, client: IpAddr, make: F) -> Reply
+    /// Sends a client what `render` returns. `None` from it ends the page.
+    pub fn open<F, M>(&self, client: IpAddr, render: F) -> Reply
     where
         F: Fn() -> M + Send + 'static,
         M: Future<Output = Option<String>> + Send,
     {
-        match self.follow(client, make) {
+        match self.follow(client, render) {
             Some(events) => Reply::stream(Content::Events, events),
             None => {
                 let text = "too many console pages are open: close some, and reload this one";
@@ -73,26 +73,26 @@ impl LivePages {
     fn follow<F, M>(
         &self,
         client: IpAddr,
-        make: F,
+        render: F,
     ) -> Option<impl Stream<Item = Bytes> + Send + 'static + use<F, M>>
     where
         F: Fn() -> M + Send + 'static,
         M: Future<Output = Option<String>> + Send,
     {
-        let place = self.places.take(client)?;
+        let slot = self.slots.take(client)?;
         let now = Instant::now();
         let stopped = self.stopped.subscribe();
         let pause_min = self.pause_min;
 
         let page = Page {
-            make,
+            render,
             begun: now,
             sent: now,
             hash: 0,
             pause: pause_min,
             pause_min,
             stopped,
-            _place: place,
+            _slot: slot,
         };
         Some(stream::unfold(page, |mut page| async move { Some((page.next().await?, page)) }))
     }
@@ -119,16 +119,19 @@ where
                 return None;
             }
 
-            let (content, cost) = with_cpu_time((self.make)()).await;
+            let (content, cost) = with_cpu_time((self.render)()).await;
             let content = content?;
             self.pause = (cost * SHARE).min(PAUSE_MAX).max(self.pause_min);
 
             let mut hasher = DefaultHasher::new();
             content.hash(&mut hasher);
-            let is_new = std::mem::replace(&mut self.hash, hasher.finish()) != self.hash;
+            let hash = hasher.finish();
+            let is_new = hash != self.hash;
+            self.hash = hash;
+
             if is_new || self.sent.elapsed() > SILENCE_MAX {
                 self.sent = Instant::now();
-                // A JSON text has no line breaks, which would end the event.
+                // A JSON string has no line breaks, which would end the event.
                 let event = if is_new {
                     format!("data: {}\n\n", serde_json::Value::String(content))
                 } else {
@@ -171,11 +174,11 @@ mod tests {
         let pages = LivePages::new(Duration::ZERO);
         let made = Arc::new(AtomicUsize::new(0));
         let count = made.clone();
-        let make = move || {
+        let render = move || {
             let number = count.fetch_add(1, Relaxed);
             async move { (number < 25).then(|| format!("<p>\n{}</p>", number / 10)) }
         };
-        let events: Vec<Bytes> = pages.follow(client(1), make).expect("room").collect().await;
+        let events: Vec<Bytes> = pages.follow(client(1), render).expect("a free slot").collect().await;
         assert_eq!(
             events,
             ["data: \"<p>\\n0</p>\"\n\n", "data: \"<p>\\n1</p>\"\n\n", "data: \"<p>\\n2</p>\"\n\n"]
@@ -194,12 +197,12 @@ mod tests {
     async fn pages_are_bounded_and_end_with_the_server() {
         let pages = LivePages::new(Duration::ZERO);
         let open = |number| pages.follow(client(number), || async { Some(String::new()) });
-        let mut all: Vec<_> = (0..PAGES_MAX / 2).map(|_| Box::pin(open(1).expect("room"))).collect();
-        assert!(open(1).is_none() && open(2).is_some(), "one address leaves room for others");
+        let mut all: Vec<_> = (0..PAGES_MAX / 2).map(|_| Box::pin(open(1).expect("a free slot"))).collect();
+        assert!(open(1).is_none() && open(2).is_some(), "one address leaves slots for others");
         assert_eq!(pages.open(client(1), || async { None }).status, StatusCode::SERVICE_UNAVAILABLE);
 
         all.pop();
-        assert!(open(1).is_some(), "a page that is closed makes room");
+        assert!(open(1).is_some(), "closing a page frees its slot");
 
         all.extend((2..250).flat_map(|number| std::iter::from_fn(move || open(number)).map(Box::pin)));
         assert_eq!(all.len(), PAGES_MAX);

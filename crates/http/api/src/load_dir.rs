@@ -2,7 +2,7 @@
 //! silences. It is loaded at the start and on SIGHUP. What a file has defined is deleted when the file is gone.
 //!
 //! Members of a cluster may have the same directory, or get new versions of it one after another. The catalog remembers
-//! which versions of a file were loaded (`catalog::load_dir`), so that a member never brings back an older one.
+//! which versions of a file were loaded (`catalog::load_dir`), so that a member never restores an older one.
 
 mod define;
 mod flux;
@@ -21,8 +21,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
-/// Time after which a member that still loads says so to the others. They wait for a minute.
-const TURN: Duration = Duration::from_secs(15);
+/// How often a member renews its lease while it loads. The lease expires after a minute.
+const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
 pub struct LoadDir {
@@ -36,13 +36,13 @@ struct Load<'e> {
     engine: &'e Engine,
     jobs: &'e Jobs,
     root: &'e Path,
-    /// Restores also what was changed since its file was loaded.
+    /// Also reverts definitions that were changed since their files were loaded.
     restores: bool,
-    turn: Instant,
+    lease_renewed: Instant,
     /// The definitions of all files, each with its file.
     defined: BTreeMap<Definition, Name>,
-    /// Definitions that are in no file any more, each with the file that is gone, if it is.
-    left: Vec<(Definition, Option<Name>)>,
+    /// Definitions that are no longer in any file, each with its file's path if that file was deleted.
+    orphans: Vec<(Definition, Option<Name>)>,
     vars: TemplateVars,
     done: Vec<LoadedFile>,
     failed: Vec<Failure>,
@@ -54,30 +54,30 @@ impl LoadDir {
         LoadDir { path, loading: Mutex::default() }
     }
 
-    /// Loads all files. Those that cannot be loaded are logged with the reason, and stop nothing else. `asked` is false at
-    /// the start: in a cluster, a member that starts leaves alone what was changed or deleted since its file was loaded.
-    pub async fn load(&self, jobs: &Jobs, asked: bool) -> Report {
+    /// Loads all files. A file that fails is logged and does not stop the others. `is_requested` is false at startup: a
+    /// starting cluster member does not revert what was changed or deleted since its file was loaded.
+    pub async fn load(&self, jobs: &Jobs, is_requested: bool) -> Report {
         let engine = &jobs.engine;
-        let _one = self.loading.lock().await;
-        let nothing = |error: String| {
+        let _loading = self.loading.lock().await;
+        let failure = |error: String| {
             let file = self.path.display().to_string();
             Report { failed: vec![Failure { file, error }], ..Report::default() }
         };
 
         if !engine.begin_load().await {
-            return nothing("the server is stopping".to_owned());
+            return failure("the server is stopping".to_owned());
         }
 
         let path = self.path.clone();
         let read = tokio::task::spawn_blocking(move || load_dir::read(&path)).await;
         let (report, done) = match read.unwrap_or_else(|error| Err(error.to_string())) {
             Ok(contents) => {
-                let restores = asked || engine.catalog().members().next().is_none();
+                let restores = is_requested || engine.catalog().members().next().is_none();
                 Load::new(jobs, &self.path, restores).run(contents).await
             }
             Err(error) => {
                 tracing::error!(dir = %self.path.display(), error, "cannot read the load directory; nothing is changed");
-                (nothing(error), Vec::new())
+                (failure(error), Vec::new())
             }
         };
 
@@ -90,25 +90,18 @@ impl LoadDir {
 
 impl Load<'_> {
     fn new<'e>(jobs: &'e Jobs, root: &'e Path, restores: bool) -> Load<'e> {
-        let defined = BTreeMap::new();
-        let left = Vec::new();
-        let done = Vec::new();
-        let turn = Instant::now();
-        let failed = Vec::new();
-        let warnings = Vec::new();
-
         Load {
             engine: &jobs.engine,
             jobs,
             root,
             restores,
-            turn,
-            defined,
-            left,
+            lease_renewed: Instant::now(),
+            defined: BTreeMap::new(),
+            orphans: Vec::new(),
             vars: TemplateVars::new(),
-            done,
-            failed,
-            warnings,
+            done: Vec::new(),
+            failed: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
@@ -123,10 +116,10 @@ impl Load<'_> {
         self.vars = self.template_vars(&contents);
         let mut failed = self.load_all(contents.files.iter().collect()).await;
         self.find_gone(&contents);
-
         let mut deleted = self.delete().await;
-        // A task that has since been deleted or given another template may have kept a template from changing, and that
-        // template its new tasks.
+
+        // A task that has since been deleted or given another template may have blocked a template's update, and with it
+        // that template's new tasks, so retry them.
         if failed.iter().any(|(file, _)| file.kind == Kind::Template) {
             let files: Vec<&File> = failed.iter().map(|(file, _)| *file).collect();
             self.warnings.retain(|warning| files.iter().all(|file| file.path != warning.file));
@@ -138,12 +131,11 @@ impl Load<'_> {
             self.fail(&file.path, &error);
         }
 
-        // Their readers are loaded after them.
+        // Tables are checked last, because the tasks that read them are loaded after them.
         for file in contents.files.iter().filter(|file| file.kind == Kind::Table) {
-            self.engine
-                .table_warnings(&file.stem)
-                .into_iter()
-                .for_each(|warning| self.warn(&file.path, warning));
+            for warning in self.engine.table_warnings(&file.stem) {
+                self.warn(&file.path, warning);
+            }
         }
 
         let files = contents.files.len();
@@ -163,7 +155,8 @@ impl Load<'_> {
                 version(&file.text),
             );
 
-            if (freshness == Freshness::New || freshness == Freshness::Current && self.restores)
+            let will_load = freshness == Freshness::New || (freshness == Freshness::Current && self.restores);
+            if will_load
                 && let Ok(Content::Task(task)) = define::parse(self.root, file, &mut Vec::new())
                 && let Some(template) = task.template_id
             {
@@ -180,8 +173,8 @@ impl Load<'_> {
             if let Err(error) = self.load(file).await {
                 failed.push((file, error));
             }
-            if self.turn.elapsed() > TURN && self.engine.begin_load().await {
-                self.turn = Instant::now();
+            if self.lease_renewed.elapsed() > LEASE_RENEWAL_INTERVAL && self.engine.begin_load().await {
+                self.lease_renewed = Instant::now();
             }
         }
         failed
@@ -231,7 +224,7 @@ impl Load<'_> {
         match freshness {
             Freshness::New => {
                 content.define(self.jobs, true, &self.vars).await.map_err(|error| error.to_string())?;
-                self.left.extend(before.map(|before| (before, None)));
+                self.orphans.extend(before.map(|before| (before, None)));
             }
             Freshness::Current if self.restores => {
                 content.define(self.jobs, false, &self.vars).await.map_err(|error| error.to_string())?;
@@ -260,18 +253,18 @@ impl Load<'_> {
         let known = catalog.load_dir();
         for (path, definition) in known.seen_by(member).filter(|(path, _)| contents.is_gone(path)) {
             match known.freshness(member, path, MISSING) {
-                Freshness::New => self.left.push((definition.clone(), Some(path.clone()))),
+                Freshness::New => self.orphans.push((definition.clone(), Some(path.clone()))),
                 _ => self.done.push(gone(path.clone(), definition.clone())),
             }
         }
     }
 
-    /// Deletes what no file defines any more, and returns how much that is.
+    /// Deletes the definitions that are no longer in any file, and returns their number.
     async fn delete(&mut self) -> usize {
         // Handlers before tasks before templates.
-        self.left.sort_by(|(one, _), (other, _)| other.cmp(one));
+        self.orphans.sort_by(|(a, _), (b, _)| b.cmp(a));
         let mut deleted = 0;
-        for (definition, path) in std::mem::take(&mut self.left) {
+        for (definition, path) in std::mem::take(&mut self.orphans) {
             if !self.defined.contains_key(&definition) {
                 if let Err(error) = define::delete(self.jobs, &definition).await {
                     let file = path.as_deref().unwrap_or_default();

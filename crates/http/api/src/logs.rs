@@ -21,19 +21,19 @@ use tracing::Level;
 pub use filter::{Filter, tags};
 pub use line::LogLine;
 
-/// One more ends another one. Nobody can tell whether a client still reads while there are no lines for it.
+/// A further stream evicts an existing one, because a dead client cannot be detected while it has no lines to read.
 pub const STREAMS_MAX: usize = 64;
 
 /// Clients of other members that follow this one.
 const REMOTE_MAX: usize = 4 * STREAMS_MAX;
 
-/// Lines that may wait for one client.
+/// The capacity of one client's queue.
 pub const BUFFER_BYTES_MAX: usize = 256 << 10;
 
-/// Time between two questions to the other members.
+/// How often the other members are polled for their lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// A client of another member that asks for nothing for so long is gone.
+/// A client of another member is dropped if it does not poll for this long.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The form of a line: logfmt or JSON.
@@ -41,15 +41,15 @@ pub type Format = fn(&LogLine) -> String;
 
 #[derive(Default)]
 pub struct LogStreams {
-    open: Mutex<Open>,
+    open: Mutex<Registry>,
     /// Read for each line, without the lock.
     followed: AtomicBool,
-    /// The name of this member of a cluster, which each line has then.
+    /// This member's name, which is added to each line in a cluster.
     member: OnceLock<String>,
 }
 
 #[derive(Default)]
-struct Open {
+struct Registry {
     buffers: Vec<Arc<Buffer>>,
     stopped: bool,
 }
@@ -73,12 +73,12 @@ enum Follower {
 struct Queue {
     lines: VecDeque<String>,
     bytes: usize,
-    /// Lines that found no room after those that wait.
+    /// The number of lines that were dropped after the queued ones.
     lost: u64,
     ended: bool,
     reader: Option<Waker>,
-    /// When the client of another member asked last.
-    asked: Option<Instant>,
+    /// When the client of another member last polled.
+    last_poll: Option<Instant>,
 }
 
 impl LogStreams {
@@ -104,12 +104,12 @@ impl LogStreams {
             if buffer.filter.matches(&line) {
                 queue.push(line.text.len(), || (buffer.format)(&line));
             }
-            queue.asked.is_none_or(|asked| asked.elapsed() < REMOTE_TIMEOUT)
+            queue.last_poll.is_none_or(|last_poll| last_poll.elapsed() < REMOTE_TIMEOUT)
         });
         self.followed.store(!open.buffers.is_empty(), Relaxed);
     }
 
-    /// Opens a stream of the lines that are published from now on. If there are too many, it takes the place of another one.
+    /// Opens a stream of the lines that are published from now on. At the limit, it evicts another stream.
     pub fn open(
         self: &Arc<Self>,
         client: IpAddr,
@@ -120,13 +120,13 @@ impl LogStreams {
         if open.stopped {
             return Err("the server is stopping");
         }
-        open.make_room();
+        open.evict_if_full();
         let buffer = open.add(filter, format, Follower::Client(network(client)));
         self.followed.store(true, Relaxed);
         Ok(Lines { streams: self.clone(), buffer })
     }
 
-    /// Ends each stream after the lines that wait in it, and opens no more.
+    /// Ends each stream after its queued lines, and refuses new streams.
     pub fn stop(&self) {
         let mut open = self.open.lock();
         open.stopped = true;
@@ -155,25 +155,30 @@ impl MemberLog for LogStreams {
 
         self.followed.store(true, Relaxed);
         drop(open);
+
         let mut queue = buffer.queue.lock();
-        queue.asked = Some(Instant::now());
+        queue.last_poll = Some(Instant::now());
         std::iter::from_fn(|| queue.pop(buffer.format)).collect()
     }
 }
 
-impl Open {
+impl Registry {
     fn remotes(&self) -> usize {
         self.buffers.iter().filter(|buffer| matches!(buffer.follower, Follower::Remote(_))).count()
     }
 
-    /// Ends the oldest stream of the address that has the most, if there is no room for another one.
-    fn make_room(&mut self) {
+    /// At the limit, ends the oldest stream of the address that has the most.
+    fn evict_if_full(&mut self) {
         let is_local = |buffer: &&Arc<Buffer>| matches!(buffer.follower, Follower::Client(_));
         let followers: Vec<Follower> =
             self.buffers.iter().filter(is_local).map(|buffer| buffer.follower).collect();
+        if followers.len() < STREAMS_MAX {
+            return;
+        }
+
         let streams = |follower: &&Follower| followers.iter().filter(|other| other == follower).count();
         // Of several, `max_by_key` returns the last one.
-        let most = followers.iter().rev().max_by_key(streams).filter(|_| followers.len() >= STREAMS_MAX);
+        let most = followers.iter().rev().max_by_key(streams);
         if let Some(oldest) = self.buffers.iter().position(|buffer| Some(&buffer.follower) == most) {
             self.buffers.remove(oldest).replace();
         }
@@ -200,7 +205,7 @@ impl Buffer {
 }
 
 impl Queue {
-    /// Once a line is lost, all are until the reader has been told how many.
+    /// After one line is dropped, all are until the reader has received their count, so that the gap is in one place.
     fn push(&mut self, bytes: usize, line: impl FnOnce() -> String) {
         if self.ended {
             return;
@@ -241,7 +246,7 @@ pub struct Lines {
 }
 
 impl Lines {
-    /// Adds the lines of the other members until the stream is over.
+    /// Adds the lines of the other members until the stream ends.
     pub fn add_others(&self, engine: &Arc<Engine>, query: LogQuery) {
         let engine = Arc::downgrade(engine);
         let buffer = Arc::downgrade(&self.buffer);
@@ -295,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_reader_is_told_what_it_lost() {
+    fn a_slow_reader_receives_the_number_of_dropped_lines() {
         let streams = Arc::new(LogStreams::default());
         let mut lines =
             streams.open([0; 4].into(), Filter::new(BTreeMap::new()), ToString::to_string).unwrap();
@@ -343,9 +348,9 @@ mod tests {
         }
 
         assert_eq!(streams.open.lock().buffers.len(), REMOTE_MAX);
-        // Those that have gone ask no more.
+        // Disconnected clients stop polling.
         for buffer in &streams.open.lock().buffers {
-            buffer.queue.lock().asked = Instant::now().checked_sub(REMOTE_TIMEOUT);
+            buffer.queue.lock().last_poll = Instant::now().checked_sub(REMOTE_TIMEOUT);
         }
 
         publish(&streams, "three");

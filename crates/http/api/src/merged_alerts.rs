@@ -4,8 +4,8 @@ use crate::error::ApiError;
 use alert_types::labels::Matcher;
 use alert_types::silence::MATCHERS_MAX;
 use alert_types::{Ack, Change, Labels, Lost};
+use alerting::MemberKey;
 use alerting::groups::{Group, GroupName};
-use alerting::log::MemberKey;
 use alerting::received::RECEIVED;
 use alerting::{Alert, Alerting};
 use catalog::Catalog;
@@ -36,7 +36,7 @@ impl<'c> Identity<'c> {
     }
 }
 
-pub struct Merged<'c> {
+pub struct MergedAlert<'c> {
     pub alerting: &'c Alerting,
     /// Each with its topic. There is at least one.
     pub records: Vec<(&'c Name, &'c Alert)>,
@@ -55,7 +55,7 @@ pub fn find(
     catalog: &Catalog,
     min_level: Level,
     matches: impl Fn(&Labels<'_>, &Alert) -> bool,
-) -> Vec<Merged<'_>> {
+) -> Vec<MergedAlert<'_>> {
     let alerting = catalog.alerting();
     let mut found: BTreeMap<Identity<'_>, Vec<_>> = BTreeMap::new();
     for (name, topic) in catalog.topics() {
@@ -66,7 +66,7 @@ pub fn find(
         }
     }
 
-    found.into_values().map(|records| Merged { alerting, records }).collect()
+    found.into_values().map(|records| MergedAlert { alerting, records }).collect()
 }
 
 /// Whether an alert node or a rule of the routing tree inhibits a firing alert.
@@ -81,7 +81,7 @@ pub fn groups_of(alerting: &Alerting, topic: &str, alert: &Alert) -> Vec<(GroupN
     alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default()
 }
 
-impl<'c> Merged<'c> {
+impl<'c> MergedAlert<'c> {
     pub fn first(&self) -> &'c Alert {
         self.records[0].1
     }
@@ -142,11 +142,11 @@ impl<'c> Merged<'c> {
     }
 }
 
-pub fn matchers(texts: &[String]) -> Result<Vec<Matcher>, ApiError> {
-    if texts.len() > MATCHERS_MAX {
+pub fn matchers(expressions: &[String]) -> Result<Vec<Matcher>, ApiError> {
+    if expressions.len() > MATCHERS_MAX {
         return Err(ApiError::Invalid(format!("give at most {MATCHERS_MAX} matchers")));
     }
-    let matchers = texts.iter().map(|text| Matcher::parse(text));
+    let matchers = expressions.iter().map(|text| Matcher::parse(text));
     matchers.collect::<Result<_, _>>().map_err(ApiError::invalid)
 }
 

@@ -10,7 +10,7 @@ pub const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for
 const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
 /// Types of bodies that a browser sends to another origin without a CORS preflight.
-const UNASKED: [&str; 3] = ["application/x-www-form-urlencoded", "multipart/form-data", "text/plain"];
+const SIMPLE_TYPES: [&str; 3] = ["application/x-www-form-urlencoded", "multipart/form-data", "text/plain"];
 
 #[derive(Clone, Debug, Default)]
 pub struct Origins {
@@ -27,7 +27,7 @@ impl Origins {
         [hostname].into_iter().chain(url.as_ref().and_then(Uri::host)).map(str::to_owned).collect()
     }
 
-    /// Pages of allowed origins may send any request and read the answers.
+    /// Pages of allowed origins may send any request and read the responses.
     pub fn allow(&self, origin: &HeaderValue) -> bool {
         let same = |allowed: &String| {
             allowed == "*" || allowed.trim_end_matches('/').as_bytes().eq_ignore_ascii_case(origin.as_bytes())
@@ -38,7 +38,7 @@ impl Origins {
     /// The reason to refuse a request, if there is one. Only browsers send `Origin`.
     pub fn refuse(&self, method: &Method, headers: &HeaderMap) -> Option<String> {
         let origin = headers.get(ORIGIN).filter(|_| !method.is_safe())?;
-        let by_proxy = || was_asked_by_a_proxy(method, headers);
+        let by_proxy = || is_from_proxy(method, headers);
         if self.allow(origin) || self.is_own(origin, headers).unwrap_or_else(by_proxy) {
             return None;
         }
@@ -53,7 +53,7 @@ impl Origins {
     /// was loaded (DNS rebinding). It can set any header without a preflight, also those of a proxy.
     fn is_own(&self, origin: &HeaderValue, headers: &HeaderMap) -> Option<bool> {
         match own_host(origin, headers) {
-            Err(Unreadable) => Some(false),
+            Err(InvalidHeader) => Some(false),
             Ok(host) => host.map(|host| self.is_known(host.host())),
         }
     }
@@ -88,13 +88,13 @@ pub fn address(has_tls: bool, headers: &HeaderMap) -> String {
     format!("{scheme}://{}", headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default())
 }
 
-struct Unreadable;
+struct InvalidHeader;
 
 /// The host that a request is for, if its page comes from there.
-fn own_host(origin: &HeaderValue, headers: &HeaderMap) -> Result<Option<Authority>, Unreadable> {
-    let origin = origin.to_str().ok().and_then(|origin| origin.parse::<Uri>().ok()).ok_or(Unreadable)?;
+fn own_host(origin: &HeaderValue, headers: &HeaderMap) -> Result<Option<Authority>, InvalidHeader> {
+    let origin = origin.to_str().ok().and_then(|origin| origin.parse::<Uri>().ok()).ok_or(InvalidHeader)?;
     let host =
-        headers.get(HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok()).ok_or(Unreadable)?;
+        headers.get(HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok()).ok_or(InvalidHeader)?;
     let usual = if origin.scheme_str() == Some("https") { 443 } else { 80 };
     let same = origin.host().is_some_and(|name| name.eq_ignore_ascii_case(host.host()))
         && origin.port_u16().unwrap_or(usual) == host.port_u16().unwrap_or(usual);
@@ -104,12 +104,12 @@ fn own_host(origin: &HeaderValue, headers: &HeaderMap) -> Result<Option<Authorit
 /// Recognises requests that a proxy such as Chronograf passes on for its own page. To another origin, a
 /// browser sends the headers of a proxy or such a body only after a preflight, which fails for pages that are
 /// not listed.
-fn was_asked_by_a_proxy(method: &Method, headers: &HeaderMap) -> bool {
+fn is_from_proxy(method: &Method, headers: &HeaderMap) -> bool {
     let forwarded = [X_FORWARDED_FOR, FORWARDED, VIA].iter().any(|name| headers.contains_key(name));
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
-    let unasked = kind.is_empty() || UNASKED.iter().any(|unasked| unasked.eq_ignore_ascii_case(kind));
-    forwarded && (*method != Method::POST || !unasked)
+    let is_simple = kind.is_empty() || SIMPLE_TYPES.iter().any(|simple| simple.eq_ignore_ascii_case(kind));
+    forwarded && (*method != Method::POST || !is_simple)
 }
 
 #[cfg(test)]

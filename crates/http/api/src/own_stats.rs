@@ -10,7 +10,7 @@ use line::Precision;
 use std::sync::Arc;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
-/// Longest text of all points. Each is a few hundred bytes long.
+/// The limit on the line protocol of all points. Each has a few hundred bytes.
 const LINES_BYTES_MAX: usize = 256 << 20;
 
 /// Writes all statistics at intervals, as long as a task reads the database.

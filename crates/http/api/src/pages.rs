@@ -1,4 +1,4 @@
-//! Tells console paths from API paths, and turns errors into console pages.
+//! Distinguishes console paths from API paths, and turns errors into console pages.
 
 use crate::reply::{Content, Reply};
 use auth::oidc::CALLBACK;
@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 /// Checks a script while somebody types.
 pub const CHECK: &str = "/console/check";
 
-/// Says what can stand at the cursor.
+/// Lists the completions at the cursor.
 pub const COMPLETE: &str = "/console/complete";
 
 pub const LOGIN: &str = "/console/login";
@@ -47,8 +47,8 @@ pub fn login(status: StatusCode, login: &Login<'_>) -> Reply {
     anonymous(status, "Log in", &console_pages::login::form(login))
 }
 
-/// Leads somebody without a session to the login, and then back. A form is answered with a page that says how
-/// to send it again.
+/// Redirects a user without a session to the login, and then back. A submitted form gets a page that explains how to send
+/// it again.
 pub fn log_in_first(parts: &Parts) -> Reply {
     let address = parts.uri.path_and_query().map_or("", |address| address.as_str());
     if parts.method == Method::POST && !is_typing(parts.uri.path()) {
@@ -59,7 +59,7 @@ pub fn log_in_first(parts: &Parts) -> Reply {
     Reply::see_other(&console_pages::url::page(&["login"], &[("back", back)]))
 }
 
-/// An error of the API as a page for a user. Other answers stay as they are.
+/// Renders an API error as a page. Other responses are unchanged.
 pub fn readable(reply: Reply, user: Option<&str>) -> Reply {
     if reply.content != Content::Json || reply.status.is_success() {
         return reply;

@@ -23,7 +23,8 @@ impl Prefix {
         &self.0
     }
 
-    /// The URI without the prefix, if the proxy has left it there. With the prefix `/kapacitor`, only the routes can tell.
+    /// The URI without the prefix, if the proxy has left it there. The prefix `/kapacitor` is ambiguous, so a path that
+    /// is already a route stays unchanged.
     pub(crate) fn removed(&self, uri: &Uri, is_route: impl Fn(&str) -> bool) -> Option<Uri> {
         let rest = uri.path().strip_prefix(&self.0).filter(|_| !self.0.is_empty())?;
         if !rest.is_empty() && !rest.starts_with('/') || is_route(uri.path()) {
@@ -56,11 +57,15 @@ impl Prefix {
     }
 
     /// Users' text is left alone, because its quotes are escaped.
-    pub fn added_to_page(&self, page: String) -> String {
-        let attributes = ATTRIBUTES.iter().filter(|_| !self.0.is_empty());
-        attributes.fold(page, |page, name| {
-            page.replace(&format!(" {name}=\"/console"), &format!(" {name}=\"{}/console", self.0))
-        })
+    pub fn added_to_page(&self, mut page: String) -> String {
+        if self.0.is_empty() {
+            return page;
+        }
+
+        for name in ATTRIBUTES {
+            page = page.replace(&format!(" {name}=\"/console"), &format!(" {name}=\"{}/console", self.0));
+        }
+        page
     }
 }
 

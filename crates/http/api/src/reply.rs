@@ -1,4 +1,4 @@
-//! Answers, before they get the headers that all answers have.
+//! The response of a route, before the server adds the common headers.
 
 pub mod gzip;
 pub mod memory;
@@ -18,7 +18,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::Poll;
 
-/// Names the members of the cluster whose part of an answer did not come in time, and the shards that a backup lacks.
+/// Names the members that did not contribute to a response in time, and the shards that a backup lacks.
 const MISSING: HeaderName = HeaderName::from_static("x-farad-missing");
 const WARNING: HeaderName = HeaderName::from_static("x-farad-warning");
 
@@ -31,7 +31,7 @@ const WRITTEN: [HeaderName; 3] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Also the plain texts of `/write`, as in Kapacitor.
+    /// Also used for the plain-text errors of `/write`, as in Kapacitor.
     Json,
     /// The body of a redirect.
     Html,
@@ -49,26 +49,26 @@ pub enum Content {
     /// A file.
     Bytes,
     Grpc,
-    /// JSON, or nothing, for clients that take this server for an InfluxDB.
+    /// JSON, or nothing, for clients that treat this server as an InfluxDB.
     InfluxDb,
     /// An empty body without a content type and without the version header.
     Bare,
 }
 
-/// An answer. It passes the router unchanged. The server then makes the response, because headers and
-/// compression are the same for all.
+/// A route's result. It passes through the router unchanged. The server then builds the HTTP response, because headers
+/// and compression are the same for all routes.
 #[derive(Clone, Debug)]
 pub struct Reply {
     pub status: StatusCode,
     pub body: Bytes,
-    /// Takes the place of `body`. The lock is there because a response can only carry what can be shared.
+    /// Replaces `body`. It is behind a lock because the extensions of a response must be `Sync`.
     pub stream: Option<Arc<Mutex<Body>>>,
     /// The stream is compressed with gzip.
     pub compressed: bool,
     pub content: Content,
     /// In seconds.
     pub retry_after: Option<u32>,
-    /// Beyond those that follow from the rest.
+    /// Additional headers, besides those that the other fields imply.
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// Set when the request was not read to its end, so that the connection cannot be used again.
     pub close: bool,
@@ -88,15 +88,14 @@ impl Reply {
         }
     }
 
-    /// 200 with a body that is made while it is sent, a chunk for each item. It is not compressed.
+    /// 200 with a streamed body, a chunk for each item. It is not compressed.
     pub fn stream(content: Content, chunks: impl Stream<Item = Bytes> + Send + 'static) -> Reply {
         let body = Body::from_stream(chunks.map(Ok::<_, Infallible>));
         let stream = Some(Arc::new(Mutex::new(body)));
         Reply { stream, ..Reply::new(StatusCode::OK, content, Bytes::new()) }
     }
 
-    /// 200 with JSON that is made while it is sent. A client that has sent `headers` reads it. `share` is the memory
-    /// that it takes until then.
+    /// 200 with streamed JSON, compressed if the request's `headers` allow it. `share` is held until the stream ends.
     pub fn pieces(
         headers: &HeaderMap,
         mut pieces: impl Iterator<Item = Bytes> + Send + 'static,
@@ -107,9 +106,13 @@ impl Reply {
             return Reply::new(StatusCode::OK, Content::Json, first);
         };
 
-        let pieces = [first, second].into_iter().chain(pieces).inspect(move |_| {
+        let mut pieces = [first, second].into_iter().chain(pieces);
+        let pieces = std::iter::from_fn(move || {
+            // The iterator owns the share, so the memory stays reserved until the body is dropped.
             let _ = &share;
+            pieces.next()
         });
+
         if gzip::is_accepted(headers) {
             let pieces = stream::iter(gzip::compress_pieces(pieces));
             Reply { compressed: true, ..Reply::stream(Content::Json, pieces) }
@@ -118,7 +121,7 @@ impl Reply {
         }
     }
 
-    /// Breaks the stream off when `end` is there.
+    /// Aborts the stream when `end` completes.
     pub fn end_stream_after(&mut self, end: impl Future<Output = ()> + Send + 'static) {
         let Some(stream) = &self.stream else { return };
         let mut stream = stream.lock();
@@ -158,7 +161,7 @@ impl Reply {
         Reply::error(StatusCode::BAD_REQUEST, text)
     }
 
-    /// The answer to a path without a route.
+    /// The response to a path without a route.
     pub fn not_found() -> Reply {
         Reply::error(StatusCode::NOT_FOUND, "Not Found")
     }
@@ -201,24 +204,30 @@ impl Reply {
     /// Adds a header unless its text is empty. Control characters become spaces.
     pub fn header(mut self, name: HeaderName, text: &str) -> Reply {
         let value = HeaderValue::try_from(text.replace(char::is_control, " "));
-        self.headers.extend(value.ok().filter(|value| !value.is_empty()).map(|value| (name, value)));
+        if let Ok(value) = value
+            && !value.is_empty()
+        {
+            self.headers.push((name, value));
+        }
         self
     }
 
-    /// Names members of the cluster whose part of the answer is missing.
+    /// Names members of the cluster whose part of the response is missing.
     pub fn missing(self, missing: &[String]) -> Reply {
         self.header(MISSING, &missing.join(", "))
     }
 
-    /// Says what a change that was made leads to, such as alerts that cannot be sent any more.
+    /// Warns of a consequence of a successful change, such as alerts that can no longer be sent.
     pub fn warning(self, warning: &str) -> Reply {
         self.header(WARNING, warning)
     }
 
-    /// Says how many samples a remote write had. Prometheus counts those of version 2 as lost without it.
-    pub fn samples_written(self, samples: u64) -> Reply {
-        let counts = WRITTEN.into_iter().zip([samples, 0, 0]);
-        counts.fold(self, |reply, (name, count)| reply.header(name, &count.to_string()))
+    /// Reports the number of samples in a remote write. Without it, Prometheus counts those of version 2 as lost.
+    pub fn samples_written(mut self, samples: u64) -> Reply {
+        for (name, count) in WRITTEN.into_iter().zip([samples, 0, 0]) {
+            self = self.header(name, &count.to_string());
+        }
+        self
     }
 
     pub fn closing(self) -> Reply {

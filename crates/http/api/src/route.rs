@@ -12,7 +12,7 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct Route {
     pub(crate) method: Method,
-    /// One that ends in a slash also takes all paths below it.
+    /// A pattern that ends in a slash also matches all paths below it.
     pub(crate) pattern: &'static str,
     pub(crate) handler: Arc<dyn Fn(Call) -> BoxFuture<'static, Reply> + Send + Sync>,
     pub(crate) operations: Vec<Operation>,

@@ -1,5 +1,5 @@
 //! The routes: one list. A path belongs to the longest pattern of its method; a pattern that ends
-//! in a slash takes everything below it.
+//! in a slash matches everything below it.
 
 mod admin;
 mod alertmanager;
@@ -214,7 +214,7 @@ fn api_routes() -> Vec<Route> {
         api(Method::GET, "/api/v2/status", alertmanager::status, "Show the status as Alertmanager does").gives::<Object>().errors::<String>(),
         api(Method::GET, "/api/v2/receivers", alertmanager::receivers, "List the topics as Alertmanager's receivers").gives::<Vec<Object>>().errors::<String>(),
         api(Method::GET, "/api/v2/alerts", alertmanager::alerts, "List alerts as Alertmanager does").query("filter receiver active silenced inhibited").gives::<Vec<Object>>().errors::<String>(),
-        api(Method::POST, "/api/v2/alerts", alertmanager::posted::take, "Receive alerts from Prometheus").takes::<Vec<PrometheusAlert>>().empty(200).errors::<String>(),
+        api(Method::POST, "/api/v2/alerts", alertmanager::posted::receive, "Receive alerts from Prometheus").takes::<Vec<PrometheusAlert>>().empty(200).errors::<String>(),
         api(Method::GET, "/api/v2/alerts/groups", alertmanager::groups, "List alerts by topic, as Alertmanager does").query("filter receiver active silenced inhibited").gives::<Vec<Object>>().errors::<String>(),
         api(Method::GET, "/api/v2/silences", alertmanager::silences::all, "List silences as Alertmanager does").query("filter active pending expired").gives::<Vec<Object>>().errors::<String>(),
         api(Method::POST, "/api/v2/silences", alertmanager::silences::create, "Silence alerts as in Alertmanager").takes::<AlertmanagerSilence>().gives::<SilenceId>().errors::<String>(),
@@ -239,7 +239,7 @@ pub fn router(server: Arc<Server>, pages: Vec<Route>) -> Router {
     router.layer(middleware::from_fn_with_state(server, guard))
 }
 
-/// For the port of `[opentsdb]`. Whoever may write there must not reach the API.
+/// For the port of `[opentsdb]`. A client that may write there must not reach the API.
 pub fn opentsdb_router(server: Arc<Server>) -> Router {
     router_of([Route::new(Method::POST, "/api/put", inputs::opentsdb)], server)
 }
@@ -254,7 +254,7 @@ pub fn grpc_router(server: Arc<Server>) -> Router {
     router_of([export], server)
 }
 
-/// Kapacitor answers 404, not 405, when a path does not have the method.
+/// Kapacitor returns 404, not 405, when a path does not have the method.
 fn router_of(routes: impl IntoIterator<Item = Route>, server: Arc<Server>) -> Router {
     let mut router = Router::new().without_v07_checks();
     for route in routes.into_iter().map(Arc::new) {
@@ -289,7 +289,7 @@ pub fn rewritten(path: &str) -> Option<String> {
 
 /// Runs a route. A panic in it is a bug, and ends this request only.
 async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply {
-    // axum lets GET routes answer HEAD; Kapacitor does not.
+    // axum lets GET routes serve HEAD; Kapacitor does not.
     if *request.method() != route.method {
         return Reply::not_found();
     }
@@ -305,7 +305,7 @@ async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply 
     let server = if reads { server.for_reading() } else { server };
     let mut call = Call { server, parts, path, body, memory };
 
-    let answered = async {
+    let handled = async {
         if route.method != Method::GET && consistency::is_on_call(&call.path) {
             call.server = call.server.clone().for_on_call().await?;
         } else if consistency::linearizable(&call)? {
@@ -314,7 +314,7 @@ async fn run(route: Arc<Route>, server: Arc<Server>, request: Request) -> Reply 
         Ok::<_, Reply>((route.handler)(call).await)
     };
 
-    match AssertUnwindSafe(answered).catch_unwind().await {
+    match AssertUnwindSafe(handled).catch_unwind().await {
         Ok(Ok(reply) | Err(reply)) => reply,
         Err(_) => {
             tracing::error!("a request failed because of a bug in Farad; please report it with this log");

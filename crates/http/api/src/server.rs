@@ -1,7 +1,7 @@
 //! Accepts connections up to a limit. When the server stops, running requests are finished first.
 
-mod answer;
 mod connection;
+mod dispatch;
 mod grpc;
 mod pulse;
 mod repoll;
@@ -25,16 +25,16 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Answer to a connection above the limit.
+/// The response to a connection above the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 28\r\n\r\ntoo many connections at once";
 
-/// Answer to a connection above the limit for its address.
+/// The response to a connection above the limit for its address.
 const CLIENT_FULL: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 94\r\n\r\ntoo many connections from your address: close some, or raise [http] max-connections-per-client";
 
-/// Answer to a connection whose next request has a head for which there is no memory.
-const HEADS_FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 79\r\n\r\ntoo many requests with long headers at once: try again, or send shorter headers";
+/// The response when there is no memory for a request's headers.
+const HEADERS_FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nRetry-After: 1\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: 79\r\n\r\ntoo many requests with long headers at once: try again, or send shorter headers";
 
-/// Answers requests until `stopped` is true and the running ones have finished. `pages` are the routes of the console.
+/// Serves requests until `stopped` is true and the running ones have finished. `pages` are the routes of the console.
 pub async fn serve(
     Listener { api, tls, mut opentsdb, opentelemetry }: Listener,
     backend: Backend,
@@ -50,9 +50,9 @@ pub async fn serve(
 
     let router = crate::routes::router(server.clone(), pages);
     let opentsdb_router = crate::routes::opentsdb_router(server.clone());
-    let watching = tokio::spawn(watch_health(server.clone()));
+    let health_task = tokio::spawn(watch_health(server.clone()));
     let own_stats = server.settings.own_stats.clone();
-    let writing =
+    let stats_task =
         own_stats.map(|settings| tokio::spawn(own_stats::write_regularly(server.clone(), settings)));
     let logins = server.settings.auth.required.then(|| {
         let server = server.clone();
@@ -61,12 +61,12 @@ pub async fn serve(
 
     let serving_grpc =
         opentelemetry.map(|listener| tokio::spawn(grpc::serve(listener, server.clone(), stopped.clone())));
-    let room = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));
+    let connection_permits = Arc::new(Semaphore::new(CONNECTIONS_MAX as usize));
     let on_stop = stopped.clone();
 
     let begin = |incoming: Incoming, peer: SocketAddr, router: &Router| {
         let Some(client) = server.clients.connect(peer.ip()) else { return incoming.refuse(CLIENT_FULL) };
-        let Ok(permit) = room.clone().try_acquire_owned() else { return incoming.refuse(FULL) };
+        let Ok(permit) = connection_permits.clone().try_acquire_owned() else { return incoming.refuse(FULL) };
         let run = connection::run(incoming, (client, peer), server.clone(), router.clone(), on_stop.clone());
         tokio::spawn(async move {
             run.await;
@@ -76,7 +76,7 @@ pub async fn serve(
 
     loop {
         tokio::select! {
-            () = told(&mut stopped) => break,
+            () = shutdown_requested(&mut stopped) => break,
             (stream, peer) = next_of(&mut opentsdb) => begin(Incoming::Open(stream), peer, &opentsdb_router),
             accepted = api.accept() => match accepted {
                 Ok((stream, peer)) => begin(Incoming::New(stream, tls.clone()), peer, &router),
@@ -93,17 +93,17 @@ pub async fn serve(
     server.live_pages.stop();
 
     // All permits are back when the last connection has ended. The semaphore is never closed.
-    let _ = room.acquire_many(CONNECTIONS_MAX).await;
+    let _ = connection_permits.acquire_many(CONNECTIONS_MAX).await;
     if let Some(serving) = serving_grpc {
         let _ = serving.await;
     }
 
-    watching.abort();
-    if let Some(making) = logins {
-        making.abort();
+    health_task.abort();
+    if let Some(login_task) = logins {
+        login_task.abort();
     }
-    if let Some(writing) = writing {
-        writing.abort();
+    if let Some(stats_task) = stats_task {
+        stats_task.abort();
     }
 }
 
@@ -118,13 +118,13 @@ async fn next_of<T>(connections: &mut Option<mpsc::Receiver<T>>) -> T {
 }
 
 /// Returns when the server has to stop, or when the sender is gone.
-async fn told(stopped: &mut watch::Receiver<bool>) {
+async fn shutdown_requested(stopped: &mut watch::Receiver<bool>) {
     let _ = stopped.wait_for(|stopped| *stopped).await;
 }
 
 async fn watch_health(server: Arc<Server>) {
     loop {
-        server.health.look(server.engine.stats().control_failures);
+        server.health.record_control_failures(server.engine.stats().control_failures);
         tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
     }
 }

@@ -13,7 +13,7 @@ pub const KAPACITOR_VERSION: &str = "1.8.2";
 
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Our own.
+    /// Farad's version.
     pub version: String,
     /// Each request is logged.
     pub log_enabled: bool,
@@ -23,18 +23,19 @@ pub struct Settings {
     pub max_body_bytes: u64,
     /// The valid lines of a write count even if others are invalid.
     pub partial_writes: bool,
-    /// Memory in bytes that large answers may take together.
+    /// The total memory of large responses, in bytes.
+    #[deprecated = "RENAME answer_bytes_max response_bytes_max"]
     pub answer_bytes_max: u64,
     pub client_limits: ClientLimits,
     pub timeouts: Timeouts,
     pub origins: Origins,
     pub prefix: crate::prefix::Prefix,
     pub auth: AuthSettings,
-    /// Database and retention policy of what comes to the port of `[opentsdb]`.
+    /// Database and retention policy for the port of `[opentsdb]`.
     pub opentsdb: (String, String),
     /// Database and retention policy of metrics from OpenTelemetry whose sender names none.
     pub opentelemetry: (String, String),
-    /// Loaded again when a request asks for it.
+    /// Reloaded on request.
     pub load_dir: Option<Arc<LoadDir>>,
     /// `None` to write no statistics.
     pub own_stats: Option<OwnStats>,
@@ -42,7 +43,7 @@ pub struct Settings {
     pub server: pipeline::Server,
 }
 
-/// The table `[stats]`.
+/// The section `[stats]`.
 #[derive(Clone, Debug)]
 pub struct OwnStats {
     pub interval: Duration,

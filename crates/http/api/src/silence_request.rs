@@ -18,7 +18,7 @@ pub fn new_id() -> String {
     uuid::Uuid::new_v4().simple().to_string()[..8].to_owned()
 }
 
-/// Without an id it gets one, without a start it begins now.
+/// The ID defaults to a random one, and the start to now.
 pub fn spec(request: NewSilence) -> Result<SilenceSpec, ApiError> {
     let start = moment(&request.start, "start")?.unwrap_or_else(engine::clock::wall);
     let end = match (moment(&request.end, "end")?, span(&request.duration, "duration")?) {

@@ -3,7 +3,7 @@
 use crate::clients::Clients;
 use crate::health::Health;
 use crate::live::LivePages;
-use crate::reply::memory::AnswerMemory;
+use crate::reply::memory::ResponseMemory;
 use crate::settings::{Log, Settings};
 use auth::Authenticator;
 use engine::Engine;
@@ -16,7 +16,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 /// Request headers may take the memory for request bodies divided by this number.
-const HEADS_PART: u64 = 8;
+const HEADERS_PART: u64 = 8;
 
 /// The parts of the server that the API exposes.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ impl Backend {
     }
 }
 
-/// The engine that answers a request, and what all requests share.
+/// The engine that serves a request, and what all requests share.
 pub struct Server {
     pub engine: Arc<Engine>,
     pub jobs: Arc<Jobs>,
@@ -57,7 +57,7 @@ pub struct Shared {
     pub log: Arc<dyn Log>,
     pub health: Arc<Health>,
     pub body_memory: Arc<MemoryBudget>,
-    pub answer_memory: AnswerMemory,
+    pub response_memory: ResponseMemory,
     pub cpu: CpuLimiter,
     pub auth: Authenticator,
     /// For work that takes a few milliseconds and cannot be cut into steps.
@@ -91,10 +91,11 @@ impl Server {
         let random = uuid::Uuid::new_v4().into_bytes();
         let node = [random[0] | 1, random[1], random[2], random[3], random[4], random[5]];
         let body_memory = engine.options().incoming_memory.clone();
-        let answer_memory = AnswerMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
+        let response_memory =
+            ResponseMemory::new(settings.answer_bytes_max, settings.timeouts.response_memory);
         let live_pages = LivePages::new(settings.timeouts.page_refresh);
         let auth = Authenticator::new(engine.clone(), settings.auth.clone());
-        let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADS_PART);
+        let clients = Clients::new(settings.client_limits, body_memory.bytes_max() / HEADERS_PART);
 
         let scripts = engine.options().memory.total() / engine::SCRIPT_BYTES_MAX;
         let cpu = CpuLimiter::at_most(usize::try_from(scripts).unwrap_or(usize::MAX));
@@ -104,7 +105,7 @@ impl Server {
             log,
             health,
             body_memory,
-            answer_memory,
+            response_memory,
             cpu,
             auth,
             short_cpu: CpuLimiter::default(),
@@ -117,7 +118,7 @@ impl Server {
         Server { engine, jobs, shared }
     }
 
-    /// While this member is alone, what it knows of tasks and alerts is in an engine of its own.
+    /// While this member is isolated, its current tasks and alerts are in a separate engine.
     pub fn for_reading(self: Arc<Server>) -> Arc<Server> {
         match self.engine.alone() {
             Some(engine) => Arc::new(Server {

@@ -64,7 +64,7 @@ pub fn whole(engine: &Engine, view: &TaskView, format: Format, diagnoses: Vec<St
 pub fn script(script: &str, raw: bool) -> String {
     match tick::parse(script) {
         Ok(program) if !raw => tick::format(&program),
-        // A script that another version took may not parse here, but must still be shown.
+        // A script that another version accepted may not parse here, but must still be shown.
         _ => script.to_owned(),
     }
 }
@@ -76,11 +76,11 @@ fn stats(view: &TaskView) -> Option<TaskStats> {
 
 fn node_errors(view: &TaskView) -> Entries<Vec<NodeError>> {
     let nodes = view.reasons().into_iter().map(|(node, reasons)| {
-        let errors = reasons.into_iter().map(|one| NodeError {
-            reason: one.what,
-            points: one.points,
-            last: one.last,
-            at: rfc3339(one.at),
+        let errors = reasons.into_iter().map(|reason| NodeError {
+            reason: reason.what,
+            points: reason.points,
+            last: reason.last,
+            at: rfc3339(reason.at),
         });
         (node, errors.collect())
     });

@@ -1,7 +1,7 @@
 //! Converts the request that defines or changes a task.
 
 use crate::error::ApiError;
-use crate::var_json::{self, Wrong};
+use crate::var_json::{self, VarError};
 use catalog::{Dbrp, Status, TaskKind};
 use engine::{NewTask, TaskChange};
 
@@ -28,8 +28,8 @@ pub fn task_change(request: api_types::NewTask) -> Result<TaskChange, ApiError> 
 
     let read_vars =
         (!vars.is_null()).then(|| var_json::read(&vars)).transpose().map_err(|wrong| match wrong {
-            Wrong::Shape => ApiError::InvalidJson(var_json::shape_advice(&vars)),
-            Wrong::Value(text) => ApiError::Invalid(text),
+            VarError::Shape => ApiError::InvalidJson(var_json::shape_advice(&vars)),
+            VarError::Value(text) => ApiError::Invalid(text),
         })?;
 
     Ok(TaskChange {

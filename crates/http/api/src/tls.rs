@@ -22,7 +22,7 @@ const TLS_HANDSHAKE: u8 = 22;
 /// Longest time until a client has finished its handshake.
 pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
-/// Answer to a client that speaks HTTP. The text is Go's.
+/// The response to a client that uses plain HTTP. The message is Go's.
 const NO_TLS: &[u8] = b"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /// The certificate of a port, and `[tls]` of the configuration.
@@ -78,7 +78,7 @@ impl TlsSettings {
     }
 
     fn versions(&self) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
-        // They all end in the number behind `1.`. Older versions than 1.2 are not safe.
+        // Every spelling ends in the minor version. Versions before 1.2 are not safe.
         let number = |version: &str, default| {
             version.chars().last().and_then(|last| last.to_digit(10)).unwrap_or(default)
         };
@@ -118,7 +118,7 @@ impl TlsSettings {
     }
 }
 
-/// True if a client speaks HTTP where TLS is expected. It has got an answer then.
+/// True if a client uses plain HTTP where TLS is expected. It has then been sent an error.
 pub async fn refuse_plain(stream: &mut TcpStream) -> std::io::Result<bool> {
     let mut first = [0];
     if stream.peek(&mut first).await? == 0 || first[0] == TLS_HANDSHAKE {

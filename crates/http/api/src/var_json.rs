@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 use tick::VarInfo;
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Wrong {
-    /// It does not decode. [`shape_advice`] says why.
+pub enum VarError {
+    /// It does not decode. [`shape_advice`] explains why.
     Shape,
     /// It decodes, but type and value do not match.
     Value(String),
 }
 
 /// Reads `{"name": {"type": ..., "value": ..., "description": ...}}`.
-pub fn read(vars: &Value) -> Result<BTreeMap<String, Var>, Wrong> {
-    let vars = vars.as_object().ok_or(Wrong::Shape)?;
+pub fn read(vars: &Value) -> Result<BTreeMap<String, Var>, VarError> {
+    let vars = vars.as_object().ok_or(VarError::Shape)?;
     // Everything is decoded first, so that errors of shape are reported before mismatches.
-    let decoded: Vec<(&String, Decoded<'_>)> =
-        vars.iter().map(|(name, var)| Ok((name, decode(var)?))).collect::<Result<_, Wrong>>()?;
+    let decoded: Vec<(&String, DecodedVar<'_>)> =
+        vars.iter().map(|(name, var)| Ok((name, decode(var)?))).collect::<Result<_, VarError>>()?;
     let read = decoded.into_iter().map(|(name, var)| {
-        let wrong = |why| Wrong::Value(format!("invalid var {name}: {why}"));
-        Ok((name.clone(), together(var).map_err(wrong)?))
+        let wrong = |why| VarError::Value(format!("invalid var {name}: {why}"));
+        Ok((name.clone(), into_var(var).map_err(wrong)?))
     });
     read.collect()
 }
@@ -52,28 +52,28 @@ pub fn shape_advice(vars: &Value) -> String {
 }
 
 /// A variable that has the right shape.
-struct Decoded<'v> {
+struct DecodedVar<'v> {
     kind: Option<VarKind>,
     value: &'v Value,
     description: String,
 }
 
-fn decode(var: &Value) -> Result<Decoded<'_>, Wrong> {
+fn decode(var: &Value) -> Result<DecodedVar<'_>, VarError> {
     static NULL: Value = Value::Null;
 
     if !var.is_object() && !var.is_null() {
-        return Err(Wrong::Shape);
+        return Err(VarError::Shape);
     }
 
     let kind = kind(member(var, "type").unwrap_or(&NULL))?;
     let description = match member(var, "description") {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => text.clone(),
-        Some(_) => return Err(Wrong::Shape),
+        Some(_) => return Err(VarError::Shape),
     };
 
     let value = member(var, "value").unwrap_or(&NULL);
-    let fits = match (kind, value) {
+    let matches_type = match (kind, value) {
         (_, Value::Null) => true,
         (Some(VarKind::Duration), Value::String(text)) => tick::duration::parse_influx(text).is_ok(),
         (Some(VarKind::Duration | VarKind::Int), value) => value.is_i64(),
@@ -81,14 +81,14 @@ fn decode(var: &Value) -> Result<Decoded<'_>, Wrong> {
         (Some(VarKind::List), value) => value.as_array().is_some_and(|items| items.iter().all(is_item)),
         _ => true,
     };
-    if fits { Ok(Decoded { kind, value, description }) } else { Err(Wrong::Shape) }
+    if matches_type { Ok(DecodedVar { kind, value, description }) } else { Err(VarError::Shape) }
 }
 
-fn kind(name: &Value) -> Result<Option<VarKind>, Wrong> {
+fn kind(name: &Value) -> Result<Option<VarKind>, VarError> {
     match name {
         Value::Null => Ok(None),
-        Value::String(name) => VarKind::parse(name).map(Some).ok_or(Wrong::Shape),
-        _ => Err(Wrong::Shape),
+        Value::String(name) => VarKind::parse(name).map(Some).ok_or(VarError::Shape),
+        _ => Err(VarError::Shape),
     }
 }
 
@@ -99,8 +99,8 @@ fn is_item(item: &Value) -> bool {
     known.is_some() && item.contains_key("value")
 }
 
-fn together(var: Decoded<'_>) -> Result<Var, String> {
-    let Decoded { kind, value, description } = var;
+fn into_var(var: DecodedVar<'_>) -> Result<Var, String> {
+    let DecodedVar { kind, value, description } = var;
     let value = match (kind, value) {
         (Some(VarKind::Star), _) => Value::Null,
         (Some(VarKind::List), Value::Null) => {
@@ -138,7 +138,7 @@ fn items(list: &Value) -> Result<Vec<Value>, String> {
     let items = list.as_array().into_iter().flatten();
     let read = items.map(|item| {
         let decoded = decode(item).map_err(|_| "a list holds strings and stars only".to_owned())?;
-        together(decoded).map(|var| json!(write_one(&var)))
+        into_var(decoded).map(|var| json!(write_one(&var)))
     });
     read.collect()
 }
@@ -153,11 +153,11 @@ fn write_one(var: &Var) -> api_types::Var {
 
 /// The variables that a script declares, with their defaults. Those that need a value have null.
 pub fn declared(vars: &BTreeMap<String, VarInfo>) -> BTreeMap<String, api_types::Var> {
-    let one = |var: &VarInfo| {
+    let with_default = |var: &VarInfo| {
         let value = var.value.as_ref().map_or(Value::Null, default);
         typed(var.value_type.declared_name(), value, &var.description)
     };
-    vars.iter().map(|(name, var)| (name.clone(), one(var))).collect()
+    vars.iter().map(|(name, var)| (name.clone(), with_default(var))).collect()
 }
 
 /// The defaults that a script declares, as the variables of a task.
@@ -198,23 +198,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_kapacitor_answers() {
-        let value = |text: &str| Err(Wrong::Value(format!("invalid var v: {text}")));
+    fn results_match_those_of_kapacitor() {
+        let value = |text: &str| Err(VarError::Value(format!("invalid var v: {text}")));
         for (given, expected) in [
             (json!({"type": "string", "value": "x"}), Ok(json!("x"))),
             (json!({"Type": "string", "VALUE": "x", "zz": 1}), Ok(json!("x"))),
             (json!({"type": "duration", "value": "5m"}), Ok(json!(300_000_000_000_i64))),
             (json!({"type": "duration", "value": 5}), Ok(json!(5))),
-            (json!({"type": "duration", "value": "zz"}), Err(Wrong::Shape)),
-            (json!({"type": "duration", "value": true}), Err(Wrong::Shape)),
-            (json!({"type": "int", "value": 1.5}), Err(Wrong::Shape)),
-            (json!({"type": "int", "value": "1"}), Err(Wrong::Shape)),
+            (json!({"type": "duration", "value": "zz"}), Err(VarError::Shape)),
+            (json!({"type": "duration", "value": true}), Err(VarError::Shape)),
+            (json!({"type": "int", "value": 1.5}), Err(VarError::Shape)),
+            (json!({"type": "int", "value": "1"}), Err(VarError::Shape)),
             (json!({"type": "float", "value": 1}), Ok(json!(1))),
             (json!({"type": "star"}), Ok(json!(null))),
             (json!({"type": "star", "value": ""}), Ok(json!(null))),
-            (json!({"type": "bogus", "value": 1}), Err(Wrong::Shape)),
-            (json!({"type": "list", "value": ["q"]}), Err(Wrong::Shape)),
-            (json!({"type": "list", "value": [{"type": "star"}]}), Err(Wrong::Shape)),
+            (json!({"type": "bogus", "value": 1}), Err(VarError::Shape)),
+            (json!({"type": "list", "value": ["q"]}), Err(VarError::Shape)),
+            (json!({"type": "list", "value": [{"type": "star"}]}), Err(VarError::Shape)),
             (
                 json!({"type": "list", "value": [{"type": "star", "value": ""}]}),
                 Ok(json!([{"type": "star", "value": null, "description": ""}])),
@@ -226,8 +226,8 @@ mod tests {
             (json!({"type": "string", "value": 1}), value("unsupported Var type json.Number.")),
             (json!({"type": "bool", "value": "false"}), value("unexpected var type bool, value is a string")),
             (json!({"value": "x"}), value("unexpected var type unknown, value is a string")),
-            (json!("x"), Err(Wrong::Shape)),
-            (json!({"type": "string", "value": "x", "description": 1}), Err(Wrong::Shape)),
+            (json!("x"), Err(VarError::Shape)),
+            (json!({"type": "string", "value": "x", "description": 1}), Err(VarError::Shape)),
         ] {
             let read = read(&json!({"v": given})).map(|vars| vars["v"].value.clone());
             assert_eq!(read, expected, "{given}");

@@ -1,7 +1,7 @@
 //! Alertmanager's API, with Debian's `amtool` and by hand.
 
-use super::fixture::Fixture;
-use super::silences::{alerting, told, write};
+use super::fixture::{Fixture, notified_levels};
+use super::silences::{alerting, write};
 use serde_json::{Value, json};
 use std::process::Command;
 
@@ -18,9 +18,9 @@ async fn amtool(server: &Fixture, args: &[&str]) -> String {
 }
 
 async fn get(server: &Fixture, path: &str) -> Value {
-    let answer = server.get(path).await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
+    let response = server.get(path).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    serde_json::from_slice(&response.body).expect("JSON")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,7 +28,7 @@ async fn amtool_lists_alerts_and_silences_them() {
     if !test_support::has_program("prometheus-alertmanager", "amtool", &["--version"]) {
         return;
     }
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let server = alerting(&file).await;
     write(&server, "cpu,host=a v=3 1\ncpu,host=b v=2 1\n").await;
@@ -55,7 +55,7 @@ async fn amtool_lists_alerts_and_silences_them() {
     amtool(&server, &["silence", "expire", &id]).await;
     assert_eq!(amtool(&server, &["silence", "query", "-q"]).await, "");
     assert_eq!(amtool(&server, &["silence", "query", "-q", "--expired"]).await, id);
-    assert_eq!(told(&file, 2).await.len(), 2, "nothing came meanwhile");
+    assert_eq!(notified_levels(&file, 2).await.len(), 2, "nothing came meanwhile");
     assert!(amtool(&server, &["cluster", "show"]).await.contains("disabled"));
     assert!(amtool(&server, &["config", "show", "-o", "extended"]).await.contains("version"));
 }
@@ -88,8 +88,8 @@ async fn no_label_name_is_special() {
 
     // Editing a silence of Farad's own API does not change what its matchers mean.
     let native = json!({"id": "own", "matchers": ["topic=alertmanager"], "duration": "1h"});
-    let answer = server.post("/kapacitor/v1/alerts/silences", &native.to_string()).await;
-    assert!(answer.status < 300, "{}", answer.text());
+    let response = server.post("/kapacitor/v1/alerts/silences", &native.to_string()).await;
+    assert!(response.status < 300, "{}", response.text());
     let edited = get(&server, "/api/v2/silence/own").await.to_string();
     assert_eq!(server.post("/api/v2/silences", &edited).await.status, 200);
     assert_eq!(get(&server, "/kapacitor/v1/alerts/silences/own").await["matchers"], native["matchers"]);
@@ -142,7 +142,7 @@ async fn probes_respond() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
+async fn silences_and_filters_accept_what_clients_of_alertmanager_send() {
     let server = Fixture::start(0).await;
     let alerts = json!([{"labels": {"alertname": "A", "k8s.env": "eu-qa"}}, {"labels": {"alertname": "B"}}]);
     assert_eq!(server.post("/api/v2/alerts", &alerts.to_string()).await.status, 200);
@@ -164,7 +164,7 @@ async fn silences_and_filters_take_what_clients_of_alertmanager_send() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_that_are_sent_become_events() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let server = Fixture::start(0).await;
     let handler = json!({"id": "h", "kind": "log", "options": {"path": file}});
@@ -173,8 +173,8 @@ async fn alerts_that_are_sent_become_events() {
     let labels = json!({"alertname": "HostDown", "instance": "db1", "severity": "warning"});
     let alert = |end: &str| json!([{"labels": labels, "annotations": {"summary": "db1 is down"}, "startsAt": "2026-01-01T00:00:00Z", "endsAt": end}]);
     let send = async |body: &Value| {
-        let answer = server.post("/api/v2/alerts", &body.to_string()).await;
-        (answer.status, answer.text().to_owned())
+        let response = server.post("/api/v2/alerts", &body.to_string()).await;
+        (response.status, response.text().to_owned())
     };
     for _ in 0..2 {
         assert_eq!(send(&alert("2100-01-01T00:00:00Z")).await, (200, String::new()));
@@ -185,18 +185,18 @@ async fn alerts_that_are_sent_become_events() {
     assert_eq!((&shown["labels"], &shown["endsAt"]), (&labels, &json!("2100-01-01T00:00:00Z")));
     assert_eq!(shown["annotations"]["summary"], "db1 is down");
     assert_eq!(send(&alert("2026-01-01T00:10:00Z")).await.0, 200);
-    assert_eq!(told(&file, 2).await, ["WARNING", "OK"], "each change once");
+    assert_eq!(notified_levels(&file, 2).await, ["WARNING", "OK"], "each change once");
     assert_eq!(get(&server, "/api/v2/alerts").await, json!([]));
 
     let mut mixed = alert("2100-01-01T00:00:00Z");
     mixed.as_array_mut().expect("a list").insert(0, json!({"labels": {}}));
     let (status, text) = send(&mixed).await;
     assert!(status == 400 && text.starts_with("\"an alert needs labels"), "{status} {text}");
-    assert_eq!(told(&file, 3).await.len(), 3, "the other one is taken");
+    assert_eq!(notified_levels(&file, 3).await.len(), 3, "the other one is accepted");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_refused() {
+async fn invalid_requests_are_refused() {
     let server = Fixture::start(0).await;
     let silence = |change: Value| {
         let mut silence = json!({"matchers": [{"name": "a", "value": "b", "isRegex": false}], "endsAt": "2100-01-01T00:00:00Z"});
@@ -229,13 +229,13 @@ async fn what_is_refused() {
         ),
     ] {
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        let answer = server.send(method, &format!("/api/v2{path}"), &[], body.as_bytes()).await;
-        let text: Value = serde_json::from_slice(&answer.body).expect("JSON");
-        let text = text.as_str().expect("a text");
+        let response = server.send(method, &format!("/api/v2{path}"), &[], body.as_bytes()).await;
+        let text: Value = serde_json::from_slice(&response.body).expect("JSON");
+        let text = text.as_str().expect("a string");
         assert!(
-            answer.status == status && text.contains(part),
+            response.status == status && text.contains(part),
             "{method} {path} {body}: {} {text}",
-            answer.status
+            response.status
         );
     }
 }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 const TOPICS: &str = "/kapacitor/v1/alerts/topics";
 
-fn read(answer: &Response) -> Value {
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
+fn read(response: &Response) -> Value {
+    assert_eq!(response.status, 200, "{}", response.text());
+    serde_json::from_slice(&response.body).expect("JSON")
 }
 
 async fn alerting() -> Fixture {
@@ -88,9 +88,9 @@ async fn a_large_topic_is_read_in_parts() {
 
     server.settle().await;
     for query in ["", "?limit=100001"] {
-        let answer = server.get(&format!("{TOPICS}/tp/events{query}")).await;
-        assert_eq!(answer.status, 400, "{query}");
-        assert!(answer.text().contains("with limit and offset"), "{}", answer.text());
+        let response = server.get(&format!("{TOPICS}/tp/events{query}")).await;
+        assert_eq!(response.status, 400, "{query}");
+        assert!(response.text().contains("with limit and offset"), "{}", response.text());
     }
 
     let part = read(&server.get(&format!("{TOPICS}/tp/events?offset=50000&limit=2")).await);
@@ -98,7 +98,7 @@ async fn a_large_topic_is_read_in_parts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_there() {
+async fn missing_topics_and_events() {
     let server = Fixture::start(0).await;
     for (path, status, text) in [
         ("/none", 404, "unknown topic: \"none\""),
@@ -109,10 +109,10 @@ async fn what_is_not_there() {
         ("?min-level=bogus", 400, "unknown alert level 'BOGUS'"),
         ("?pattern=[", 400, "invalid pattern: syntax error in pattern"),
     ] {
-        let answer = server.get(&format!("{TOPICS}{path}")).await;
-        let error: Value = serde_json::from_slice(&answer.body).expect("JSON");
+        let response = server.get(&format!("{TOPICS}{path}")).await;
+        let error: Value = serde_json::from_slice(&response.body).expect("JSON");
         assert_eq!(
-            (answer.status, &error["error"], &error["message"]),
+            (response.status, &error["error"], &error["message"]),
             (status, &json!(text), &json!(text)),
             "{path}"
         );

@@ -1,4 +1,4 @@
-//! Large answers to many clients take little memory. This program counts what is allocated.
+//! Large responses to many clients need little memory. This program counts allocations.
 
 use api::{LogStreams, Origins, Settings, bind, serve};
 use engine::{Engine, Options};
@@ -31,7 +31,7 @@ const GROUPS: usize = 20_000;
 /// Of tags and fields of each group.
 const TEXT_BYTES: usize = 400;
 
-/// Sends a request and returns the length of the answer, which is not kept.
+/// Sends a request and returns the length of the response, which is discarded.
 async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: &str) -> usize {
     let mut stream = TcpStream::connect(address).await.expect("a connection");
     let length = body.len();
@@ -59,7 +59,7 @@ async fn request(address: std::net::SocketAddr, method: &str, path: &str, body: 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_large_answers_take_little_memory() {
+async fn many_large_responses_take_little_memory() {
     let dir = test_support::data_dir();
     let data_dir = DataDir::open(&dir).expect("a data directory");
     let options = Options { shards: 4, workers: 2, ..Options::new(&dir) };
@@ -108,7 +108,7 @@ async fn many_large_answers_take_little_memory() {
         let whole: usize = lengths.iter().sum();
         assert!(whole > CLIENTS * GROUPS * TEXT_BYTES, "{path}: {lengths:?}");
         let taken = allocator::peak() - before;
-        assert!(taken < whole as isize / 5, "{path}: {taken} bytes for answers of {whole}");
+        assert!(taken < whole as isize / 5, "{path}: {taken} bytes for responses of {whole}");
     }
     stop.send(true).expect("it serves");
     serving.await.expect("no panic");

@@ -1,5 +1,5 @@
-//! `cases/*.md`: requests in order, and what Kapacitor answers. `cases/README.md` says how they are written.
-//! `UPDATE=1` rewrites the answers.
+//! `cases/*.md`: requests in order, with Kapacitor's responses. `cases/README.md` describes the format.
+//! `UPDATE=1` rewrites the responses.
 
 use super::fixture::{Fixture, Response};
 use serde_json::Value;
@@ -13,8 +13,8 @@ struct Case {
     headers: Vec<(String, String)>,
     body: String,
     status: u16,
-    answer: String,
-    /// A part of the answer, where the rest differs from run to run.
+    response: String,
+    /// A part of the response, where the rest differs from run to run.
     part: Option<String>,
 }
 
@@ -32,7 +32,7 @@ fn cases(text: &str) -> Vec<Case> {
 }
 
 fn case(text: &str) -> Case {
-    let (request, answer) = text.split_once("\n```\n").unwrap_or((text, ""));
+    let (request, response) = text.split_once("\n```\n").unwrap_or((text, ""));
     let mut lines = request.lines();
     let (method, path) = lines.next().and_then(|line| line.split_once(' ')).expect("method and path");
     let mut case = Case {
@@ -41,7 +41,7 @@ fn case(text: &str) -> Case {
         headers: Vec::new(),
         body: String::new(),
         status: 0,
-        answer: answer.trim_end().strip_suffix("```").unwrap_or_default().trim_end().to_owned(),
+        response: response.trim_end().strip_suffix("```").unwrap_or_default().trim_end().to_owned(),
         part: None,
     };
 
@@ -50,7 +50,7 @@ fn case(text: &str) -> Case {
             ("headers", json) => {
                 let headers: Value = serde_json::from_str(json).expect("headers");
                 let headers = headers.as_object().expect("an object").iter();
-                let text = |value: &Value| value.as_str().expect("a text").to_owned();
+                let text = |value: &Value| value.as_str().expect("a string").to_owned();
                 case.headers = headers.map(|(name, value)| (name.clone(), text(value))).collect();
             }
             ("body", body) => case.body = body.to_owned(),
@@ -83,7 +83,7 @@ fn normal(text: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn as_kapacitor_answers() {
+async fn responses_match_those_of_kapacitor() {
     check("kapacitor.md", 200).await;
 }
 
@@ -104,7 +104,7 @@ async fn config() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users() {
-    check_on(&super::users::start().await, "users.md", 25).await;
+    check_on(&Fixture::start_guarded().await, "users.md", 25).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -179,10 +179,10 @@ async fn check(file: &str, at_least: usize) {
     check_on(&Fixture::start(0).await, file, at_least).await;
 }
 
-/// What a client asks of a server that is open to all, and of one that demands credentials.
+/// Runs a client's requests against a server without authentication, and one with it.
 async fn check_client(file: &str, at_least: usize) {
     check(file, at_least).await;
-    let guarded = super::users::start().await;
+    let guarded = Fixture::start_guarded().await;
     for Case { method, path, body, .. } in cases(&read(file)) {
         let refused = guarded.send(&method, &path, &[], body.as_bytes()).await;
         assert_eq!(refused.status, 401, "{method} {path}: {}", refused.text());
@@ -212,27 +212,27 @@ async fn check_as(server: &Fixture, headers: &[(&str, &str)], file: &str, at_lea
             server.settle().await;
         }
 
-        let answer = ended(server, &case, &path, &headers).await;
-        let body: Option<Value> = serde_json::from_slice(&answer.body).ok();
+        let response = ended(server, &case, &path, &headers).await;
+        let body: Option<Value> = serde_json::from_slice(&response.body).ok();
         if let Some(last) = body.as_ref().and_then(|body| body["id"].as_str()) {
             id = last.to_owned();
         }
 
-        let text = normal(&String::from_utf8_lossy(&answer.body));
+        let text = normal(&String::from_utf8_lossy(&response.body));
         if is_update {
             let request = part.split("\nstatus: ").next().unwrap_or_default().trim_end();
             let shown =
                 if case.part.is_some() || text.is_empty() { "" } else { &format!("```\n{text}\n```\n") };
-            *part = format!("{request}\nstatus: {}\n{shown}", answer.status);
+            *part = format!("{request}\nstatus: {}\n{shown}", response.status);
             continue;
         }
 
         let what = format!("{} {} {}", case.method, case.path, case.body);
-        assert_eq!(answer.status, case.status, "{what}\n{text}");
+        assert_eq!(response.status, case.status, "{what}\n{text}");
 
         match &case.part {
             Some(part) => assert!(text.contains(part), "{what}\n{text}"),
-            None => assert_eq!(text, case.answer, "{what}"),
+            None => assert_eq!(text, case.response, "{what}"),
         }
     }
 
@@ -241,17 +241,21 @@ async fn check_as(server: &Fixture, headers: &[(&str, &str)], file: &str, at_lea
     }
 }
 
-/// Asks for a recording or a replay until it has ended, as clients do, unless the case is about one that runs.
+/// Polls a recording or a replay until it has ended, as clients do, unless the case is about one that runs.
 async fn ended(server: &Fixture, case: &Case, path: &str, headers: &[(&str, &str)]) -> Response {
     until_async(path, async || {
-        let answer = server.send(&case.method, path, headers, case.body.as_bytes()).await;
-        if answer.status != 202 || case.status == 202 { Ok(answer) } else { Err(answer.text().to_owned()) }
+        let response = server.send(&case.method, path, headers, case.body.as_bytes()).await;
+        if response.status != 202 || case.status == 202 {
+            Ok(response)
+        } else {
+            Err(response.text().to_owned())
+        }
     })
     .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn heads() {
+async fn response_headers() {
     let server = Fixture::start(0).await;
     let ping = server.get("/kapacitor/v1/ping").await;
     assert_eq!(ping.header("X-Kapacitor-Version"), Some(api::KAPACITOR_VERSION));
@@ -295,18 +299,18 @@ async fn pages_that_are_not_listed_change_nothing() {
                 (true, _) => 204,
             };
 
-            let answer = server.send("POST", path, &headers, body).await;
+            let response = server.send("POST", path, &headers, body).await;
             assert_eq!(
-                (answer.status, answer.header(cors).is_some()),
+                (response.status, response.header(cors).is_some()),
                 (expected, allowed),
                 "{origin} {path}"
             );
         }
 
         for method in ["OPTIONS", "GET"] {
-            let answer = server.send(method, "/kapacitor/v1/tasks", &headers, b"").await;
+            let response = server.send(method, "/kapacitor/v1/tasks", &headers, b"").await;
             let expected = allowed.then_some(origin);
-            assert_eq!((answer.status, answer.header(cors)), (200, expected), "{method}");
+            assert_eq!((response.status, response.header(cors)), (200, expected), "{method}");
         }
         assert_eq!(server.engine.catalog().task("t").is_some(), allowed);
     }
@@ -324,8 +328,8 @@ async fn placement_is_shown() {
     ] {
         for status in ["disabled", "enabled"] {
             let task = serde_json::json!({"id": "t", "script": script, "status": status, "dbrps": [{"db": "d", "rp": "r"}]});
-            let answer = server.post("/kapacitor/v1/tasks", &task.to_string()).await;
-            let shown: Value = serde_json::from_slice(&answer.body).expect("JSON");
+            let response = server.post("/kapacitor/v1/tasks", &task.to_string()).await;
+            let shown: Value = serde_json::from_slice(&response.body).expect("JSON");
             assert_eq!(shown["placement"], expected, "{script} {status} {shown}");
             let list = server.get("/kapacitor/v1/tasks?fields=placement").await;
             let list: Value = serde_json::from_slice(&list.body).expect("JSON");

@@ -6,12 +6,16 @@ use test_support::until;
 use tokio::io::AsyncWriteExt;
 
 async fn refused(server: &Fixture, definitions: &Value) -> Vec<(String, String)> {
-    let answer = server.post("/kapacitor/v1/check", &definitions.to_string()).await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let answer: Value = serde_json::from_slice(&answer.body).expect("JSON");
-    let text = |value: &Value| value.as_str().expect("a text").to_owned();
-    let refused = answer["refused"].as_array().expect("a list").iter();
-    refused.map(|one| (format!("{} {}", text(&one["kind"]), text(&one["id"])), text(&one["error"]))).collect()
+    let response = server.post("/kapacitor/v1/check", &definitions.to_string()).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    let response: Value = serde_json::from_slice(&response.body).expect("JSON");
+    let text = |value: &Value| value.as_str().expect("a string").to_owned();
+    let refused = response["refused"].as_array().expect("a list").iter();
+    refused
+        .map(|refusal| {
+            (format!("{} {}", text(&refusal["kind"]), text(&refusal["id"])), text(&refusal["error"]))
+        })
+        .collect()
 }
 
 fn task(id: &str, script: &str) -> Value {
@@ -19,7 +23,7 @@ fn task(id: &str, script: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mistakes_are_found_and_nothing_is_changed() {
+async fn errors_are_found_and_nothing_is_changed() {
     let server = Fixture::start(0).await;
     let template = json!({"id": "t", "script": "stream|from()|log()"});
     server.post("/kapacitor/v1/templates", &template.to_string()).await;
@@ -73,7 +77,7 @@ async fn mistakes_are_found_and_nothing_is_changed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_without_sense() {
+async fn malformed_requests() {
     let server = Fixture::start(0).await;
     for body in ["", "[]", r#"{"tasks": {}}"#, r#"{"tasks": [1]}"#, r#"{"templates": [{"id": 1}]}"#] {
         assert_eq!(server.post("/kapacitor/v1/check", body).await.status, 400, "{body}");

@@ -47,10 +47,10 @@ async fn requests_too_many_are_refused() {
     let mut refused = 0;
     while refused < 3 {
         stream.write_all(write).await.expect("sent");
-        let answer = read_one(&mut stream).await;
-        if answer.status != 204 {
-            assert_eq!((answer.status, answer.header("Retry-After")), (429, Some("1")));
-            assert!(answer.text().contains("max-requests-per-client"), "{}", answer.text());
+        let response = read_one(&mut stream).await;
+        if response.status != 204 {
+            assert_eq!((response.status, response.header("Retry-After")), (429, Some("1")));
+            assert!(response.text().contains("max-requests-per-client"), "{}", response.text());
             refused += 1;
         }
     }
@@ -59,7 +59,7 @@ async fn requests_too_many_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_scripts_of_one_client_do_not_hold_up_another() {
+async fn long_scripts_of_one_client_do_not_delay_another() {
     const SCRIPTS: usize = 60;
     let server = start(0, 0).await;
     let define = |id: &str, script: &str| {
@@ -70,7 +70,7 @@ async fn long_scripts_of_one_client_do_not_hold_up_another() {
     let wrong = define("wrong", &format!("{sums}stream|nothing()"));
     let mut flood: FuturesUnordered<_> =
         (0..SCRIPTS).map(|_| server.post("/kapacitor/v1/tasks", &wrong)).collect();
-    assert_eq!(flood.next().await.map(|answer| answer.status), Some(400));
+    assert_eq!(flood.next().await.map(|response| response.status), Some(400));
 
     let good = define("good", "stream|from()|log()");
     let request = format!(
@@ -80,14 +80,14 @@ async fn long_scripts_of_one_client_do_not_hold_up_another() {
     let mut stream = server.connect_elsewhere().await;
     stream.write_all(request.as_bytes()).await.expect("sent");
     let mut defined = pin!(read_one(&mut stream));
-    let mut answered = 1;
+    let mut completed = 1;
     let status = loop {
         tokio::select! {
             biased;
-            answer = &mut defined => break answer.status,
-            Some(_) = flood.next() => answered += 1,
+            response = &mut defined => break response.status,
+            Some(_) = flood.next() => completed += 1,
         }
     };
     assert_eq!(status, 200);
-    assert!(answered < SCRIPTS / 2, "the definition waited for {answered} others");
+    assert!(completed < SCRIPTS / 2, "the definition waited for {completed} others");
 }

@@ -4,12 +4,12 @@ use super::fixture::Fixture;
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alone_is_a_cluster_of_itself() {
+async fn a_standalone_server_is_a_cluster_of_itself() {
     let server = Fixture::start(0).await;
     let get = async |path: &str| {
-        let answer = server.get(&format!("/kapacitor/v1/cluster{path}")).await;
-        assert_eq!(answer.status, 200, "{path} {}", answer.text());
-        serde_json::from_slice::<Value>(&answer.body).expect("JSON")
+        let response = server.get(&format!("/kapacitor/v1/cluster{path}")).await;
+        assert_eq!(response.status, 200, "{path} {}", response.text());
+        serde_json::from_slice::<Value>(&response.body).expect("JSON")
     };
     let status = get("").await;
     assert_eq!((&status["state"], &status["healthy"]), (&json!("standalone"), &json!(true)));
@@ -28,7 +28,7 @@ async fn alone_is_a_cluster_of_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_are_refused() {
+async fn cluster_changes_are_refused() {
     let server = Fixture::start(0).await;
     let members = "/kapacitor/v1/cluster/members";
     let leader = "/kapacitor/v1/cluster/leader";
@@ -61,9 +61,9 @@ async fn orders_are_refused() {
         ("POST", leader, "3", 400, "invalid json: expected an object"),
         ("GET", leader, "", 404, "Not Found"),
     ] {
-        let answer = server.send(method, path, &[], body.as_bytes()).await;
-        let said: Value = serde_json::from_slice(&answer.body).expect("JSON");
-        assert_eq!((answer.status, &said["error"]), (status, &json!(text)), "{method} {path} {body}");
+        let response = server.send(method, path, &[], body.as_bytes()).await;
+        let refusal: Value = serde_json::from_slice(&response.body).expect("JSON");
+        assert_eq!((response.status, &refusal["error"]), (status, &json!(text)), "{method} {path} {body}");
     }
 }
 
@@ -81,16 +81,20 @@ async fn consistency_is_local_or_linearizable() {
         // Routes without replicated state ignore the parameter.
         ("ping?consistency=eventual", 204),
     ] {
-        let answer = server.get(&format!("/kapacitor/v1/{path}")).await;
-        assert_eq!(answer.status, status, "{path} {}", answer.text());
+        let response = server.get(&format!("/kapacitor/v1/{path}")).await;
+        assert_eq!(response.status, status, "{path} {}", response.text());
     }
 
-    let answer = server.get("/kapacitor/v1/tasks?consistency=eventual").await;
-    assert!(answer.text().contains("invalid consistency parameter \\\"eventual\\\""), "{}", answer.text());
+    let response = server.get("/kapacitor/v1/tasks?consistency=eventual").await;
+    assert!(
+        response.text().contains("invalid consistency parameter \\\"eventual\\\""),
+        "{}",
+        response.text()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alone_has_no_figures_of_a_cluster() {
+async fn a_standalone_server_has_no_cluster_metrics() {
     let server = Fixture::start(0).await;
     assert!(!server.get("/metrics").await.text().contains("farad_raft"));
     assert!(!server.get("/kapacitor/v1/debug/vars").await.text().contains("dropped_member_events"));

@@ -1,7 +1,6 @@
-//! Users of InfluxDB Enterprise, from a program that answers as a meta node does.
+//! Users of InfluxDB Enterprise, from a fake meta node.
 
-use super::console::login::log_in;
-use super::fixture::Fixture;
+use super::fixture::{Fixture, log_in};
 use api::Settings;
 use auth::{AuthSettings, Enterprise};
 use influx::{Credentials, MetaNode, Tls};
@@ -32,13 +31,13 @@ impl Meta {
     fn start(self: Arc<Meta>) -> String {
         let server = Server::start(move |request| {
             self.requests.lock().push(request.dump());
-            let (status, body) = self.answer(request.target());
+            let (status, body) = self.response(request.target());
             Response::new(status, &[], body)
         });
         server.leak().address().to_string()
     }
 
-    fn answer(&self, target: &str) -> (u16, String) {
+    fn response(&self, target: &str) -> (u16, String) {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let value = |key| api::query::get(query, key).unwrap_or_default().into_owned();
         if path == "/authorized" {
@@ -52,7 +51,7 @@ impl Meta {
         (200, json!({ "users": found }).to_string())
     }
 
-    fn asked(&self) -> usize {
+    fn request_count(&self) -> usize {
         self.requests.lock().len()
     }
 }
@@ -106,14 +105,14 @@ async fn a_meta_node_knows_the_users() {
         ("u=eve&p=e", "GET", "/kapacitor/v1/tasks", 401),
     ] {
         let path = format!("{path}{}{user}", if path.contains('?') { '&' } else { '?' });
-        let answer = server.send(method, &path, &[], b"m v=1 1").await;
-        assert_eq!(answer.status, status, "{method} {path}: {}", answer.text());
+        let response = server.send(method, &path, &[], b"m v=1 1").await;
+        assert_eq!(response.status, status, "{method} {path}: {}", response.text());
     }
 
     assert!(server.engine.catalog().users().next().is_none(), "this server makes none of its own");
-    let asked = meta.asked();
+    let request_count = meta.request_count();
     server.get("/kapacitor/v1/tasks?u=bob&p=b").await;
-    assert_eq!(meta.asked(), asked, "users are remembered");
+    assert_eq!(meta.request_count(), request_count, "users are remembered");
 
     let first = meta.requests.lock()[0].to_lowercase();
     assert!(
@@ -140,12 +139,12 @@ async fn passwords_may_change_or_be_in_another_directory() {
     *meta.directory.lock() = "ldap".into();
     assert_eq!([login("x").await, login("ldap").await], [401, 200]);
 
-    let asked = meta.asked();
-    assert_eq!((login("ldap").await, meta.asked()), (200, asked), "it is remembered");
+    let request_count = meta.request_count();
+    assert_eq!((login("ldap").await, meta.request_count()), (200, request_count), "it is remembered");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn they_can_log_in_to_the_console() {
+async fn enterprise_users_can_log_in_to_the_console() {
     let meta = Arc::new(Meta::default());
     let permissions = json!({"": ["KapacitorAPI"]});
     let users = |ann: &str| {
@@ -172,9 +171,9 @@ async fn they_can_log_in_to_the_console() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_the_meta_node_clients_are_told_to_try_again() {
+async fn without_the_meta_node_clients_get_a_retriable_error() {
     let server = start("127.0.0.1:1").await;
-    let answer = server.get("/kapacitor/v1/tasks?u=bob&p=b").await;
-    assert_eq!((answer.status, answer.header("Retry-After")), (503, Some("1")));
-    assert!(answer.text().contains("the meta node 127.0.0.1:1"), "{}", answer.text());
+    let response = server.get("/kapacitor/v1/tasks?u=bob&p=b").await;
+    assert_eq!((response.status, response.header("Retry-After")), (503, Some("1")));
+    assert!(response.text().contains("the meta node 127.0.0.1:1"), "{}", response.text());
 }

@@ -1,7 +1,7 @@
 //! Why a receiver did or did not get an alert, and how inhibited alerts are listed.
 
-use super::fixture::Fixture;
-use super::silences::{alerting, told, write};
+use super::fixture::{Fixture, notified_levels};
+use super::silences::{alerting, write};
 use serde_json::{Value, json};
 use test_support::until_async;
 
@@ -96,7 +96,9 @@ async fn pending_and_dropped() {
     explained(&server, "a", "/0/dropped/0/reason", json!("refused")).await;
     let (topic, log) = until_async("a failed attempt", async || {
         let topic = get(&server, "/kapacitor/v1/alerts/explain?id=a").await["topics"][0].clone();
-        let log = topic["handlers"].as_array().and_then(|all| all.iter().position(|one| one["id"] == "log0"));
+        let log = topic["handlers"]
+            .as_array()
+            .and_then(|all| all.iter().position(|handler| handler["id"] == "log0"));
         match log.filter(|&log| topic["handlers"][log]["pending"]["attempts"].as_u64() > Some(0)) {
             Some(log) => Ok((topic, log)),
             None => Err(topic),
@@ -151,7 +153,7 @@ async fn an_inhibited_alert_is_marked_until_its_inhibitor_recovers() {
     }
 
     write(&server, "down,host=a v=0 3\n").await;
-    assert_eq!(told(&file, 1).await, ["CRITICAL"]);
+    assert_eq!(notified_levels(&file, 1).await, ["CRITICAL"]);
     assert_eq!(inhibited().await, json!([["web", false]]));
 }
 

@@ -1,4 +1,4 @@
-//! A server for one test, and a client that speaks HTTP by hand.
+//! A server for one test, and a client that speaks HTTP by hand. The tests of `console-routes` include this file too.
 
 use api::{ClientLimits, LogStreams, Origins, Settings, Timeouts, Tls, bind, serve};
 use auth::AuthSettings;
@@ -9,14 +9,22 @@ use engine::{Engine, Options};
 use limits::MemoryBudget;
 use parking_lot::Mutex;
 use ring::hmac;
+use serde_json::Value;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use store::DataDir;
+use test_support::until;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+
+/// A recording ends by the wall clock. This is ample for two requests on a busy machine.
+pub const RECORDING_TIME: Duration = Duration::from_secs(3);
+
+pub const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
 
 pub struct Fixture {
     pub address: SocketAddr,
@@ -55,7 +63,7 @@ pub struct Response {
 
 impl Response {
     pub fn text(&self) -> &str {
-        std::str::from_utf8(&self.body).expect("a text")
+        std::str::from_utf8(&self.body).expect("a string")
     }
 
     pub fn header(&self, name: &str) -> Option<&str> {
@@ -68,12 +76,13 @@ impl Fixture {
         Fixture::start_with(max_body_bytes, u64::MAX).await
     }
 
-    pub async fn start_with(max_body_bytes: u64, answer_bytes_max: u64) -> Fixture {
-        Fixture::start_limited(max_body_bytes, 1 << 30, answer_bytes_max).await
+    pub async fn start_with(max_body_bytes: u64, response_memory: u64) -> Fixture {
+        Fixture::start_limited(max_body_bytes, 1 << 30, response_memory).await
     }
 
-    pub async fn start_limited(max_body_bytes: u64, body_bytes_max: u64, answer_bytes_max: u64) -> Fixture {
-        let limits = |settings: Settings| Settings { max_body_bytes, answer_bytes_max, ..settings };
+    pub async fn start_limited(max_body_bytes: u64, body_bytes_max: u64, response_memory: u64) -> Fixture {
+        let limits =
+            |settings: Settings| Settings { max_body_bytes, answer_bytes_max: response_memory, ..settings };
         Fixture::start_in(body_bytes_max, limits, None, Config::default()).await
     }
 
@@ -98,6 +107,13 @@ impl Fixture {
 
     pub async fn start_configured(config: Config) -> Fixture {
         Fixture::start_in(1 << 30, |settings| settings, None, config).await
+    }
+
+    /// A server that requires credentials, and has its first administrator.
+    pub async fn start_guarded() -> Fixture {
+        let server = Fixture::start_as(guarded, None).await;
+        until("the first administrator", || server.engine.catalog().user("admin").is_some()).await;
+        server
     }
 
     async fn start_in(
@@ -176,14 +192,14 @@ impl Fixture {
         socket.connect(self.address).await.expect("a connection")
     }
 
-    /// Sends a request as it stands, and reads until the connection ends.
+    /// Sends a request verbatim, and reads until the connection ends.
     pub async fn raw(&self, request: &[u8]) -> Response {
         let mut stream = self.connect().await;
         stream.write_all(request).await.expect("sent");
         read_all(stream).await
     }
 
-    /// One request on a connection of its own.
+    /// Sends one request on a new connection.
     pub async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Response {
         let mut request = format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n");
         for (name, value) in headers {
@@ -213,10 +229,10 @@ impl Fixture {
     }
 }
 
-/// Reads an answer from a connection that the server closes.
+/// Reads a response from a connection that the server closes.
 pub async fn read_all(mut stream: impl AsyncRead + Unpin) -> Response {
     let mut bytes = Vec::new();
-    // A reset after the answer is an end, too.
+    // A reset after the response also counts as its end.
     let _ = stream.read_to_end(&mut bytes).await;
     let mut response = parse(&bytes);
     if response.header("Transfer-Encoding") == Some("chunked") {
@@ -242,11 +258,11 @@ fn joined(mut chunks: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Reads one answer from a connection that goes on. It must have a length.
+/// Reads one response from a connection that stays open. It must have a `Content-Length`.
 pub async fn read_one(stream: &mut TcpStream) -> Response {
     let mut bytes = Vec::new();
     loop {
-        let byte = stream.read_u8().await.expect("an answer");
+        let byte = stream.read_u8().await.expect("a response");
         bytes.push(byte);
         if bytes.ends_with(b"\r\n\r\n") {
             break;
@@ -262,15 +278,66 @@ pub async fn read_one(stream: &mut TcpStream) -> Response {
 
 fn parse(bytes: &[u8]) -> Response {
     let end = bytes.windows(4).position(|window| window == b"\r\n\r\n");
-    let end = end.unwrap_or_else(|| panic!("no answer: {:?}", String::from_utf8_lossy(bytes)));
-    let head = String::from_utf8(bytes[..end].to_vec()).expect("a head");
+    let end = end.unwrap_or_else(|| panic!("no response: {:?}", String::from_utf8_lossy(bytes)));
+    let head = String::from_utf8(bytes[..end].to_vec()).expect("headers");
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("a status");
     Response { status, head, body: bytes[end + 4..].to_vec() }
 }
 
-/// A JSON web token that is signed with HS256, whatever its header says.
+/// A JSON web token that is signed with HS256, whichever algorithm its header names.
 pub fn signed(header: &str, claims: &str, secret: &str) -> String {
     let text = [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part)).join(".");
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text.as_bytes());
     format!("{text}.{}", BASE64_URL_SAFE_NO_PAD.encode(tag))
+}
+
+/// Enables authentication. The first administrator has the password `secret`.
+pub fn guarded(settings: Settings) -> Settings {
+    let auth = AuthSettings {
+        required: true,
+        users: true,
+        bcrypt_cost: 4,
+        cache_expiration: Duration::from_secs(600),
+        shared_secret: "shared".into(),
+        admin_password: "secret".into(),
+        pprof_is_open: true,
+        ..AuthSettings::default()
+    };
+    Settings { auth, ..settings }
+}
+
+fn form(pairs: &[(&str, &str)]) -> Vec<u8> {
+    let page = console_pages::url::page(&[], pairs);
+    page.split_once('?').map_or("", |(_, form)| form).as_bytes().to_vec()
+}
+
+pub async fn send_form(
+    server: &Fixture,
+    path: &str,
+    headers: &[(&str, &str)],
+    pairs: &[(&str, &str)],
+) -> Response {
+    server.send("POST", path, &[&[FORM], headers].concat(), &form(pairs)).await
+}
+
+/// The cookie of a new session, if the password is correct.
+pub async fn log_in(server: &Fixture, name: &str, password: &str) -> Option<String> {
+    let sent = [("name", name), ("password", password), ("back", "/console/tasks")];
+    let response = send_form(server, "/console/login", &[], &sent).await;
+    let cookie = response.header("Set-Cookie")?.to_owned();
+    assert!(cookie.contains("HttpOnly; SameSite=Lax"), "{cookie}");
+    assert_eq!(response.header("Location"), Some("/console/tasks"));
+    cookie.split(';').next().map(str::to_owned)
+}
+
+/// Waits until a log handler has written `count` events to `file`. Returns their levels.
+pub async fn notified_levels(file: &Path, count: usize) -> Vec<String> {
+    until("the notifications", || {
+        let text = std::fs::read_to_string(file).unwrap_or_default();
+        let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let levels: Vec<String> =
+            events.map(|event| event["level"].as_str().unwrap_or_default().to_owned()).collect();
+        if levels.len() >= count { Ok(levels) } else { Err(levels) }
+    })
+    .await
 }

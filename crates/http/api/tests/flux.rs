@@ -1,4 +1,4 @@
-//! Runs of Flux tasks, and a server without them. What is defined is in `cases/flux.md`.
+//! Runs of Flux tasks, and a server without them. Definitions are tested in `cases/flux.md`.
 
 use super::fixture::Fixture;
 use config::Config;
@@ -15,21 +15,21 @@ pub async fn start() -> Fixture {
 }
 
 async fn json_of(server: &Fixture, path: &str) -> Value {
-    let answer = server.get(path).await;
-    assert_eq!(answer.status, 200, "{path}: {}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
+    let response = server.get(path).await;
+    assert_eq!(response.status, 200, "{path}: {}", response.text());
+    serde_json::from_slice(&response.body).expect("JSON")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_run_is_asked_for_and_tells_why_it_failed() {
+async fn a_requested_run_reports_why_it_failed() {
     let server = start().await;
     let script = "option task = {name: \"a\", every: 1h}\nfrom(bucket: \"b\")";
     let new = json!({"flux": script, "status": "inactive"}).to_string();
     let task: Value = serde_json::from_slice(&server.post(TASKS, &new).await.body).expect("JSON");
     let own = task["links"]["self"].as_str().expect("a link");
-    let asked = server.post(&format!("{own}/runs"), r#"{"scheduledFor": "2026-12-24T18:00:00Z"}"#).await;
-    assert_eq!(asked.status, 201, "{}", asked.text());
-    let run: Value = serde_json::from_slice(&asked.body).expect("JSON");
+    let created = server.post(&format!("{own}/runs"), r#"{"scheduledFor": "2026-12-24T18:00:00Z"}"#).await;
+    assert_eq!(created.status, 201, "{}", created.text());
+    let run: Value = serde_json::from_slice(&created.body).expect("JSON");
     assert_eq!((&run["status"], &run["scheduledFor"]), (&json!("scheduled"), &json!("2026-12-24T18:00:00Z")));
     let path = run["links"]["self"].as_str().expect("a link");
     let ended = until_async("the run to end", async || {
@@ -40,7 +40,7 @@ async fn a_run_is_asked_for_and_tells_why_it_failed() {
     let why = "no InfluxDB is configured: add an [[influxdb]] section to the configuration";
     let messages = |events: &Value| -> Vec<String> {
         let events = events.as_array().expect("a list").iter();
-        events.map(|event| event["message"].as_str().expect("a text").to_owned()).collect()
+        events.map(|event| event["message"].as_str().expect("a string").to_owned()).collect()
     };
     let expected = [&format!("Started task from script: {}", tick::quote(script)), "Completed(failed)", why];
     assert_eq!(
@@ -69,8 +69,8 @@ async fn without_the_setting_there_are_no_routes() {
     for (method, path) in
         [("GET", ""), ("POST", ""), ("GET", "/0000000000000001"), ("DELETE", "/0000000000000001")]
     {
-        let answer = server.send(method, &format!("{TASKS}{path}"), &[], b"{}").await;
-        assert_eq!(answer.status, 404);
-        assert!(answer.text().contains("\"error\": \"Not Found\""), "{}", answer.text());
+        let response = server.send(method, &format!("{TASKS}{path}"), &[], b"{}").await;
+        assert_eq!(response.status, 404);
+        assert!(response.text().contains("\"error\": \"Not Found\""), "{}", response.text());
     }
 }

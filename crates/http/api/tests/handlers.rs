@@ -1,22 +1,22 @@
-//! Handlers on topics: what Kapacitor answers to the same requests, in order.
+//! Topic handlers: a sequence of requests, with Kapacitor's responses.
 
 use super::fixture::{Fixture, Response};
 use serde_json::{Value, json};
 
 const HANDLERS: &str = "/kapacitor/v1/alerts/topics/tp/handlers";
 
-fn read(answer: &Response) -> Value {
-    serde_json::from_slice(&answer.body).unwrap_or_else(|_| panic!("no JSON: {}", answer.text()))
+fn read(response: &Response) -> Value {
+    serde_json::from_slice(&response.body).unwrap_or_else(|_| panic!("no JSON: {}", response.text()))
 }
 
 async fn ask(server: &Fixture, method: &str, path: &str, body: &str) -> (u16, Value) {
-    let answer = server.send(method, path, &[], body.as_bytes()).await;
-    let value = if answer.body.is_empty() { Value::Null } else { read(&answer) };
-    (answer.status, value)
+    let response = server.send(method, path, &[], body.as_bytes()).await;
+    let value = if response.body.is_empty() { Value::Null } else { read(&response) };
+    (response.status, value)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_refused() {
+async fn invalid_handlers_are_refused() {
     let server = Fixture::start(0).await;
     let id = "invalid handler spec: handler ID must contain only letters, numbers, '-', '.' and '_'. ";
     for (body, status, error) in [
@@ -62,31 +62,31 @@ async fn what_is_refused() {
             "failed to create handler: An appropriately formatted url must be specified if an endpoint is not specified: the configuration has no [[httppost]] with endpoint = \"none\"",
         ),
     ] {
-        let (given, answer) = ask(&server, "POST", HANDLERS, body).await;
-        assert_eq!((given, &answer["error"]), (status, &json!(error)), "{body}");
+        let (given, response) = ask(&server, "POST", HANDLERS, body).await;
+        assert_eq!((given, &response["error"]), (status, &json!(error)), "{body}");
     }
 
     let bad = r#"{"id":"h1","kind":"log","match":"bad ((","options":{"path":"/tmp/h.log"}}"#;
-    let (status, answer) = ask(&server, "POST", HANDLERS, bad).await;
-    let error = answer["error"].as_str().unwrap_or_default();
+    let (status, response) = ask(&server, "POST", HANDLERS, bad).await;
+    let error = response["error"].as_str().unwrap_or_default();
     let expected = "failed to create handler: invalid match expression: ";
     assert!(status == 400 && error.starts_with(expected) && error.contains("line 1 char 7"), "{error}");
 
-    let (status, answer) =
+    let (status, response) =
         ask(&server, "POST", "/kapacitor/v1/alerts/topics/a%20b/handlers", r#"{"id":"h1","kind":"log"}"#)
             .await;
     let text =
         "invalid handler spec: handler topic must contain only letters, numbers, '-', '.' and '_'. \"h1\"";
-    assert_eq!((status, &answer["error"]), (400, &json!(text)));
+    assert_eq!((status, &response["error"]), (400, &json!(text)));
     assert_eq!(read(&server.get(HANDLERS).await)["handlers"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_life_of_a_handler() {
     let server = Fixture::start(0).await;
-    let one = |id: &str| format!("{HANDLERS}/{id}");
+    let handler_path = |id: &str| format!("{HANDLERS}/{id}");
     let shown = |id: &str, kind: &str, options: Value, matching: &str| {
-        let link = json!({"rel": "self", "href": one(id)});
+        let link = json!({"rel": "self", "href": handler_path(id)});
         json!({"link": link, "id": id, "kind": kind, "options": options, "match": matching})
     };
     let create = async |body: Value| ask(&server, "POST", HANDLERS, &body.to_string()).await;
@@ -98,19 +98,19 @@ async fn the_life_of_a_handler() {
         ("tcp", json!({"address": "127.0.0.1:1"})),
         ("post", json!({"url": "http://127.0.0.1:1/"})),
     ] {
-        let (status, answer) =
+        let (status, response) =
             create(json!({"id": kind, "kind": kind, "options": options, "bogus": 1})).await;
         let mut expected = shown(kind, kind, options, "");
         expected["warnings"] =
             json!(["the key \"bogus\" is ignored: a handler has topic, id, kind, match and options"]);
-        assert_eq!((status, answer), (200, expected));
+        assert_eq!((status, response), (200, expected));
     }
     let matching = "changed() == TRUE";
     let log = json!({"id": "h1", "kind": "log", "match": matching, "options": {"path": "/tmp/h.log"}});
     assert_eq!(create(log.clone()).await, (200, shown("h1", "log", json!({"path": "/tmp/h.log"}), matching)));
     let twice = "failed to create handler: cannot register handler, handler with ID \"h1\" already exists";
     assert_eq!(create(log).await.1["error"], twice);
-    let order = server.get(&one("log")).await;
+    let order = server.get(&handler_path("log")).await;
     assert!(order.text().find("\"mode\"") < order.text().find("\"path\""), "options are sorted");
     let listed = async |query: &str| -> Vec<String> {
         let list = read(&server.get(&format!("{HANDLERS}{query}")).await);
@@ -120,7 +120,7 @@ async fn the_life_of_a_handler() {
     assert_eq!(listed("").await, ["aggregate", "exec", "h1", "log", "post", "publish", "tcp"]);
     assert_eq!(listed("?pattern=p*").await, ["post", "publish"]);
 
-    let put = async |id: &str, body: &str| ask(&server, "PUT", &one(id), body).await;
+    let put = async |id: &str, body: &str| ask(&server, "PUT", &handler_path(id), body).await;
     let h9 = json!({"path": "/tmp/h9.log"});
     let body = |id: &str| json!({"id": id, "kind": "log", "options": h9}).to_string();
     assert_eq!(put("h1", &body("h1")).await, (200, shown("h1", "log", h9.clone(), "")));
@@ -140,11 +140,11 @@ async fn the_life_of_a_handler() {
             "failed to update handler: cannot register handler, handler with ID \"log\" already exists",
         ),
     ] {
-        let (given, answer) = put(id, &body).await;
-        assert_eq!((given, &answer["error"]), (status, &json!(error)));
+        let (given, response) = put(id, &body).await;
+        assert_eq!((given, &response["error"]), (status, &json!(error)));
     }
 
-    let patch = async |id: &str, body: &str| ask(&server, "PATCH", &one(id), body).await;
+    let patch = async |id: &str, body: &str| ask(&server, "PATCH", &handler_path(id), body).await;
     let to = r#"[{"op":"replace","path":"/options/path","value":"/tmp/hq.log"}]"#;
     assert_eq!(patch("hz", to).await, (200, shown("hz", "log", json!({"path": "/tmp/hq.log"}), "")));
     for (id, body, status, error) in [
@@ -174,8 +174,8 @@ async fn the_life_of_a_handler() {
             "failed to update handler: cannot change topic in update",
         ),
     ] {
-        let (given, answer) = patch(id, body).await;
-        assert_eq!((given, &answer["error"]), (status, &json!(error)), "{body}");
+        let (given, response) = patch(id, body).await;
+        assert_eq!((given, &response["error"]), (status, &json!(error)), "{body}");
     }
 
     // Deleting the topic does not delete its handlers.
@@ -184,27 +184,27 @@ async fn the_life_of_a_handler() {
     assert_eq!(ask(&server, "DELETE", topic, "").await.0, 204);
     assert_eq!((server.get(topic).await.status, listed("").await.len()), (404, 7));
     for id in ["hz", "none"] {
-        assert_eq!(ask(&server, "DELETE", &one(id), "").await, (204, Value::Null));
+        assert_eq!(ask(&server, "DELETE", &handler_path(id), "").await, (204, Value::Null));
     }
-    assert_eq!(server.get(&one("hz")).await.status, 404);
+    assert_eq!(server.get(&handler_path("hz")).await.status, 404);
 }
 
-/// Whoever changes a handler as he was shown it keeps its secrets.
+/// A client that sends a handler back as it was shown keeps its secrets.
 #[tokio::test(flavor = "multi_thread")]
 async fn secrets_are_not_shown() {
     let server = Fixture::start(0).await;
-    let one = format!("{HANDLERS}/pager");
+    let handler_path = format!("{HANDLERS}/pager");
     let pager = |key: &str, links: Value| {
         json!({"id": "pager", "kind": "pagerduty2", "options": {"routing-key": key, "links": links}})
             .to_string()
     };
-    let (status, answer) = ask(&server, "POST", HANDLERS, &pager("s3cret", json!([]))).await;
-    assert_eq!((status, &answer["options"]["routing-key"]), (200, &json!("(hidden)")));
+    let (status, response) = ask(&server, "POST", HANDLERS, &pager("s3cret", json!([]))).await;
+    assert_eq!((status, &response["options"]["routing-key"]), (200, &json!("(hidden)")));
 
     let patch = r#"[{"op":"add","path":"/options/links/0","value":{"href":"http://a"}}]"#;
     for (method, body) in [("GET", ""), ("PUT", &*pager("(hidden)", json!([]))), ("PATCH", patch)] {
-        let (status, answer) = ask(&server, method, &one, body).await;
-        assert_eq!((status, &answer["options"]["routing-key"]), (200, &json!("(hidden)")), "{method}");
+        let (status, response) = ask(&server, method, &handler_path, body).await;
+        assert_eq!((status, &response["options"]["routing-key"]), (200, &json!("(hidden)")), "{method}");
         let catalog = server.engine.catalog();
         let kept = catalog.topic("tp").expect("a topic").handlers().first().expect("a handler");
         assert_eq!(kept.spec.options["routing-key"], "s3cret", "{method}");
@@ -213,10 +213,10 @@ async fn secrets_are_not_shown() {
     let listed = server.get(HANDLERS).await;
     assert!(!listed.text().contains("s3cret"));
 
-    let (status, answer) =
+    let (status, response) =
         ask(&server, "POST", HANDLERS, &pager("(hidden)", json!([])).replace("pager\"", "b\"")).await;
     let why = "failed to create handler: option \"routing-key\" is \"(hidden)\", which stands for a secret in responses: provide the actual secret";
-    assert_eq!((status, &answer["error"]), (400, &json!(why)));
+    assert_eq!((status, &response["error"]), (400, &json!(why)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -244,7 +244,7 @@ async fn services_are_tested() {
 
     let off = "service is not enabled; set enabled = true in [slack] of the configuration";
     let bad = "option \"level\": must be OK, INFO, WARNING or CRITICAL";
-    for (method, name, body, status, answer) in [
+    for (method, name, body, status, expected) in [
         ("POST", "slack", "null", 200, json!({ "success": false, "message": off })),
         ("POST", "slack", "{\"channel\":\"#a\"}", 200, json!({ "success": false, "message": off })),
         ("POST", "slack", "{\"level\":\"bad\"}", 200, json!({ "success": false, "message": bad })),
@@ -266,12 +266,12 @@ async fn services_are_tested() {
         ("POST", "slak", "{}", 404, json!({ "error": "service \"slak\" not found" })),
         ("POST", "slack", "[]", 400, json!({ "error": "failed to decode JSON body: it must be an object" })),
     ] {
-        let (given, mut told) = ask(&server, method, &format!("{base}/{name}"), body).await;
+        let (given, mut actual) = ask(&server, method, &format!("{base}/{name}"), body).await;
         // Errors have a second member with the same text.
         if status != 200 {
-            told.as_object_mut().expect("an object").retain(|name, _| name == "error");
+            actual.as_object_mut().expect("an object").retain(|name, _| name == "error");
         }
-        assert_eq!((given, told), (status, answer), "{method} {name} {body}");
+        assert_eq!((given, actual), (status, expected), "{method} {name} {body}");
     }
 }
 
@@ -294,9 +294,9 @@ async fn events_of_another_server_are_restored_once() {
         (vec![event("d", time, "BAD")], 400, "is not a level"),
         (vec![json!({"id": "d"})], 400, "missing field `state`"),
     ] {
-        let answer = server.post(path, &json!({ "events": events }).to_string()).await;
-        assert_eq!(answer.status, status, "{}", answer.text());
-        assert!(answer.text().contains(expected), "{expected}: {}", answer.text());
+        let response = server.post(path, &json!({ "events": events }).to_string()).await;
+        assert_eq!(response.status, status, "{}", response.text());
+        assert!(response.text().contains(expected), "{expected}: {}", response.text());
     }
 
     let shown: Value = serde_json::from_slice(&server.get(&format!("{path}/a")).await.body).expect("JSON");

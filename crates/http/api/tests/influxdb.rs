@@ -9,11 +9,11 @@ use std::io::Write;
 
 const AGENT: &str = "Host: kapacitor:9092\r\nUser-Agent: Telegraf/1.30.1 Go/1.22.2\r\n";
 
-fn json_of(answer: &Response) -> Value {
-    if answer.header("Content-Encoding") == Some("gzip") {
-        return serde_json::from_reader(GzDecoder::new(&*answer.body)).expect("JSON");
+fn json_of(response: &Response) -> Value {
+    if response.header("Content-Encoding") == Some("gzip") {
+        return serde_json::from_reader(GzDecoder::new(&*response.body)).expect("JSON");
     }
-    serde_json::from_slice(&answer.body).expect("JSON")
+    serde_json::from_slice(&response.body).expect("JSON")
 }
 
 /// Sends a request with Telegraf's headers and `more`. The body is sent as Go sends a stream.
@@ -42,18 +42,18 @@ async fn telegrafs_output_for_influxdb_1() {
         "POST /query HTTP/1.1\r\n{AGENT}Connection: close\r\nContent-Length: {}\r\nContent-Type: application/x-www-form-urlencoded\r\n\r\n{body}",
         body.len()
     );
-    let answer = server.raw(create.as_bytes()).await;
-    assert_eq!((answer.status, json_of(&answer)), (200, json!({"results": [{"statement_id": 0}]})));
+    let response = server.raw(create.as_bytes()).await;
+    assert_eq!((response.status, json_of(&response)), (200, json!({"results": [{"statement_id": 0}]})));
 
     let headers = "Content-Type: text/plain; charset=utf-8\r\nContent-Encoding: gzip\r\n";
-    let answer =
+    let response =
         telegraf(&server, "/write?db=telegraf", headers, &gzip(b"cpu,host=a usage_idle=99 1\n")).await;
-    assert_eq!((answer.status, server.points()), (204, 1));
+    assert_eq!((response.status, server.points()), (204, 1));
 
-    // Telegraf drops what was refused with JSON and a status of 4xx, and goes on.
-    let answer = telegraf(&server, "/write?db=telegraf", headers, &gzip(b"cpu\n")).await;
+    // Telegraf drops what was refused with JSON and a status of 4xx, and continues.
+    let response = telegraf(&server, "/write?db=telegraf", headers, &gzip(b"cpu\n")).await;
     let error = json!("unable to parse 'cpu': missing fields");
-    assert_eq!((answer.status, &json_of(&answer)["error"]), (400, &error));
+    assert_eq!((response.status, &json_of(&response)["error"]), (400, &error));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,11 +61,11 @@ async fn telegrafs_output_for_influxdb_2() {
     let server = Fixture::start(0).await;
     let headers = "Authorization: Token secret\r\nContent-Encoding: gzip\r\nContent-Type: text/plain; charset=utf-8\r\n";
     let target = "/api/v2/write?bucket=telegraf%2Fautogen&org=home";
-    let answer = telegraf(&server, target, headers, &gzip(b"cpu,host=a usage_idle=99 1\n")).await;
-    assert_eq!((answer.status, server.points()), (204, 1));
-    let answer = telegraf(&server, target, headers, &gzip(b"cpu\n")).await;
+    let response = telegraf(&server, target, headers, &gzip(b"cpu,host=a usage_idle=99 1\n")).await;
+    assert_eq!((response.status, server.points()), (204, 1));
+    let response = telegraf(&server, target, headers, &gzip(b"cpu\n")).await;
     let error = json!("unable to parse 'cpu': missing fields");
-    assert_eq!((answer.status, &json_of(&answer)["message"]), (400, &error));
+    assert_eq!((response.status, &json_of(&response)["message"]), (400, &error));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,7 +76,7 @@ async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
     let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": dbrps});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
 
-    // Each timestamp is 1,000,000 seconds, which only the given precision can tell.
+    // Each timestamp means 1,000,000 seconds, but only with the given precision.
     let given = [("second", ""), ("millisecond", "000"), ("us", "000000"), ("nanosecond", "000000000")];
     for (precision, zeros) in given {
         let target = format!("/api/v3/write_lp?db=d%2Fr&precision={precision}&no_sync=true");
@@ -89,7 +89,7 @@ async fn influxdb_3_writes_have_a_precision_that_is_given_or_inferred() {
     server.settle().await;
     let output = json_of(&server.get("/kapacitor/v1/tasks/t/x").await);
     let series = output["series"].as_array().expect("series");
-    let mut times: Vec<&str> = series.iter().filter_map(|one| one["values"][0][0].as_str()).collect();
+    let mut times: Vec<&str> = series.iter().filter_map(|row| row["values"][0][0].as_str()).collect();
     times.sort_unstable();
     assert_eq!(times, [["1970-01-12T13:46:40Z"; 4], ["2023-11-14T22:13:20Z"; 4]].concat());
 }
@@ -152,10 +152,10 @@ async fn pings_and_queries() {
         ("/query", "q=SHOW+DATABASES", 400, "this is Kapacitor (Farad), not InfluxDB"),
         ("/query?q=DROP%20DATABASE%20a", "", 400, "this is Kapacitor (Farad), not InfluxDB"),
     ] {
-        let answer = server.send("POST", target, &form, body.as_bytes()).await;
-        assert_eq!(answer.status, status, "{target} {body}");
-        assert!(answer.text().contains(expected), "{target} {body}: {}", answer.text());
-        assert!(status == 200 || json_of(&answer)["error"].is_string());
+        let response = server.send("POST", target, &form, body.as_bytes()).await;
+        assert_eq!(response.status, status, "{target} {body}");
+        assert!(response.text().contains(expected), "{target} {body}: {}", response.text());
+        assert!(status == 200 || json_of(&response)["error"].is_string());
     }
 
     assert_eq!(server.get("/query?q=CREATE%20DATABASE%20a").await.status, 200);

@@ -49,16 +49,16 @@ async fn remote_write() {
     let path = "/api/v1/prom/write?db=d&rp=autogen";
     let v2 = ("Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request");
 
-    // Prometheus sends a request again when it does not hear the answer. It counts once.
+    // Prometheus retries a request whose response was lost. It must count only once.
     for _ in 0..2 {
         assert_eq!(server.send("POST", path, &[], &snappy(V1)).await.status, 204);
     }
 
-    let answer = server.send("POST", path, &[v2], &snappy(V2)).await;
+    let response = server.send("POST", path, &[v2], &snappy(V2)).await;
     let header = "x-prometheus-remote-write-samples-written";
     let written =
-        answer.head.lines().find_map(|line| line.to_lowercase().strip_prefix(header).map(str::to_owned));
-    assert_eq!((answer.status, written.as_deref()), (204, Some(": 1")));
+        response.head.lines().find_map(|line| line.to_lowercase().strip_prefix(header).map(str::to_owned));
+    assert_eq!((response.status, written.as_deref()), (204, Some(": 1")));
 
     server.settle().await;
     let metrics = server.get("/metrics").await;
@@ -72,27 +72,27 @@ async fn remote_write() {
         (path, &snappy(&V1[..20]), 400, "invalid protobuf"),
         ("/api/v1/prom/write", &snappy(V1), 400, "database is required"),
     ] {
-        let answer = server.send("POST", path, &[], body).await;
-        assert!(answer.status == status && answer.text().contains(text), "{answer:?}");
+        let response = server.send("POST", path, &[], body).await;
+        assert!(response.status == status && response.text().contains(text), "{response:?}");
     }
 
     assert_eq!(server.points(), points);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn remote_write_takes_what_it_can() {
+async fn remote_write_accepts_the_valid_samples() {
     let server = Fixture::start(1 << 20).await;
     let long = [field(1, b"a"), field(2, &[b'x'; 70_000])].concat();
     let sample = &V1[V1.len() - 13..];
     let request = [V1, &field(1, &[&field(1, &long), sample].concat()), V1].concat();
-    let answer = server.send("POST", "/api/v1/prom/write?db=d", &[], &snappy(&request)).await;
+    let response = server.send("POST", "/api/v1/prom/write?db=d", &[], &snappy(&request)).await;
 
-    // A status of the server's would make Prometheus send all of it again, without end.
-    assert_eq!(answer.status, 400);
+    // A 5xx status would make Prometheus retry all of it forever.
+    assert_eq!(response.status, 400);
 
     // Prometheus logs one line.
     let why = "\"prom_metric_not_specified\": a series has tags of more than 65535 bytes";
-    assert_eq!(answer.text(), format!("1 of 3 samples were rejected: {why}"));
+    assert_eq!(response.text(), format!("1 of 3 samples were rejected: {why}"));
     assert_eq!(server.points(), 2);
 
     let lost = "farad_input_lost_total{input=\"prometheus\",protocol=\"http\",address=\"\",reason=\"unreadable\"} 1\n";
@@ -144,15 +144,16 @@ async fn unknown_encodings_and_messages_get_415() {
         ("/v1/metrics", ("Content-Encoding", "zstd"), "use gzip"),
         ("/v1/metrics", ("Content-Encoding", "br"), "use gzip"),
     ] {
-        let answer = server.send("POST", path, &[header], &snappy(V1)).await;
-        let text = String::from_utf8_lossy(&answer.body);
-        assert!(answer.status == 415 && text.contains(advice), "{} {text}", answer.status);
+        let response = server.send("POST", path, &[header], &snappy(V1)).await;
+        let text = String::from_utf8_lossy(&response.body);
+        assert!(response.status == 415 && text.contains(advice), "{} {text}", response.status);
     }
 
     assert_eq!(server.points(), 0);
     let v1 = ("Content-Type", "application/x-protobuf; proto=\"prometheus.WriteRequest\"");
-    let answer = server.send("POST", remote_write, &[v1, ("Content-Encoding", "Snappy")], &snappy(V1)).await;
-    assert_eq!((answer.status, server.points()), (204, 1));
+    let response =
+        server.send("POST", remote_write, &[v1, ("Content-Encoding", "Snappy")], &snappy(V1)).await;
+    assert_eq!((response.status, server.points()), (204, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -160,11 +161,11 @@ async fn remote_write_2_reports_what_is_not_written() {
     let server = Fixture::start(1 << 20).await;
     let histogram = field(5, &[field(1, &[1, 2]), field(3, b"")].concat());
     let v2 = ("Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request");
-    let answer =
+    let response =
         server.send("POST", "/api/v1/prom/write?db=d", &[v2], &snappy(&[V2, &histogram].concat())).await;
     let text = "1 of 2 samples were rejected: native histograms are not supported";
-    assert_eq!((answer.status, answer.text()), (400, text));
-    let head = answer.head.to_lowercase();
+    assert_eq!((response.status, response.text()), (400, text));
+    let head = response.head.to_lowercase();
     assert!(head.contains("samples-written: 1") && head.contains("histograms-written: 0"), "{head}");
 }
 
@@ -194,20 +195,21 @@ async fn otlp_accepts_deflate_unless_it_is_truncated_or_too_large() {
     for (body, status, points) in
         [(&small[..small.len() - 1], 400, 0), (&large[..], 413, 0), (&small[..], 200, 1)]
     {
-        let answer = server.send("POST", "/v1/metrics?db=d", &[("Content-Encoding", "deflate")], body).await;
-        assert_eq!((answer.status, server.points()), (status, points));
+        let response =
+            server.send("POST", "/v1/metrics?db=d", &[("Content-Encoding", "deflate")], body).await;
+        assert_eq!((response.status, server.points()), (status, points));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn little_that_becomes_much_is_refused() {
+async fn a_small_body_that_expands_too_far_is_refused() {
     let server = Fixture::start_limited(0, 10 << 20, u64::MAX).await;
     let in_gzip = [("Content-Encoding", "gzip")];
 
     // A series with a million samples of two bytes, whose points would take 64 MB.
     let series = field(1, &[&V1[2..18], &b"\x12\0".repeat(1_000_000)].concat());
 
-    // One that would fit if the request itself took nothing.
+    // This one would fit if the body itself needed no memory.
     let samples = field(1, &[&V1[2..18], &V1[V1.len() - 13..].repeat(105_000)].concat());
     let remote_write = "/api/v1/prom/write?db=d";
     for (path, headers, body) in [
@@ -217,17 +219,21 @@ async fn little_that_becomes_much_is_refused() {
         ("/v1/metrics", &in_gzip, gauge(60_000, 20_000)),
         ("/v1/metrics", &in_gzip, gauge(1, 300_000)),
     ] {
-        let answer = server.send("POST", path, headers, &body).await;
-        let text = String::from_utf8_lossy(&answer.body);
-        assert!(answer.status == 413 && text.contains("send smaller batches"), "{} {text}", answer.status);
+        let response = server.send("POST", path, headers, &body).await;
+        let text = String::from_utf8_lossy(&response.body);
+        assert!(
+            response.status == 413 && text.contains("send smaller batches"),
+            "{} {text}",
+            response.status
+        );
         assert!(!text.contains('\n'), "{text}");
     }
 
     assert_eq!(server.points(), 0);
-    // What these took is free again.
+    // Their memory has been released.
     for _ in 0..20 {
-        let answer = server.send("POST", "/v1/metrics", &in_gzip, &gauge(100, 20_000)).await;
-        assert_eq!(answer.status, 200, "{}", answer.head);
+        let response = server.send("POST", "/v1/metrics", &in_gzip, &gauge(100, 20_000)).await;
+        assert_eq!(response.status, 200, "{}", response.head);
     }
 
     assert_eq!(server.points(), 400_000);
@@ -245,42 +251,42 @@ async fn silent_grpc_connections_are_closed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn opentelemetry_takes_what_it_can() {
+async fn opentelemetry_accepts_the_valid_points() {
     let server = Fixture::start(1 << 20).await;
     let long = format!("{{\"key\":\"a\",\"value\":{{\"stringValue\":\"{}\"}}}}", "x".repeat(70_000));
     let request =
         OTLP.replace("[{\"asInt\"", &format!("[{{\"asInt\":\"2\",\"attributes\":[{long}]}},{{\"asInt\""));
     let in_json = [("Content-Type", "application/json")];
-    let answer = server.send("POST", "/v1/metrics", &in_json, request.as_bytes()).await;
+    let response = server.send("POST", "/v1/metrics", &in_json, request.as_bytes()).await;
     let partial = json!({"partialSuccess": {"rejectedDataPoints": "1", "errorMessage": "an attribute is longer than 65536 bytes"}});
-    assert_eq!((answer.status, answer.text()), (200, &*partial.to_string()));
+    assert_eq!((response.status, response.text()), (200, &*partial.to_string()));
     assert_eq!(server.points(), 1);
 
     // A gauge `m` with one data point, whose attribute `a` is too long.
     let attribute = field(7, &[field(1, b"a"), field(2, &field(1, &[b'x'; 70_000]))].concat());
     let metric = [field(1, b"m"), field(5, &field(1, &attribute))].concat();
     let request = field(1, &field(2, &field(2, &metric)));
-    let answer = server.send("POST", "/v1/metrics", &[], &request).await;
-    assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("application/x-protobuf")));
+    let response = server.send("POST", "/v1/metrics", &[], &request).await;
+    assert_eq!((response.status, response.header("Content-Type")), (200, Some("application/x-protobuf")));
     let partial = [&[8, 1], &field(2, b"an attribute is longer than 65536 bytes")[..]].concat();
-    assert_eq!(answer.body, field(1, &partial));
-    let answer = server.send("POST", "/v1/metrics", &[], b"\xff").await;
+    assert_eq!(response.body, field(1, &partial));
+    let response = server.send("POST", "/v1/metrics", &[], b"\xff").await;
     let status = field(2, b"invalid protobuf: it ends in the middle of a field");
-    assert_eq!((answer.status, answer.body), (400, status));
+    assert_eq!((response.status, response.body), (400, status));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn opentelemetry() {
     let server = Fixture::start(1 << 20).await;
     let in_json = [("Content-Type", "application/json")];
-    let answer = server.send("POST", "/v1/metrics", &in_json, OTLP.as_bytes()).await;
-    assert_eq!((answer.status, answer.text()), (200, "{}"));
+    let response = server.send("POST", "/v1/metrics", &in_json, OTLP.as_bytes()).await;
+    assert_eq!((response.status, response.text()), (200, "{}"));
 
-    let answer = server.send("POST", "/v1/metrics?db=d", &[], b"").await;
-    assert_eq!((answer.status, answer.text()), (200, ""));
+    let response = server.send("POST", "/v1/metrics?db=d", &[], b"").await;
+    assert_eq!((response.status, response.text()), (200, ""));
 
-    let answer = server.send("POST", "/v1/metrics", &in_json, &OTLP.as_bytes()[1..]).await;
-    assert!(answer.status == 400 && answer.text().contains("invalid JSON"), "{answer:?}");
+    let response = server.send("POST", "/v1/metrics", &in_json, &OTLP.as_bytes()[1..]).await;
+    assert!(response.status == 400 && response.text().contains("invalid JSON"), "{response:?}");
 
     let metrics = server.get("/metrics").await;
     assert!(
@@ -296,7 +302,7 @@ async fn influxdb_2() {
     let server = Fixture::start(1 << 20).await;
     assert_eq!(server.post("/api/v2/write?org=o&bucket=d/autogen&precision=s", "m v=1 5").await.status, 204);
     assert_eq!(server.post("/api/v2/write?org=o&bucket=d/autogen", "m v=2u").await.status, 204);
-    let answer = server.post("/api/v2/write?org=o", "m v=1").await;
-    assert!(answer.status == 400 && answer.text().contains("DATABASE/RETENTION-POLICY"), "{answer:?}");
+    let response = server.post("/api/v2/write?org=o", "m v=1").await;
+    assert!(response.status == 400 && response.text().contains("DATABASE/RETENTION-POLICY"), "{response:?}");
     assert_eq!(server.points(), 2);
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_head_that_does_not_end_is_cut() {
+async fn unfinished_headers_time_out() {
     let server = Fixture::start_timed(|timeouts| timeouts.request_headers = Duration::from_secs(3)).await;
     let mut silent = server.connect().await;
     let mut half = server.connect().await;
@@ -37,8 +37,8 @@ async fn rubbish_gets_400() {
 async fn bodies_of_tasks_are_bounded() {
     let server = Fixture::start(0).await;
     let deep = format!("{{\"vars\": {}1{}}}", "[".repeat(100_000), "]".repeat(100_000));
-    let answer = server.post("/kapacitor/v1/tasks", &deep).await;
-    assert_eq!((answer.status, answer.text().contains("invalid JSON")), (400, true));
+    let response = server.post("/kapacitor/v1/tasks", &deep).await;
+    assert_eq!((response.status, response.text().contains("invalid JSON")), (400, true));
 
     let long = format!("{{\"script\": \"{}\"}}", " ".repeat(17 << 20));
     assert_eq!(server.post("/kapacitor/v1/tasks", &long).await.status, 413);
@@ -64,8 +64,12 @@ async fn the_limit_is_that_of_all_bodies() {
     let server = Fixture::start(1000).await;
     let body = format!("{{\"id\": \"{}\"}}", "x".repeat(1000));
     for path in ["/kapacitor/v1/tasks", "/kapacitor/v1/alerts/topics/t/handlers", "/kapacitor/v1/loglevel"] {
-        let answer = server.post(path, &body).await;
-        assert_eq!((answer.status, answer.text().contains("longer than 1000 bytes")), (413, true), "{path}");
+        let response = server.post(path, &body).await;
+        assert_eq!(
+            (response.status, response.text().contains("longer than 1000 bytes")),
+            (413, true),
+            "{path}"
+        );
     }
     let server = Fixture::start(0).await;
     let many = format!("[{}0]", "0,".repeat(200_000));
@@ -93,8 +97,12 @@ async fn names_that_no_url_leads_to_are_refused() {
             (handlers, json!({"id": "h", "kind": "publish", "options": {"topics": [name]}})),
             (handlers, json!({"id": "h", "kind": "aggregate", "options": {"topic": name, "interval": 1}})),
         ] {
-            let answer = server.post(path, &body.to_string()).await;
-            assert!(answer.status >= 400 && answer.text().contains(part), "{path} {part}: {}", answer.text());
+            let response = server.post(path, &body.to_string()).await;
+            assert!(
+                response.status >= 400 && response.text().contains(part),
+                "{path} {part}: {}",
+                response.text()
+            );
             server.send("DELETE", "/kapacitor/v1/tasks/t", &[], b"").await;
         }
     }
@@ -107,21 +115,21 @@ async fn names_that_no_url_leads_to_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_follows_a_json_value_does_not_count() {
+async fn bytes_after_a_json_value_are_ignored() {
     let server = Fixture::start(0).await;
     let task = r#"{"ID":"t","Script":"stream|from()","dbrps":[{"db":"d","rp":"r"}]} and more"#;
     assert_eq!(server.post("/kapacitor/v1/tasks", task).await.status, 200);
     let template = r#"{"id":"u","template-id":"x"}"#;
-    let answer = server.post("/kapacitor/v1/tasks", template).await;
-    assert_eq!((answer.status, answer.text().contains("unknown template x")), (400, true));
+    let response = server.post("/kapacitor/v1/tasks", template).await;
+    assert_eq!((response.status, response.text().contains("unknown template x")), (400, true));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_may_follow_at_once() {
+async fn requests_may_be_pipelined() {
     let server = Fixture::start(0).await;
     let mut stream = server.connect().await;
-    let one = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nm v=1";
-    stream.write_all(&one.repeat(50)).await.expect("sent");
+    let request = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nm v=1";
+    stream.write_all(&request.repeat(50)).await.expect("sent");
     for _ in 0..50 {
         assert_eq!(read_one(&mut stream).await.status, 204);
     }
@@ -129,8 +137,8 @@ async fn requests_may_follow_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unfinished_heads_leave_memory_to_others() {
-    // An eighth of this is for heads, and half of that for one address: enough for one of them.
+async fn unfinished_headers_leave_memory_to_others() {
+    // An eighth of this is for request headers, and half of that for one address: enough for one of them.
     let server =
         Fixture::start_timed_with(1 << 20, |timeouts| timeouts.request_headers = Duration::from_secs(3))
             .await;
@@ -146,11 +154,11 @@ async fn unfinished_heads_leave_memory_to_others() {
     assert_eq!(server.get("/kapacitor/v1/ping").await.status, 204, "short heads need none of it");
     let mut refused = 0;
     for mut stream in open {
-        let mut answer = String::new();
-        let _ = stream.read_to_string(&mut answer).await;
-        if let Some((head, body)) = answer.split_once("\r\n\r\n") {
+        let mut response = String::new();
+        let _ = stream.read_to_string(&mut response).await;
+        if let Some((head, body)) = response.split_once("\r\n\r\n") {
             assert!(head.starts_with("HTTP/1.1 503") && head.contains("Retry-After: 1"), "{head}");
-            assert!(head.contains(&format!("Content-Length: {}", body.len())), "{answer}");
+            assert!(head.contains(&format!("Content-Length: {}", body.len())), "{response}");
             refused += 1;
         }
     }
@@ -160,6 +168,6 @@ async fn unfinished_heads_leave_memory_to_others() {
     assert!(!metrics.text().contains("farad_http_refused_total{what=\"heads\"} 0"));
 
     // There is memory again, but none to keep such a large buffer while the connection is idle.
-    let answer = server.raw(format!("{head}\r\n\r\n").as_bytes()).await;
-    assert_eq!((answer.status, answer.header("Connection")), (204, Some("close")));
+    let response = server.raw(format!("{head}\r\n\r\n").as_bytes()).await;
+    assert_eq!((response.status, response.header("Connection")), (204, Some("close")));
 }

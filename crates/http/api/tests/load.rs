@@ -7,19 +7,19 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_are_loaded_when_somebody_asks() {
-    let folder = tempfile::tempdir().expect("a folder");
-    std::fs::create_dir(folder.path().join("tasks")).expect("a folder");
-    let load_dir = Some(Arc::new(LoadDir::new(folder.path().to_owned())));
+async fn files_are_loaded_on_request() {
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(directory.path().join("tasks")).expect("a directory");
+    let load_dir = Some(Arc::new(LoadDir::new(directory.path().to_owned())));
     let server = Fixture::start_as(|settings| Settings { load_dir, ..settings }, None).await;
     let load = async || {
-        let answer = server.post("/kapacitor/v1/load/reload", "").await;
-        serde_json::from_slice::<Value>(&answer.body).expect("JSON")
+        let response = server.post("/kapacitor/v1/load/reload", "").await;
+        serde_json::from_slice::<Value>(&response.body).expect("JSON")
     };
     assert_eq!(load().await, json!({"files": 0, "deleted": 0, "failed": [], "warnings": []}));
 
     for (file, script) in [("good", "dbrp \"d\".\"r\"\nstream|from()"), ("bad", "stream|frm()")] {
-        let path = folder.path().join(format!("tasks/{file}.tick"));
+        let path = directory.path().join(format!("tasks/{file}.tick"));
         std::fs::write(path, script).expect("written");
     }
 

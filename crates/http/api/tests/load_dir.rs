@@ -1,4 +1,4 @@
-//! Load directories of a server alone and of the members of a cluster.
+//! Load directories of a standalone server and of the members of a cluster.
 
 use test_cluster::options as cluster_options;
 
@@ -33,7 +33,7 @@ struct Member {
 impl Member {
     async fn open(change: impl FnOnce(&mut Options)) -> Member {
         let data = test_support::data_dir();
-        let files = tempfile::tempdir().expect("a folder");
+        let files = tempfile::tempdir().expect("a directory");
         let mut options = Options { shards: 2, workers: 1, ..Options::new(&data) };
         change(&mut options);
 
@@ -50,7 +50,7 @@ impl Member {
 
     fn put(&self, path: &str, text: &str) {
         let path = self.files.path().join(path);
-        fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+        fs::create_dir_all(path.parent().expect("a directory")).expect("made");
         fs::write(path, text).expect("written");
     }
 
@@ -92,7 +92,7 @@ impl Member {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_has_what_its_files_say() {
+async fn a_server_follows_its_files() {
     let server = Member::open(|_| {}).await;
     // Nothing is there yet.
     server.start().await;
@@ -111,7 +111,7 @@ async fn a_server_has_what_its_files_say() {
     let low = server.engine.catalog().task("low").cloned().expect("it is there");
     assert_eq!(low.vars["level"].value, 70);
 
-    // What was changed by hand is as in the files again, what is as in the files is left alone.
+    // Manual changes are reverted, and definitions that match their files are untouched.
     server.switch("own", Status::Disabled).await;
     server.engine.delete_handler("cpu", "log").await.expect("it is there");
     let run = server.engine.catalog().run("low").cloned();
@@ -119,17 +119,17 @@ async fn a_server_has_what_its_files_say() {
     assert_eq!(server.defined(), all);
     assert_eq!(server.engine.catalog().run("low").cloned(), run);
 
-    // Mistakes in a file leave what it has defined.
+    // A file with an error keeps its earlier definition.
     server.put("tasks/own.tick", "stream|nonsense()");
     server.remove("tasks/own.yml");
-    server.put("tasks/bad.tick", &script("mended"));
+    server.put("tasks/bad.tick", &script("fixed"));
     server.put("handlers/any name.json", &HANDLER.replace("\"log\", \"topic", "\"renamed\", \"topic"));
     server.hang_up().await;
     let now =
-        ["template limits", "task bad mended enabled", "task low limits enabled", "task own one enabled"];
+        ["template limits", "task bad fixed enabled", "task low limits enabled", "task own one enabled"];
     assert_eq!(server.defined(), [&now[..], &["handler cpu/renamed"]].concat());
 
-    // A task takes the place of one of a template, a file gets another name, others are deleted.
+    // A task with a script replaces one with a template, a file is renamed, and others are deleted.
     server.put("tasks/own.tick", &script("two"));
     server.remove("tasks/low.yaml");
     server.put("tasks/low.tick", &script("low"));
@@ -143,8 +143,8 @@ async fn a_server_has_what_its_files_say() {
     assert!(server.engine.endpoint("own", "two").await.is_some(), "it runs as the file says");
 
     // A volume that is not mounted deletes nothing.
-    for folder in ["tasks", "templates", "handlers"] {
-        fs::remove_dir_all(server.files.path().join(folder)).expect("removed");
+    for directory in ["tasks", "templates", "handlers"] {
+        fs::remove_dir_all(server.files.path().join(directory)).expect("removed");
     }
     server.hang_up().await;
     assert_eq!(server.defined(), now);
@@ -178,13 +178,13 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
     server.put("tasks/cpu.tick", &self::script("one"));
     let failed = load().await;
     assert!(
-        matches!(&failed[..], [one] if one.starts_with("tasks/bad.flux: invalid options: no task options defined;")),
+        matches!(&failed[..], [failure] if failure.starts_with("tasks/bad.flux: invalid options: no task options defined;")),
         "{failed:?}"
     );
     assert_eq!(defined(), ["cpu / hour 1h true"]);
     assert_eq!(server.defined(), ["task cpu one enabled"]);
 
-    // A new script keeps the task, with its runs. What was switched off is on again.
+    // A new script keeps the task, with its runs. A disabled task is enabled again.
     let id = || server.engine.catalog().flux_tasks().next().map(|(task, _)| task.id);
     let before = id().expect("a task");
     let off = FluxChange { active: Some(false), ..FluxChange::default() };
@@ -197,7 +197,7 @@ async fn flux_tasks_have_the_names_in_their_scripts() {
         (vec!["cpu / hour 2h true".to_owned(), "mem 1h true".to_owned()], Some(before))
     );
 
-    // Another name is another task, and nobody can tell apart two with one name.
+    // A new name means a new task, and two tasks with one name are ambiguous.
     server.put("tasks/hourly.flux", &script("cpu", "2h"));
     server.remove("tasks/bad.flux");
     assert_eq!(load().await, [""; 0]);
@@ -262,7 +262,7 @@ async fn members_load_once_and_undo_nothing() {
         assert_eq!(member.defined(), now);
     }
 
-    // A start leaves alone what an operator has changed, a signal does not.
+    // A restart keeps an operator's changes; SIGHUP reverts them.
     members[0].switch("own", Status::Disabled).await;
     members[1].start().await;
     assert_eq!(members[1].defined(), ["template limits", "task own two disabled"]);

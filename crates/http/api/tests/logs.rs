@@ -11,7 +11,7 @@ use tracing::Level;
 
 const PATH: &str = "/kapacitor/v1preview/logs";
 
-/// Opens a stream, and returns it with the head of its answer.
+/// Opens a stream, and returns it with its response headers.
 async fn follow(server: &Fixture, query: &str, accept: &str) -> (TcpStream, Response) {
     follow_on(server.connect().await, query, accept).await
 }
@@ -64,7 +64,7 @@ async fn lines_are_followed_until_the_server_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_too_many_takes_the_place_of_another() {
+async fn a_stream_beyond_the_limit_evicts_another() {
     // `rest` reads until the connection of the replaced stream is closed as idle.
     let server = Fixture::start_timed(|timeouts| timeouts.idle = Duration::from_millis(200)).await;
     let (mut other, _) = follow_on(server.connect_elsewhere().await, "", "*/*").await;
@@ -83,7 +83,7 @@ async fn a_stream_too_many_takes_the_place_of_another() {
 
     let mut text = Vec::new();
     while !text.ends_with(b"task=cpu\n") {
-        text.push(other.read_u8().await.expect("the only stream of its address goes on"));
+        text.push(other.read_u8().await.expect("the only stream of its address continues"));
     }
 
     streams.push(other);

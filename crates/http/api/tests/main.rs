@@ -1,4 +1,4 @@
-//! The API and the console over sockets, with a real engine in a directory of its own.
+//! The API over sockets, with a real engine in a temporary directory.
 
 mod alertmanager;
 mod alerts;
@@ -6,7 +6,6 @@ mod cases;
 mod check;
 mod clients;
 mod cluster;
-mod console;
 mod enterprise;
 mod explain;
 mod fixture;

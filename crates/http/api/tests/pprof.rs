@@ -26,8 +26,8 @@ async fn a_profile_names_what_runs() {
     assert!(text.contains("busy_for_a_second") && text.contains("nanoseconds"), "{text}");
     assert_eq!(server.get(&format!("{BASE}/profile?seconds=301")).await.status, 400);
 
-    let (one, other) = tokio::join!(server.get(&path), server.get(&path));
-    let mut statuses = [one.status, other.status];
+    let (first, second) = tokio::join!(server.get(&path), server.get(&path));
+    let mut statuses = [first.status, second.status];
     statuses.sort_unstable();
     assert_eq!(statuses, [200, 503]);
 }
@@ -43,15 +43,15 @@ fn busy_for_a_second() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn texts() {
+async fn plain_text_routes() {
     let server = Fixture::start(0).await;
     assert!(server.get(&format!("{BASE}/")).await.text().contains("profile?seconds=30"));
     assert!(server.get(&format!("{BASE}/cmdline")).await.text().contains("api"));
 
-    let address = texts_symbol as *const () as usize;
+    let address = known_symbol as *const () as usize;
     let named = server.get(&format!("{BASE}/symbol?{address:#x}+x")).await;
     assert!(named.text().starts_with("num_symbols: 1\n"), "{}", named.text());
-    assert!(named.text().contains("texts_symbol"), "{}", named.text());
+    assert!(named.text().contains("known_symbol"), "{}", named.text());
 
     let trace = server.get(&format!("{BASE}/trace")).await;
     assert_eq!(trace.status, 501);
@@ -64,6 +64,6 @@ async fn texts() {
 }
 
 #[inline(never)]
-fn texts_symbol() -> u32 {
+fn known_symbol() -> u32 {
     std::hint::black_box(1)
 }

@@ -1,22 +1,18 @@
 //! A recording that ends, and its replay.
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, RECORDING_TIME};
 use serde_json::{Value, json};
-use std::time::Duration;
 use test_support::until_async;
 
-/// A recording ends by the wall clock. This is ample for two requests on a busy machine.
-pub const RECORDING_TIME: Duration = Duration::from_secs(3);
-
-/// Asks until the status is not 202, as long as something runs.
+/// Polls until the status is no longer 202, which means in progress.
 async fn ended(server: &Fixture, path: &str) -> Value {
-    let answer = until_async(path, async || {
-        let answer = server.get(path).await;
-        if answer.status == 202 { Err(answer.text().to_owned()) } else { Ok(answer) }
+    let response = until_async(path, async || {
+        let response = server.get(path).await;
+        if response.status == 202 { Err(response.text().to_owned()) } else { Ok(response) }
     })
     .await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice(&answer.body).expect("JSON")
+    assert_eq!(response.status, 200, "{}", response.text());
+    serde_json::from_slice(&response.body).expect("JSON")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,7 +66,7 @@ async fn a_replay_shows_what_the_task_sends() {
     let over = server.get("/kapacitor/v1/tasks/t?replay-id=p").await;
     assert!(over.status == 400 && over.text().contains("no running replay with ID: p"), "{}", over.text());
 
-    // Nobody listens there, and the answer says so.
+    // Nothing listens there, and the response reports that.
     let real = json!({"id": "q", "task": "t", "recording": "r", "execute": true});
     assert_eq!(server.post("/kapacitor/v1/replays", &real.to_string()).await.status, 201);
     let replay = ended(&server, "/kapacitor/v1/replays/q").await;

@@ -1,4 +1,4 @@
-//! Answers that are too long for one piece, and clients that do not read them.
+//! Responses that are too long for one piece, and clients that do not read them.
 
 use super::fixture::{Fixture, Response};
 use flate2::read::GzDecoder;
@@ -14,8 +14,8 @@ const ENDPOINT: &str = "/kapacitor/v1/tasks/t/o";
 const EVENTS: &str = "/kapacitor/v1/alerts/topics/tp/events";
 
 /// A server with a topic and an endpoint that are both large.
-async fn filled(answer_bytes_max: u64) -> Fixture {
-    let server = Fixture::start_with(0, answer_bytes_max).await;
+async fn filled(response_memory: u64) -> Fixture {
+    let server = Fixture::start_with(0, response_memory).await;
     let script = "stream|from().measurement('m').groupBy('h')|httpOut('o')|alert().id('{{ index .Tags \"h\" }}').message('{{ index .Fields \"s\" }}').details('').crit(lambda: TRUE).topic('tp')";
     let task = json!({"id": "t", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});
     assert_eq!(server.post("/kapacitor/v1/tasks", &task.to_string()).await.status, 200);
@@ -30,15 +30,15 @@ async fn filled(answer_bytes_max: u64) -> Fixture {
     server
 }
 
-fn list(answer: &Response, name: &str) -> Vec<Value> {
-    assert_eq!(answer.status, 200);
-    let mut body: Value = serde_json::from_slice(&answer.body).expect("JSON");
+fn list(response: &Response, name: &str) -> Vec<Value> {
+    assert_eq!(response.status, 200);
+    let mut body: Value = serde_json::from_slice(&response.body).expect("JSON");
     let Value::Array(items) = body[name].take() else { panic!("no list {name}") };
     items
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_answer_comes_in_pieces_and_whole() {
+async fn a_long_response_comes_in_pieces_and_whole() {
     let server = filled(u64::MAX).await;
     let rows = list(&server.get(ENDPOINT).await, "series");
     let hosts: Vec<String> = (0..GROUPS).map(|group| format!("{group:03}")).collect();
@@ -63,20 +63,20 @@ async fn a_long_answer_comes_in_pieces_and_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_that_nobody_reads_ends_when_others_wait() {
+async fn a_response_that_nobody_reads_ends_when_others_wait() {
     let server = filled(1 << 20).await;
     let mut unread = server.connect().await;
     let request = format!("GET {ENDPOINT} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
     unread.write_all(request.as_bytes()).await.expect("sent");
-    unread.readable().await.expect("an answer begins");
+    unread.readable().await.expect("a response begins");
 
     let short = server.get(&format!("{EVENTS}/007")).await;
-    assert_eq!(short.status, 200, "short answers need no room");
+    assert_eq!(short.status, 200, "short responses need no reservation");
 
     let mut refused = 0;
     while server.get(EVENTS).await.status == 503 {
         refused += 1;
-        assert!(refused < 5, "the memory of the first answer does not come back");
+        assert!(refused < 5, "the memory of the first response is not released");
     }
 
     let mut rest = Vec::new();

@@ -132,7 +132,11 @@ async fn reminders_and_a_refused_recovery_have_the_latest_annotations() {
         let alert = json!([{"labels": labels, "annotations": {"value": value}, "endsAt": end()}]);
         assert_eq!(server.post("/api/v2/alerts", &alert.to_string()).await.status, 200);
         let count = || {
-            webhook.requests().iter().filter(|one| one.json()["commonAnnotations"]["value"] == value).count()
+            webhook
+                .requests()
+                .iter()
+                .filter(|request| request.json()["commonAnnotations"]["value"] == value)
+                .count()
         };
         until(value, || count() >= 2).await;
     }

@@ -1,20 +1,20 @@
-//! Silences and acknowledgements, from a point to what a handler is told.
+//! Silences and acknowledgements, from a point to a handler's notifications.
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, notified_levels};
 use serde_json::{Value, json};
 use std::path::Path;
-use test_support::{until, until_async};
+use test_support::until_async;
 
 const ALERTS: &str = "/kapacitor/v1/alerts";
 
 async fn ask(server: &Fixture, method: &str, path: &str, body: &Value) -> (u16, Value) {
-    let answer = server.send(method, &format!("{ALERTS}{path}"), &[], body.to_string().as_bytes()).await;
-    let value = if answer.body.is_empty() {
+    let response = server.send(method, &format!("{ALERTS}{path}"), &[], body.to_string().as_bytes()).await;
+    let value = if response.body.is_empty() {
         Value::Null
     } else {
-        serde_json::from_slice(&answer.body).expect("JSON")
+        serde_json::from_slice(&response.body).expect("JSON")
     };
-    (answer.status, value)
+    (response.status, value)
 }
 
 /// A server with an alert whose handler writes to a file.
@@ -35,21 +35,9 @@ pub async fn write(server: &Fixture, points: &str) {
     server.settle().await;
 }
 
-/// Waits until the handler was told of so many events. Returns their levels.
-pub async fn told(file: &Path, count: usize) -> Vec<String> {
-    until("the notifications", || {
-        let text = std::fs::read_to_string(file).unwrap_or_default();
-        let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-        let levels: Vec<String> =
-            events.map(|event| event["level"].as_str().unwrap_or_default().to_owned()).collect();
-        if levels.len() >= count { Ok(levels) } else { Err(levels) }
-    })
-    .await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silence_from_begin_to_end() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let server = alerting(&file).await;
     let silence =
@@ -57,7 +45,7 @@ async fn a_silence_from_begin_to_end() {
     let (status, made) = ask(&server, "POST", "/silences", &silence).await;
     assert_eq!((status, &made["state"], &made["alerts"]), (200, &json!("active"), &json!(0)), "{made}");
     write(&server, "cpu,host=a v=3 1\ncpu,host=b v=2 1\n").await;
-    assert_eq!(told(&file, 1).await, ["WARNING"]);
+    assert_eq!(notified_levels(&file, 1).await, ["WARNING"]);
 
     let (_, list) = ask(&server, "GET", "?match=host%3Da", &Value::Null).await;
     let alert = &list["alerts"][0];
@@ -73,7 +61,11 @@ async fn a_silence_from_begin_to_end() {
     assert_eq!(ask(&server, "GET", "/silences/s", &Value::Null).await.1["alerts"], 1);
 
     assert_eq!(ask(&server, "DELETE", "/silences/s", &Value::Null).await.0, 204);
-    assert_eq!(told(&file, 2).await, ["WARNING", "CRITICAL"], "it lasts, and is told");
+    assert_eq!(
+        notified_levels(&file, 2).await,
+        ["WARNING", "CRITICAL"],
+        "it is still firing, so the handler is notified"
+    );
     let (_, list) = ask(&server, "GET", "/silences", &Value::Null).await;
     assert_eq!(list["silences"][0]["state"], "expired");
     assert_eq!(ask(&server, "DELETE", "/silences/s", &Value::Null).await.0, 204);
@@ -82,11 +74,11 @@ async fn a_silence_from_begin_to_end() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_acknowledged_alert_is_not_repeated() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let server = alerting(&file).await;
     write(&server, "cpu,host=a v=2 1\n").await;
-    assert_eq!(told(&file, 1).await, ["WARNING"]);
+    assert_eq!(notified_levels(&file, 1).await, ["WARNING"]);
 
     let body = json!({"matchers": ["id=cpu a"], "author": "ann", "comment": "mine"});
     let (status, done) = ask(&server, "POST", "/acknowledge", &body).await;
@@ -103,7 +95,7 @@ async fn an_acknowledged_alert_is_not_repeated() {
     );
 
     write(&server, "cpu,host=a v=3 3\n").await;
-    assert_eq!(told(&file, 2).await, ["WARNING", "CRITICAL"], "the repetition is missing");
+    assert_eq!(notified_levels(&file, 2).await, ["WARNING", "CRITICAL"], "the repetition is missing");
     assert_eq!(ask(&server, "GET", "", &Value::Null).await.1["alerts"][0]["acknowledged"], Value::Null);
     assert_eq!(ask(&server, "POST", "/acknowledge", &json!({"matchers": ["id=x"]})).await.0, 404);
 
@@ -123,7 +115,7 @@ async fn an_acknowledged_alert_is_not_repeated() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_refused() {
+async fn invalid_requests_are_refused() {
     let server = Fixture::start(0).await;
     for (path, body, part) in [
         ("/silences", json!({"matchers": ["a=b"]}), "either end"),
@@ -134,8 +126,8 @@ async fn what_is_refused() {
         ("/silences", json!({"duration": "1h"}), "every alert"),
         ("/acknowledge", json!({}), "must provide matchers"),
     ] {
-        let (status, answer) = ask(&server, "POST", path, &body).await;
-        let text = answer["error"].as_str().unwrap_or_default();
+        let (status, response) = ask(&server, "POST", path, &body).await;
+        let text = response["error"].as_str().unwrap_or_default();
         assert!(status == 400 && text.contains(part), "{body}: {status} {text}");
     }
 
@@ -143,7 +135,7 @@ async fn what_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_alert_says_so_until_it_is_resolved() {
+async fn a_lost_alert_is_marked_until_it_is_resolved() {
     let server = Fixture::start(0).await;
     let script = "stream|from().measurement('cpu')|alert().id('a').crit(lambda: \"v\" > 2).slack()";
     let task = json!({"id": "al", "script": script, "status": "enabled", "dbrps": [{"db": "d", "rp": "r"}]});

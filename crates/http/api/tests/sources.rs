@@ -1,8 +1,8 @@
 //! Alerts are listed and selected with their tasks.
 
 use super::explain::{define, get, post};
-use super::fixture::Fixture;
-use super::silences::{alerting, told, write};
+use super::fixture::{Fixture, notified_levels};
+use super::silences::{alerting, write};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,5 +52,5 @@ async fn a_new_handler_reports_the_firing_alerts_that_it_matches() {
         assert!(response.text().contains(expected), "{}", response.text());
     }
 
-    assert_eq!(told(&dir.path().join("eager"), 1).await, ["CRITICAL"]);
+    assert_eq!(notified_levels(&dir.path().join("eager"), 1).await, ["CRITICAL"]);
 }

@@ -1,4 +1,4 @@
-//! Figures and health.
+//! Statistics and health.
 
 use super::fixture::Fixture;
 use serde_json::{Value, json};
@@ -16,9 +16,9 @@ async fn busy() -> Fixture {
 #[tokio::test(flavor = "multi_thread")]
 async fn debug_vars() {
     let server = busy().await;
-    let answer = server.get("/kapacitor/v1/debug/vars").await;
-    let vars: Value = serde_json::from_slice(&answer.body).expect("JSON");
-    assert!(answer.text().starts_with("{\n\"cluster_id\": \"c\",\n\"cmdline\": ["), "{}", answer.text());
+    let response = server.get("/kapacitor/v1/debug/vars").await;
+    let vars: Value = serde_json::from_slice(&response.body).expect("JSON");
+    assert!(response.text().starts_with("{\n\"cluster_id\": \"c\",\n\"cmdline\": ["), "{}", response.text());
     assert_eq!((&vars["num_tasks"], &vars["num_enabled_tasks"]), (&json!(1), &json!(1)));
 
     let find = |name: &str, tags: Value| {
@@ -64,10 +64,10 @@ async fn metrics() {
     let server = busy().await;
     assert_eq!(server.post("/write?db=d", "m v=1 1").await.status, 204);
 
-    let answer = server.get("/metrics").await;
-    assert_eq!(answer.header("Content-Type"), Some("text/plain; version=0.0.4; charset=utf-8"));
+    let response = server.get("/metrics").await;
+    assert_eq!(response.header("Content-Type"), Some("text/plain; version=0.0.4; charset=utf-8"));
 
-    let text = answer.text();
+    let text = response.text();
     for line in [
         "farad_build_info{version=\"1.2.3\"} 1",
         "farad_tasks 1",
@@ -91,7 +91,7 @@ async fn metrics() {
 #[tokio::test(flavor = "multi_thread")]
 async fn health() {
     let server = Fixture::start(0).await;
-    let answer = server.get("/health").await;
-    let state: Value = serde_json::from_slice(&answer.body).expect("JSON");
-    assert_eq!((answer.status, &state["status"], &state["reasons"]), (200, &json!("pass"), &json!([])));
+    let response = server.get("/health").await;
+    let state: Value = serde_json::from_slice(&response.body).expect("JSON");
+    assert_eq!((response.status, &state["status"], &state["reasons"]), (200, &json!("pass"), &json!([])));
 }

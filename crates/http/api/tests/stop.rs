@@ -15,7 +15,7 @@ async fn running_requests_are_finished() {
     let head = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n";
     running.write_all(head).await.expect("sent");
 
-    // The answer says that the handler waits for the body.
+    // This response shows that the handler is waiting for the body.
     assert_eq!(read_one(&mut running).await.status, 100);
 
     stop.send(true).expect("a server");
@@ -32,7 +32,7 @@ async fn running_requests_are_finished() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_taken_port_is_told() {
+async fn a_port_in_use_is_reported() {
     let server = Fixture::start(0).await;
     let error =
         api::bind(&server.address.to_string(), "http").await.expect_err("the port is taken").to_string();

@@ -1,38 +1,15 @@
 //! Credentials beside those of `cases/users.md`: bearer tokens, and the first administrator.
 
-use super::fixture::{Fixture, read_one};
-use crate::fixture::signed;
+use super::fixture::{Fixture, guarded, read_one, signed};
 use api::{LogLine, Settings};
 use auth::AuthSettings;
 use std::sync::Arc;
-use std::time::Duration;
-use test_support::{LIMIT, until};
+use test_support::LIMIT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-pub fn guarded(settings: Settings) -> Settings {
-    let auth = AuthSettings {
-        required: true,
-        users: true,
-        bcrypt_cost: 4,
-        cache_expiration: Duration::from_secs(600),
-        shared_secret: "shared".into(),
-        admin_password: "secret".into(),
-        pprof_is_open: true,
-        ..AuthSettings::default()
-    };
-    Settings { auth, ..settings }
-}
-
-/// A server that asks for credentials, and has its first administrator.
-pub async fn start() -> Fixture {
-    let server = Fixture::start_as(guarded, None).await;
-    until("the first administrator", || server.engine.catalog().user("admin").is_some()).await;
-    server
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bearer_tokens_name_a_user() {
-    let server = start().await;
+    let server = Fixture::start_guarded().await;
     let now = engine::clock::wall() / 1_000_000_000;
     for (name, secret, end, status) in [
         ("admin", "shared", now + 60, 200),
@@ -42,16 +19,16 @@ async fn bearer_tokens_name_a_user() {
     ] {
         let claims = format!("{{\"username\":{name:?},\"exp\":{end}}}");
         let token = format!("Bearer {}", signed(r#"{"alg":"HS256"}"#, &claims, secret));
-        let answer = server.send("GET", "/kapacitor/v1/users", &[("Authorization", &token)], b"").await;
-        assert_eq!(answer.status, status, "{name} {secret} {end}: {}", answer.text());
-        let asks = answer.header("Www-Authenticate");
+        let response = server.send("GET", "/kapacitor/v1/users", &[("Authorization", &token)], b"").await;
+        assert_eq!(response.status, status, "{name} {secret} {end}: {}", response.text());
+        let asks = response.header("Www-Authenticate");
         assert_eq!(asks, (status == 401).then_some("Basic realm=\"Kapacitor\""));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_password_of_the_first_administrator_can_be_changed() {
-    let server = start().await;
+    let server = Fixture::start_guarded().await;
     let patch = br#"{"password":"changed"}"#;
     let path = "/kapacitor/v1/users/admin?u=admin&p=secret";
     assert_eq!(server.send("PATCH", path, &[], patch).await.status, 200);
@@ -72,8 +49,8 @@ async fn without_users_there_are_no_routes_for_them() {
         ("DELETE", "/users/a"),
     ] {
         let body = br#"{"name":"a","password":"a","type":"admin"}"#;
-        let answer = server.send(method, &format!("/kapacitor/v1{path}"), &[], body).await;
-        assert_eq!(answer.status, 404, "{method} {path}");
+        let response = server.send(method, &format!("/kapacitor/v1{path}"), &[], body).await;
+        assert_eq!(response.status, 404, "{method} {path}");
     }
 
     assert_eq!(server.engine.catalog().users().count(), 0);
@@ -81,7 +58,7 @@ async fn without_users_there_are_no_routes_for_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn profiles_may_be_open_to_all() {
-    let server = start().await;
+    let server = Fixture::start_guarded().await;
     assert_eq!(server.get("/kapacitor/v1/debug/pprof/").await.status, 200);
     assert_eq!(server.get("/kapacitor/v1/debug/vars").await.status, 401);
 
@@ -95,8 +72,8 @@ async fn profiles_may_be_open_to_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_may_no_longer_read_the_log_is_cut_off() {
-    let server = start().await;
+async fn a_user_who_may_no_longer_read_the_log_is_cut_off() {
+    let server = Fixture::start_guarded().await;
     let admin = "u=admin&p=secret";
     for (method, change) in [
         ("PATCH", r#"{"permissions":["write_points"]}"#),
@@ -130,11 +107,11 @@ async fn who_may_no_longer_read_the_log_is_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn guesses_with_new_names_do_not_hold_up_others() {
-    let server = Arc::new(start().await);
+async fn guesses_with_new_names_do_not_delay_others() {
+    let server = Arc::new(Fixture::start_guarded().await);
     assert_eq!(server.get("/kapacitor/v1/tasks?u=admin&p=secret").await.status, 200);
 
-    let (done, mut answers) = tokio::sync::mpsc::unbounded_channel();
+    let (done, mut responses) = tokio::sync::mpsc::unbounded_channel();
     let guesses: Vec<_> = (0..64)
         .map(|name| {
             let server = server.clone();
@@ -147,7 +124,7 @@ async fn guesses_with_new_names_do_not_hold_up_others() {
 
     let mut refused = 0;
     while refused < 32 {
-        let status = tokio::time::timeout(LIMIT, answers.recv()).await;
+        let status = tokio::time::timeout(LIMIT, responses.recv()).await;
         refused += u32::from(status.expect("too many wait") == Some(429));
     }
 

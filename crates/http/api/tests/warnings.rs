@@ -12,14 +12,14 @@ const OFF: &str = "alerts for slack are dropped: service is not enabled; set ena
 const SCRIPT: &str = "dbrp \"a\".\"b\"\nstream|from()|alert().crit(lambda: TRUE).slack().slack()";
 
 async fn warnings(server: &Fixture, method: &str, path: &str, body: &Value) -> Value {
-    let answer = server.send(method, path, &[], body.to_string().as_bytes()).await;
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    let answer: Value = serde_json::from_slice(&answer.body).expect("JSON");
-    answer["warnings"].clone()
+    let response = server.send(method, path, &[], body.to_string().as_bytes()).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    let response: Value = serde_json::from_slice(&response.body).expect("JSON");
+    response["warnings"].clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_that_is_switched_off() {
+async fn a_service_that_is_disabled() {
     let server = Fixture::start(0).await;
     let task = "/kapacitor/v1/tasks/t";
     let handlers = "/kapacitor/v1/alerts/topics/cpu/handlers";
@@ -73,21 +73,21 @@ async fn a_deprecated_api() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_of_the_load_directory() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     for (file, text) in [
         ("tasks/t.tick", SCRIPT),
         ("handlers/h.yaml", "topic: cpu\nid: h\nkind: slack\n"),
         ("handlers/lost.yaml", "id: h\nkind: slack\n"),
     ] {
-        let path = folder.path().join(file);
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        let path = directory.path().join(file);
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         std::fs::write(path, text).expect("written");
     }
 
-    let load_dir = Some(Arc::new(LoadDir::new(folder.path().to_owned())));
+    let load_dir = Some(Arc::new(LoadDir::new(directory.path().to_owned())));
     let server = Fixture::start_as(|settings| Settings { load_dir, ..settings }, None).await;
-    let answer = server.post("/kapacitor/v1/load/reload", "").await;
-    let report: Value = serde_json::from_slice(&answer.body).expect("JSON");
+    let response = server.post("/kapacitor/v1/load/reload", "").await;
+    let report: Value = serde_json::from_slice(&response.body).expect("JSON");
     let expected = json!([
         {"file": "tasks/t.tick", "warning": OFF}, {"file": "handlers/h.yaml", "warning": OFF},
     ]);
@@ -102,18 +102,18 @@ async fn files_of_the_load_directory() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn definitions_that_would_be_misread() {
-    let folder = tempfile::tempdir().expect("a directory");
+    let directory = tempfile::tempdir().expect("a directory");
     for (file, text) in [
         ("templates/t.tick", "dbrp \"a\".\"b\"\nstream|from()|alert().crit(lambda: TRUE).topic('ops')"),
         ("tasks/t.yaml", "template-id: t\nstatus: disabled\n"),
         ("tasks/t_test.yaml", "template: ../templates/t.tick\ntests: []\n"),
         ("handlers/h.yaml", "topic: ops\nid: 1\nkind: escalate\noptions:\n  after: 900\n  topic: boss\n"),
     ] {
-        let path = folder.path().join(file);
+        let path = directory.path().join(file);
         std::fs::create_dir_all(path.parent().expect("a directory")).expect("created");
         std::fs::write(path, text).expect("written");
     }
-    let load_dir = Some(Arc::new(LoadDir::new(folder.path().to_owned())));
+    let load_dir = Some(Arc::new(LoadDir::new(directory.path().to_owned())));
     let server = Fixture::start_as(|settings| Settings { load_dir, ..settings }, None).await;
     let report: Value =
         serde_json::from_slice(&server.post("/kapacitor/v1/load/reload", "").await.body).expect("JSON");

@@ -1,4 +1,4 @@
-//! Accepted and refused writes. Nothing of a refused write is taken, unless partial writes are enabled.
+//! Accepted and refused writes. Nothing of a refused write is stored, unless partial writes are enabled.
 
 use super::fixture::{Fixture, read_all, read_one};
 use api::Settings;
@@ -31,8 +31,8 @@ async fn gzip_bodies() {
         (&[&good[..], b"rubbish that is no member"].concat(), 400, "gzip: invalid header\n"),
         (&[&good[..10], b"\xff\xff\xff\xff"].concat(), 400, "flate: corrupt input\n"),
     ] {
-        let answer = server.send("POST", "/kapacitor/v1/write?db=d", &GZIP, body).await;
-        assert_eq!((answer.status, answer.text()), (status, text));
+        let response = server.send("POST", "/kapacitor/v1/write?db=d", &GZIP, body).await;
+        assert_eq!((response.status, response.text()), (status, text));
     }
 
     assert_eq!(server.points(), 2);
@@ -94,7 +94,7 @@ async fn partial_writes_keep_the_valid_lines() {
     }
 }
 
-/// The server has a single thread, so a body that does not yield holds up everything.
+/// The server has a single thread, so a body that does not yield stalls everything.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn long_bodies_let_short_requests_pass() {
     let server = Fixture::start(0).await;
@@ -118,8 +118,8 @@ async fn a_bomb_is_refused() {
     let lines = b"m,host=a v=1 1\n".repeat(2 << 20);
     let bomb = gzip(&lines);
     assert!(bomb.len() < 1 << 20, "{}", bomb.len());
-    let answer = server.send("POST", "/write?db=d", &GZIP, &bomb).await;
-    assert_eq!(answer.status, 413, "{}", answer.text());
+    let response = server.send("POST", "/write?db=d", &GZIP, &bomb).await;
+    assert_eq!(response.status, 413, "{}", response.text());
     assert_eq!(server.points(), 0);
 }
 
@@ -128,10 +128,10 @@ async fn long_bodies_are_refused() {
     let server = Fixture::start(1000).await;
     let line = "m,host=a v=1 1\n";
     let body = line.repeat(100_000);
-    let answer = server.post("/kapacitor/v1/write?db=d", &body).await;
-    assert_eq!((answer.status, answer.header("Connection")), (413, Some("close")));
+    let response = server.post("/kapacitor/v1/write?db=d", &body).await;
+    assert_eq!((response.status, response.header("Connection")), (413, Some("close")));
     assert_eq!(
-        answer.text(),
+        response.text(),
         "the body is longer than 1000 bytes: send smaller batches, or raise [farad] max-body-bytes\n"
     );
 
@@ -141,11 +141,11 @@ async fn long_bodies_are_refused() {
         chunked.extend_from_slice(format!("{:x}\r\n{line}\r\n", line.len()).as_bytes());
     }
     chunked.extend_from_slice(b"0\r\n\r\n");
-    let answer = server.raw(&chunked).await;
-    assert_eq!(answer.status, 413);
+    let response = server.raw(&chunked).await;
+    assert_eq!(response.status, 413);
     assert_eq!(server.points(), 0);
 
-    // A client that asks first is refused before it sends.
+    // A client that sends `Expect` is refused before it sends.
     let asks =
         b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2000\r\n\r\n";
     assert_eq!(server.raw(asks).await.status, 413);
@@ -193,7 +193,7 @@ async fn half_a_body_is_nothing() {
         let mut stream = server.connect().await;
         stream.write_all(request.as_bytes()).await.expect("sent");
         stream.shutdown().await.expect("half closed");
-        // The client may miss the answer, but the connection must end.
+        // The client may miss the response, but the connection must end.
         let mut bytes = Vec::new();
         let _ = tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut bytes).await;
         assert!(!bytes.starts_with(b"HTTP/1.1 204"), "{request}");
@@ -208,17 +208,17 @@ async fn a_silent_client_is_cut() {
     let mut stream = server.connect().await;
     let request = b"POST /write?db=d HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nm v=1 1\n";
     stream.write_all(request).await.expect("sent");
-    let answer = read_all(stream).await;
-    assert_eq!((answer.status, answer.header("Connection")), (408, Some("close")));
+    let response = read_all(stream).await;
+    assert_eq!((response.status, response.header("Connection")), (408, Some("close")));
     assert_eq!(server.points(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_lines_refuse_all() {
     let server = Fixture::start(0).await;
-    let answer = server.post("/kapacitor/v1/write?db=d", "m v=1\nbad\nm v=x").await;
+    let response = server.post("/kapacitor/v1/write?db=d", "m v=1\nbad\nm v=x").await;
     let text = "unable to parse 'bad': missing fields\nunable to parse 'm v=x': invalid boolean\n";
-    assert_eq!((answer.status, answer.text()), (400, text));
+    assert_eq!((response.status, response.text()), (400, text));
 
     // Without a database the lines are only checked.
     assert_eq!(server.post("/kapacitor/v1/write", "m v=1").await.text(), "database is required\n");
@@ -228,8 +228,8 @@ async fn bad_lines_refuse_all() {
     );
     assert_eq!(server.points(), 0);
 
-    let answer = server.post("/write?db=d&precision=s&rp=a%20b", "m v=1 1").await;
-    assert_eq!(answer.status, 204);
+    let response = server.post("/write?db=d&precision=s&rp=a%20b", "m v=1 1").await;
+    assert_eq!(response.status, 204);
     assert_eq!(server.engine.local_ingress()[0].rp, "a b");
 }
 
@@ -237,9 +237,9 @@ async fn bad_lines_refuse_all() {
 async fn writes_after_the_stop_are_to_be_tried_again() {
     let server = Fixture::start(0).await;
     server.engine.stop(LIMIT).await;
-    let answer = server.post("/kapacitor/v1/write?db=d", "m v=1").await;
-    assert_eq!((answer.status, answer.header("Retry-After")), (503, Some("1")));
-    assert_eq!(answer.text(), "the server is stopping: retry on another member or later\n");
+    let response = server.post("/kapacitor/v1/write?db=d", "m v=1").await;
+    assert_eq!((response.status, response.header("Retry-After")), (503, Some("1")));
+    assert_eq!(response.text(), "the server is stopping: retry on another member or later\n");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -249,9 +249,9 @@ async fn a_body_that_never_fits_into_the_memory_is_too_large() {
     let lines = "m v=1\n".repeat(10_000);
     for (path, body) in [("/write?db=d", &long), ("/write?db=d", &lines), ("/api/v1/prom/write?db=d", &long)]
     {
-        let answer = server.post(path, body).await;
-        assert_eq!((answer.status, answer.header("Retry-After")), (413, None), "{}", answer.text());
-        assert!(answer.text().contains("than the 100000 bytes"), "{}", answer.text());
+        let response = server.post(path, body).await;
+        assert_eq!((response.status, response.header("Retry-After")), (413, None), "{}", response.text());
+        assert!(response.text().contains("than the 100000 bytes"), "{}", response.text());
     }
 
     // The memory is free again.

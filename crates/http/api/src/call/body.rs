@@ -76,12 +76,12 @@ impl Call {
         loop {
             match next(&mut self.body, self.server.settings.timeouts.request_body).await {
                 Ok(Some(chunk)) if !self.memory.grow(chunk.len()) => {
-                    let no_room = self.memory.no_room(chunk.len());
+                    let shortage = self.memory.no_room(chunk.len());
                     self.memory.release();
-                    if let NoRoom::Ever { .. } = no_room {
+                    if let NoRoom::Ever { .. } = shortage {
                         drain(&mut self.body).await;
                     }
-                    return Err(without_memory(no_room, Reply::error).closing());
+                    return Err(without_memory(shortage, Reply::error).closing());
                 }
                 Ok(Some(chunk)) if bytes.len() + chunk.len() <= max => bytes.extend_from_slice(&chunk),
                 Ok(Some(_)) => {
@@ -90,7 +90,7 @@ impl Call {
                 }
                 Ok(None) => return Ok(bytes),
                 Err(unreadable) => {
-                    let (status, text) = unreadable.answer();
+                    let (status, text) = unreadable.status_and_message();
                     return Err(Reply::error(status, &text).closing());
                 }
             }
@@ -119,7 +119,7 @@ mod tests {
     use super::values;
 
     #[test]
-    fn values_are_counted_outside_of_texts() {
+    fn values_are_counted_outside_of_strings() {
         for (text, expected) in [
             ("", 0),
             ("[1,2,[3]]", 4),

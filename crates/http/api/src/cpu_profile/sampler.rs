@@ -6,10 +6,10 @@ use bytes::Bytes;
 use pprof::protos::Message;
 use pprof::{ProfilerGuard, ProfilerGuardBuilder};
 
-/// Samples in a second of processor time. Other than 100, so that they do not fall in with periodic work.
+/// Samples per second of CPU time. It is not 100, to avoid sampling in lockstep with periodic work.
 const FREQUENCY: i32 = 99;
 
-/// The names of functions take a few times the length of the program.
+/// Resolving function names needs memory of about this many times the size of the executable.
 const NAMES_FACTOR: u64 = 4;
 
 /// Libraries in which a thread may hold a lock that walking its stack needs.

@@ -8,7 +8,7 @@ pub(super) const SESSION: &str = "farad-session";
 pub fn get<'p>(parts: &'p Parts, name: &str) -> Option<&'p str> {
     let headers = parts.headers.get_all(COOKIE).iter().filter_map(|header| header.to_str().ok());
     let mut cookies =
-        headers.flat_map(|header| header.split(';')).filter_map(|one| one.trim().split_once('='));
+        headers.flat_map(|header| header.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
     cookies.find(|(other, _)| *other == name).map(|(_, value)| value)
 }
 

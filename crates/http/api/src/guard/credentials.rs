@@ -18,7 +18,7 @@ pub enum Credentials {
     Subscription(String),
 }
 
-/// The header counts before the parameters `u` and `p`.
+/// The `Authorization` header takes precedence over the parameters `u` and `p`.
 pub fn of(parts: &Parts) -> Result<Credentials, String> {
     let header = parts.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     if let Some(credentials) = header.and_then(in_header) {

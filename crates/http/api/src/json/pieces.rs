@@ -1,4 +1,4 @@
-//! Long lists in JSON, written in pieces while they are sent, so that an answer never lies in memory as a whole.
+//! Streams long JSON lists in pieces, so that a response is never in memory as a whole.
 
 use bytes::Bytes;
 use std::iter::from_fn;
@@ -7,7 +7,7 @@ use std::mem::take;
 /// Bytes after which a piece ends.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// The texts around and between the items.
+/// The delimiters around and between the items.
 pub struct Frame {
     pub begin: Vec<u8>,
     pub separator: &'static str,

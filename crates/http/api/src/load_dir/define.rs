@@ -34,7 +34,7 @@ pub enum Content {
     Silence(SilenceSpec),
 }
 
-/// Adds to `warnings` what the file says without effect. `root` is the load directory.
+/// Adds a warning for each setting that has no effect. `root` is the load directory.
 pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Content, String> {
     let mut document = |read: fn(Document) -> Document| {
         let mut document = read(Document::from_yaml(&file.text).map_err(|error| error.to_string())?);
@@ -73,7 +73,8 @@ pub fn parse(root: &Path, file: &File, warnings: &mut Vec<String>) -> Result<Con
             let refers_to_secrets =
                 handler::definition::resolve_secrets(&mut document, Secrets::ReadFor(&path))?;
 
-            let handler_request::Asked { spec, topic, .. } = handler_request::read(&document.values.into())?;
+            let handler_request::HandlerRequest { spec, topic, .. } =
+                handler_request::read(&document.values.into())?;
             if topic.is_empty() {
                 return Err(
                     "topic is missing: specify the topic whose alerts the handler receives".to_owned()
@@ -118,17 +119,20 @@ impl Content {
         }
     }
 
-    /// Has the server do what the file says. With `reload`, a task that runs goes on as the file says even if it is
-    /// defined like that already: its last reload may have failed.
+    /// Applies the definition. With `reload`, a running task is reloaded even if its definition is unchanged, because its
+    /// last reload may have failed.
     pub async fn define(self, jobs: &Jobs, reload: bool, vars: &TemplateVars) -> Result<(), TaskError> {
         let engine = &*jobs.engine;
         match self {
             Content::Table { name, rows } => engine.change_table(&name, &rows, true).await,
             Content::Silence(spec) => define_silence(engine, spec).await,
-            Content::Routes(document) => engine
-                .set_routes(document, false)
-                .await
-                .map(|applied| applied.notice.into_iter().for_each(|notice| tracing::info!("{notice}"))),
+            Content::Routes(document) => {
+                let applied = engine.set_routes(document, false).await?;
+                if let Some(notice) = applied.notice {
+                    tracing::info!("{notice}");
+                }
+                Ok(())
+            }
             Content::Template { id, script } => {
                 let before = engine.catalog().template(&id).cloned();
                 match before {
@@ -175,7 +179,7 @@ async fn define_task(engine: &Engine, new: NewTask, reload: bool) -> Result<(), 
     };
     let Some(before) = before else { return engine.create_task(new).await.map(drop) };
     if before.template_id.is_some() && new.template_id.is_none() {
-        // No change of a task takes its template away.
+        // An update cannot detach a task from its template, so recreate the task.
         engine.delete_task(&new.id).await?;
         return engine.create_task(new).await.map(drop);
     }

@@ -11,11 +11,11 @@ fn find(engine: &Engine, name: &str) -> Result<Option<Arc<FluxTask>>, TaskError>
     let catalog = engine.catalog();
     let mut found = catalog.flux_tasks().map(|(task, _)| task).filter(|task| task.name == name);
     match (found.next(), found.next()) {
-        (Some(one), Some(other)) => {
-            let one = one.id;
-            let other = other.id;
+        (Some(first), Some(second)) => {
+            let first = first.id;
+            let second = second.id;
             Err(TaskError::Invalid(format!(
-                "the Flux tasks {one:016x} and {other:016x} are both called {name}: delete one of them"
+                "the Flux tasks {first:016x} and {second:016x} are both called {name}: delete one of them"
             )))
         }
         (found, _) => Ok(found.cloned()),
@@ -29,7 +29,7 @@ fn refused(error: FluxError) -> TaskError {
     }
 }
 
-/// Has the server run the script, and no other with its name.
+/// Creates the task with this name, or updates and activates it.
 pub async fn define(jobs: &Jobs, name: &str, script: String) -> Result<(), TaskError> {
     if !jobs.has_flux_tasks() {
         let text = "Flux tasks are disabled on this server: set enabled = true in the [fluxtask] section";

@@ -11,10 +11,10 @@ pub struct Filter {
     tags: BTreeMap<String, String>,
 }
 
-/// The tags that a query asks for.
+/// The tags that a query filters by.
 pub fn tags(query: &str) -> Result<BTreeMap<String, String>, &'static str> {
     let mut tags = BTreeMap::new();
-    // Credentials may be there, too.
+    // The parameters `u` and `p` are credentials, not tags.
     for (key, value) in query::pairs(query).filter(|(key, _)| !matches!(&**key, "u" | "p")) {
         if tags.insert(key.into_owned(), value.into_owned()).is_some() {
             return Err("query params cannot contain duplicate params");

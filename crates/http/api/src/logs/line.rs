@@ -55,7 +55,7 @@ impl LogLine {
         pairs(&self.text).find(|(found, _)| *found == key).map(|(_, value)| value)
     }
 
-    /// Kapacitor's form, in which the tags and the fields of a point are objects of their own.
+    /// Kapacitor's form, in which the tags and the fields of a point are nested objects.
     pub fn json(&self) -> String {
         let mut line = Map::new();
         line.insert("ts".to_owned(), json!(self.timestamp));
@@ -84,7 +84,7 @@ fn insert(line: &mut Map<String, Value>, group: &str, key: &str, value: Value) {
     }
 }
 
-/// Reads a value back from logfmt. A text that reads like a number becomes one.
+/// Reads a value back from logfmt. A string that looks like a number becomes one.
 fn scalar(text: &str) -> Value {
     let read = serde_json::from_str(text).ok();
     let read = read.filter(|value: &Value| {

@@ -2,7 +2,7 @@
 
 use super::Actor;
 use crate::error::ApiError;
-use crate::handler_request::{Asked, check_names};
+use crate::handler_request::{HandlerRequest, check_names};
 use alert_types::{CATCH_UP, Role};
 use alerting::record::Origin;
 use engine::Engine;
@@ -11,7 +11,11 @@ use model::Name;
 
 impl Actor {
     /// Returns warnings about the definition.
-    pub async fn create_handler(&self, topic: &str, handler: &Asked) -> Result<Vec<String>, ApiError> {
+    pub async fn create_handler(
+        &self,
+        topic: &str,
+        handler: &HandlerRequest,
+    ) -> Result<Vec<String>, ApiError> {
         self.authorize(&Method::POST, &format!("/alerts/topics/{topic}/handlers"))?;
         check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
         let defined = self.engine().define_handler(topic, handler.spec.clone()).await;
@@ -24,7 +28,7 @@ impl Actor {
         &self,
         topic: &str,
         id: &str,
-        handler: &Asked,
+        handler: &HandlerRequest,
     ) -> Result<Vec<String>, ApiError> {
         self.authorize(&Method::PUT, &format!("/alerts/topics/{topic}/handlers/{id}"))?;
         check_names(topic, &handler.spec).map_err(ApiError::Invalid)?;
@@ -42,7 +46,7 @@ impl Actor {
     }
 }
 
-/// Says how many firing alerts a new handler matches, and whether it gets them.
+/// Describes how many firing alerts a new handler matches, and whether it receives them.
 pub fn firing_notice(engine: &Engine, topic: &str, id: &str) -> Option<String> {
     let catalog = engine.catalog_in_turn();
     let topic = Name::from(topic);

@@ -139,14 +139,15 @@ impl Actor {
         Ok(())
     }
 
-    fn select(&self, texts: &[String]) -> Result<Selection, ApiError> {
-        if texts.is_empty() {
+    fn select(&self, expressions: &[String]) -> Result<Selection, ApiError> {
+        if expressions.is_empty() {
             return Err(ApiError::invalid(r#"must provide matchers, such as ["id=cpu db1"]"#));
         }
 
-        let matchers = matchers(texts)?;
+        let matchers = matchers(expressions)?;
         let catalog = self.engine().catalog_in_turn();
-        let found = find(&catalog, Level::Info, |labels, _| matchers.iter().all(|one| one.matches(labels)));
+        let found =
+            find(&catalog, Level::Info, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
         let tags: Option<Vec<_>> = matchers.iter().map(Matcher::required_tag).collect();
         let tags = tags.map(TagSet::new).filter(|tags| tags.len() == matchers.len()).unwrap_or_default();
 

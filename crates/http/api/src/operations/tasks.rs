@@ -35,7 +35,7 @@ impl Actor {
         self.detached(async move { actor.engine().update_task(&id, change).await }).await
     }
 
-    /// Has a task run as it is now defined. Without `reset`, unchanged nodes keep their state.
+    /// Restarts a task with its current definition. Without `reset`, unchanged nodes keep their state.
     pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, ApiError> {
         self.authorize(&Method::POST, &format!("/tasks/{id}/reload"))?;
         let actor = self.clone();
@@ -92,7 +92,7 @@ impl Actor {
     }
 }
 
-/// Carries out a change when it is the client's turn, and to its end even when the client does not wait for it.
+/// Waits for a permit, then runs a change to completion even if the client disconnects.
 pub(crate) async fn detached<T: Send + 'static>(
     engine: &Engine,
     change: impl Future<Output = Result<T, TaskError>> + Send + 'static,

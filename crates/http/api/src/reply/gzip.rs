@@ -1,4 +1,4 @@
-//! Compression of answers.
+//! Compression of responses.
 
 use bytes::Bytes;
 use flate2::Compression;
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_are_one_text() {
+    fn pieces_form_one_gzip_stream() {
         let compressed: Vec<Bytes> = compress_pieces(["ab", "", "c"].map(Bytes::from).into_iter()).collect();
         let mut text = String::new();
         GzDecoder::new(&*compressed.concat()).read_to_string(&mut text).expect("gzip");

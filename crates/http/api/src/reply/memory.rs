@@ -1,4 +1,4 @@
-//! Limits the memory that large answers take together. A request waits for its share before its answer is made.
+//! Limits the total memory of large responses. A request waits for its share before its response is built.
 
 use super::Reply;
 use bytes::Bytes;
@@ -9,34 +9,38 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// Bytes that one permit of the semaphore stands for. Shorter answers need none, so that they do not wait behind large
-/// ones.
+/// Bytes per permit of the semaphore. Shorter responses need no permit, so they do not wait behind large ones.
 const UNIT: u64 = 64 << 10;
 
 #[derive(Debug)]
-pub struct AnswerMemory {
+pub struct ResponseMemory {
     units: Arc<Semaphore>,
     max: u32,
     /// Longest wait of a request for its share.
     wait_max: Duration,
-    /// Requests that wait for their share have clones.
+    /// Each waiting request holds a clone, so the reference count shows whether any wait.
     waiting: Arc<()>,
 }
 
-/// The memory of one answer. Dropping it gives the memory back.
+/// The memory of one response, released when this is dropped.
 #[derive(Debug)]
 pub struct Share {
     _permit: OwnedSemaphorePermit,
 }
 
-impl AnswerMemory {
-    pub fn new(bytes: u64, wait_max: Duration) -> AnswerMemory {
+impl ResponseMemory {
+    pub fn new(bytes: u64, wait_max: Duration) -> ResponseMemory {
         let max = u32::try_from(bytes / UNIT).unwrap_or(u32::MAX).max(1);
-        AnswerMemory { units: Arc::new(Semaphore::new(max as usize)), max, wait_max, waiting: Arc::default() }
+        ResponseMemory {
+            units: Arc::new(Semaphore::new(max as usize)),
+            max,
+            wait_max,
+            waiting: Arc::default(),
+        }
     }
 
-    /// Reserves memory for an answer. One that needs more than there is gets all of it, so that it is sent alone.
-    /// The error is a 503.
+    /// Reserves memory for a response. One that exceeds the whole budget gets all of it, so it is sent alone. The error
+    /// is a 503.
     pub async fn reserve(&self, bytes: usize) -> Result<Share, Reply> {
         let _waiting = self.waiting.clone();
         let units = u32::try_from(bytes as u64 / UNIT).unwrap_or(u32::MAX);
@@ -63,18 +67,18 @@ impl AnswerMemory {
 }
 
 impl Share {
-    /// Keeps the memory until the last byte of an answer is sent.
-    pub fn until_sent(self, answer: Bytes) -> Bytes {
-        Bytes::from_owner(Answer { bytes: answer, _share: self })
+    /// Keeps the memory until the last byte of a response is sent.
+    pub fn until_sent(self, body: Bytes) -> Bytes {
+        Bytes::from_owner(ReservedBody { bytes: body, _share: self })
     }
 }
 
-struct Answer {
+struct ReservedBody {
     bytes: Bytes,
     _share: Share,
 }
 
-impl AsRef<[u8]> for Answer {
+impl AsRef<[u8]> for ReservedBody {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -85,12 +89,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn answers_wait_for_their_turn() {
-        let mut memory = AnswerMemory::new(10 * UNIT, Duration::from_millis(1));
+    async fn responses_wait_for_memory() {
+        let mut memory = ResponseMemory::new(10 * UNIT, Duration::from_millis(1));
         let units = |units: u64| (units * UNIT) as usize;
-        let one = memory.reserve(units(6)).await.expect("room");
-        let other = memory.reserve(units(4)).await.expect("room");
-        let refused = memory.reserve(units(1)).await.expect_err("no room");
+        let first = memory.reserve(units(6)).await.expect("enough memory");
+        let second = memory.reserve(units(4)).await.expect("enough memory");
+        let refused = memory.reserve(units(1)).await.expect_err("no memory left");
         assert_eq!((refused.status, refused.retry_after), (StatusCode::SERVICE_UNAVAILABLE, Some(5)));
         assert!(!memory.is_scarce());
 
@@ -102,11 +106,11 @@ mod tests {
         });
 
         tokio::task::yield_now().await;
-        let sent = one.until_sent(Bytes::from_static(b"x"));
+        let sent = first.until_sent(Bytes::from_static(b"x"));
         assert!(sent == "x" && !waiting.is_finished() && memory.is_scarce());
 
-        drop((sent, other));
-        assert!(waiting.await.expect("no panic"), "an answer larger than the memory gets all of it");
+        drop((sent, second));
+        assert!(waiting.await.expect("no panic"), "a response larger than the memory gets all of it");
         assert!(memory.reserve(units(10)).await.is_ok());
     }
 }

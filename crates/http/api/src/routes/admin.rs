@@ -52,7 +52,7 @@ fn respond(call: &Call, Health { failures, warnings }: Health) -> Reply {
     Reply::new(status, Content::Json, json::pretty(&state))
 }
 
-/// An InfluxDB as this member sees it. It does not count for the status: the server works without.
+/// An InfluxDB as this member sees it. It does not affect the status, because the server works without it.
 fn influxdb(view: &InfluxView) -> Value {
     let mut shown = json!(view);
     shown["since"] = match view.answers {
@@ -69,7 +69,7 @@ pub async fn log_level(mut call: Call) -> Result<Reply, Reply> {
     let request: LogLevel = go_json::parse_verbatim(&given).unwrap_or_default();
     let level = request.level.to_ascii_uppercase();
 
-    // Kapacitor knows more levels, but does not let itself be set to them.
+    // Kapacitor has more levels, but its API accepts only these.
     let allowed = ["DEBUG", "INFO", "ERROR"].contains(&level.as_str());
     if allowed && call.server.log.set_level(&level) {
         return Ok(Reply::no_content());

@@ -9,10 +9,10 @@ use crate::call::Call;
 use crate::json::pieces::{Frame, pieces};
 use crate::json::{compact, time};
 use crate::merged_alerts::matchers;
-use crate::merged_alerts::{Merged, find, groups_of};
+use crate::merged_alerts::{MergedAlert, find, groups_of};
 use crate::query;
 use crate::reply::Reply;
-use alert_types::RECEIVER_PREFIX;
+use alert_types::ReceiverKind;
 use alert_types::labels::Matcher;
 use alerting::groups::{Group, GroupName};
 use alerting::{Alert, Alerting, Hold};
@@ -25,15 +25,15 @@ use std::iter::{once, repeat_with};
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Alerts that have no known end are shown to last so much longer.
-const LASTS: i64 = 5 * 60 * 1_000_000_000;
+/// An alert without a known end is shown to end this far in the future.
+const ASSUMED_DURATION: i64 = 5 * 60 * 1_000_000_000;
 
 /// GET /-/healthy: the process is running. `/-/ready` is `/health`.
 pub async fn healthy(_call: Call) -> Reply {
     Reply::json(&json!("OK"))
 }
 
-/// POST /-/reload: reloads the load directory. As in Alertmanager, the status says whether all files are in force.
+/// POST /-/reload: reloads the load directory. As in Alertmanager, the status shows whether all files are in force.
 pub async fn reload(call: Call) -> Reply {
     let reply = super::load::reload(call).await;
     let report: api_types::Loaded = serde_json::from_slice(&reply.body).unwrap_or_default();
@@ -84,7 +84,7 @@ fn receiver_list<'a>(names: impl Iterator<Item = &'a Name>) -> Value {
 
 /// GET /api/v2/alerts
 pub async fn alerts(call: Call) -> Reply {
-    let write = |alerts: Vec<Shown>| list_pieces(alerts, |alert| alert.json(&[]));
+    let write = |alerts: Vec<AlertView>| list_pieces(alerts, |alert| alert.json(&[]));
     long_list(call, selected, write).await.unwrap_or_else(refused)
 }
 
@@ -94,8 +94,8 @@ pub async fn groups(call: Call) -> Reply {
     long_list(call, selected, |alerts| grouped(alerts, with_muted)).await.unwrap_or_else(refused)
 }
 
-fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> + Send + 'static {
-    let mut groups: BTreeMap<ShownGroup, Vec<Arc<Shown>>> = BTreeMap::new();
+fn grouped(alerts: Vec<AlertView>, with_muted: bool) -> impl Iterator<Item = Bytes> + Send + 'static {
+    let mut groups: BTreeMap<GroupView, Vec<Arc<AlertView>>> = BTreeMap::new();
     for alert in alerts.into_iter().map(Arc::new) {
         for group in alert.groups.iter().filter(|group| with_muted || group.muted_by.is_empty()) {
             groups.entry(group.clone()).or_default().push(Arc::clone(&alert));
@@ -122,7 +122,7 @@ fn grouped(alerts: Vec<Shown>, with_muted: bool) -> impl Iterator<Item = Bytes> 
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct ShownGroup {
+struct GroupView {
     receiver: Name,
     /// Empty for a topic.
     key: Name,
@@ -130,44 +130,44 @@ struct ShownGroup {
     muted_by: Vec<Name>,
 }
 
-impl ShownGroup {
-    fn of_tree(alerting: &Alerting, ((topic, key), group): (GroupName, Group), now: Time) -> ShownGroup {
-        let muted_by = match alerting.tree.as_ref().and_then(|tree| tree.muted(&group.timing, now)) {
+impl GroupView {
+    fn of_tree(alerting: &Alerting, ((topic, key), group): (GroupName, Group), now: Time) -> GroupView {
+        let muted_by = match alerting.route_hold(&group.timing, now) {
             Some(Hold::Muted(intervals)) => intervals,
             _ => Vec::new(),
         };
-        ShownGroup { receiver: receiver_name(&topic).into(), key, labels: group.labels, muted_by }
+        GroupView { receiver: receiver_name(&topic).into(), key, labels: group.labels, muted_by }
     }
 
     /// That of the topic which an alert's script names, or else of its anonymous one.
-    fn of_topics(topics: &[Name]) -> ShownGroup {
+    fn of_topics(topics: &[Name]) -> GroupView {
         let named = topics.iter().find(|topic| !topic.contains(':'));
         let receiver = named.or(topics.first()).cloned().unwrap_or_default();
-        ShownGroup { receiver, key: Name::default(), labels: TagSet::empty(), muted_by: Vec::new() }
+        GroupView { receiver, key: Name::default(), labels: TagSet::empty(), muted_by: Vec::new() }
     }
 
     fn bytes(&self) -> usize {
-        size_of::<ShownGroup>() + self.key.len() + self.labels.as_bytes().len()
+        size_of::<GroupView>() + self.key.len() + self.labels.as_bytes().len()
     }
 }
 
 fn receiver_name(topic: &str) -> &str {
-    topic.strip_prefix(RECEIVER_PREFIX).unwrap_or(topic)
+    ReceiverKind::of(topic).routed_name().unwrap_or(topic)
 }
 
-/// An alert for an answer that is made while it is sent. Its texts are those in the topics.
-struct Shown {
+/// A snapshot of an alert for a streamed response. It shares its strings with the topics.
+struct AlertView {
     state: Arc<EventState>,
     fingerprint: String,
     receivers: Vec<Name>,
-    /// Those that the request asks for.
-    groups: Vec<ShownGroup>,
+    /// The groups that the request selects.
+    groups: Vec<GroupView>,
     tags: TagSet,
     silences: Vec<Name>,
     inhibited: bool,
     /// The fingerprint of an alert that inhibits it in the routing tree.
     inhibited_by: Option<String>,
-    /// Who has acknowledged it, and why.
+    /// The author and comment of its acknowledgement.
     acknowledged: Option<String>,
     /// Those of a received alert.
     annotations: TagSet,
@@ -184,8 +184,8 @@ fn filters(call: &Call) -> Vec<String> {
     query::all(call.query(), "filter").map(|text| alert_types::labels::from_alertmanager(&text)).collect()
 }
 
-/// The alerts that the parameters of a request ask for, and their bytes.
-fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
+/// The alerts that a request selects, and their size in bytes.
+fn selected(call: &Call) -> Result<(usize, Vec<AlertView>), Reply> {
     let receiver = match &*call.param("receiver") {
         "" => None,
         pattern => matchers(&[alert_types::labels::write("topic", pattern, true, false)])?.pop(),
@@ -199,7 +199,7 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
     let now = engine::clock::wall();
     let found = find(&catalog, Level::Info, |labels, alert| {
         let groups = || groups_of(catalog.alerting(), labels.topic, alert);
-        matchers.iter().all(|one| one.matches(labels))
+        matchers.iter().all(|matcher| matcher.matches(labels))
             && (is_receiver(labels.topic)
                 || groups().iter().any(|((topic, _), _)| is_receiver(receiver_name(topic))))
     });
@@ -214,30 +214,35 @@ fn selected(call: &Call) -> Result<(usize, Vec<Shown>), Reply> {
             && (silenced || alert.silences.is_empty())
             && (inhibited || !alert.inhibited)
     });
-    let shown: Vec<Shown> = shown.collect();
+    let shown: Vec<AlertView> = shown.collect();
 
-    let bytes = |alert: &Shown| {
+    let bytes = |alert: &AlertView| {
         alert_bytes(&alert.state, &alert.tags)
             + alert.annotations.as_bytes().len()
-            + alert.groups.iter().map(ShownGroup::bytes).sum::<usize>()
+            + alert.groups.iter().map(GroupView::bytes).sum::<usize>()
     };
     Ok((shown.iter().map(bytes).sum(), shown))
 }
 
-fn show(alert: &Merged<'_>, expiry: Option<Time>, is_receiver: impl Fn(&str) -> bool, now: Time) -> Shown {
+fn show(
+    alert: &MergedAlert<'_>,
+    expiry: Option<Time>,
+    is_receiver: impl Fn(&str) -> bool,
+    now: Time,
+) -> AlertView {
     let Alert { state, tags, source, annotations, .. } = alert.first();
     let alerting = alert.alerting;
     let topics = alert.topics();
     let mut groups: Vec<_> =
-        alert.groups().into_iter().map(|group| ShownGroup::of_tree(alerting, group, now)).collect();
+        alert.groups().into_iter().map(|group| GroupView::of_tree(alerting, group, now)).collect();
     let receivers = groups.iter().map(|group| &group.receiver).chain(&topics).cloned().collect();
 
     groups.retain(|group| is_receiver(&group.receiver));
     if groups.is_empty() {
-        groups.push(ShownGroup::of_topics(&topics));
+        groups.push(GroupView::of_topics(&topics));
     }
 
-    Shown {
+    AlertView {
         state: Arc::clone(state),
         fingerprint: match alert.routed() {
             Some((_, routed)) => routed_fingerprint(alerting, routed),
@@ -251,11 +256,11 @@ fn show(alert: &Merged<'_>, expiry: Option<Time>, is_receiver: impl Fn(&str) -> 
         inhibited_by: alert.inhibited_by().map(|source| routed_fingerprint(alerting, source)),
         acknowledged: alert.ack().map(|ack| format!("{}: {}", ack.author, ack.comment)),
         annotations: if source.is_received() { annotations.clone() } else { TagSet::empty() },
-        end: expiry.unwrap_or(now.saturating_add(LASTS)),
+        end: expiry.unwrap_or(now.saturating_add(ASSUMED_DURATION)),
     }
 }
 
-impl Shown {
+impl AlertView {
     fn is_suppressed(&self) -> bool {
         self.inhibited || !self.silences.is_empty()
     }
@@ -263,7 +268,7 @@ impl Shown {
     /// As in Alertmanager, an alert is muted only as the member of a group.
     fn json(&self, muted_by: &[Name]) -> Value {
         let status = if self.is_suppressed() || !muted_by.is_empty() { "suppressed" } else { "active" };
-        let Shown { state, tags, silences, acknowledged, annotations: received, end, .. } = self;
+        let AlertView { state, tags, silences, acknowledged, annotations: received, end, .. } = self;
         let mut labels: Map<String, Value> =
             tags.iter().map(|(name, value)| (name.to_owned(), json!(value))).collect();
         labels.entry("alertname").or_insert(json!(state.id));
@@ -333,7 +338,7 @@ fn list_pieces<T: Send + 'static>(
     pieces(frame, items, move |out, item| out.extend(compact(&json(item))))
 }
 
-/// Alertmanager's errors are texts, where ours are objects.
+/// Alertmanager's errors are strings, where ours are objects.
 fn refused(reply: Reply) -> Reply {
     let error: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
     Reply { body: compact(&error["error"]).into(), ..reply }
@@ -345,7 +350,7 @@ mod tests {
 
     #[test]
     fn an_alert_is_in_one_group() {
-        let shown = |id: &str, topics: &[&str]| Shown {
+        let shown = |id: &str, topics: &[&str]| AlertView {
             state: Arc::new(EventState {
                 id: id.into(),
                 message: String::new(),
@@ -356,7 +361,7 @@ mod tests {
             }),
             fingerprint: String::new(),
             receivers: Vec::new(),
-            groups: vec![ShownGroup::of_topics(
+            groups: vec![GroupView::of_topics(
                 &topics.iter().map(|topic| Name::from(*topic)).collect::<Vec<_>>(),
             )],
             tags: TagSet::empty(),

@@ -2,7 +2,7 @@
 
 use crate::call::{Call, number};
 use crate::json::{pretty_list, rfc3339, strings};
-use crate::merged_alerts::{Merged, Retry, find, matchers};
+use crate::merged_alerts::{MergedAlert, Retry, find, matchers};
 use crate::query;
 use crate::reply::Reply;
 use alert_types::Ack;
@@ -19,8 +19,8 @@ const LIMIT: i64 = 100;
 
 const LIMIT_MAX: usize = 10_000;
 
-/// Answers with a long list that is made while it is sent. `find` returns the bytes that the content of the list takes, and
-/// the content. It is called again when there is room for so much.
+/// Responds with a streamed list. `find` returns the size of the list's content in bytes, and the content. It runs twice:
+/// to measure, and again once that much memory is reserved.
 pub async fn long_list<T, P: Iterator<Item = Bytes> + Send + 'static>(
     call: Call,
     find: impl Fn(&Call) -> Result<(usize, T), Reply>,
@@ -28,17 +28,18 @@ pub async fn long_list<T, P: Iterator<Item = Bytes> + Send + 'static>(
 ) -> Result<Reply, Reply> {
     let permit = call.server.cpu.acquire().await;
     let bytes = permit.run(|| find(&call).map(|(bytes, _)| bytes))?;
-    let share = call.server.answer_memory.reserve(bytes).await?;
+    let share = call.server.response_memory.reserve(bytes).await?;
+
     let permit = call.server.cpu.acquire().await;
     let pieces = permit.run(|| find(&call).map(|(_, found)| write(found)))?;
     Ok(Reply::pieces(&call.parts.headers, pieces, share))
 }
 
-/// An alert for an answer that is made later. Its texts are those in the topics.
-struct Shown {
+/// A snapshot of an alert for a streamed response. It shares its strings with the topics.
+struct AlertView {
     state: Arc<EventState>,
     /// Nanoseconds.
-    lasts: i64,
+    firing_duration: i64,
     task: Name,
     tags: TagSet,
     topics: Vec<Name>,
@@ -50,16 +51,16 @@ struct Shown {
 
 /// GET /alerts
 pub async fn list(call: Call) -> Result<Reply, Reply> {
-    let write = |(total, alerts): (usize, Vec<Shown>)| {
-        pretty_list(&json!({ "total": total }), "alerts", alerts.into_iter().map(Shown::into_alert))
+    let write = |(total, alerts): (usize, Vec<AlertView>)| {
+        pretty_list(&json!({ "total": total }), "alerts", alerts.into_iter().map(AlertView::into_alert))
     };
     long_list(call, found, write).await
 }
 
-/// The number of all alerts that a request asks for, and those that it shows, with their bytes.
-fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
-    let texts: Vec<_> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
-    let matchers = matchers(&texts)?;
+/// Returns the size of the requested page in bytes, the total number of matching alerts, and the page.
+fn found(call: &Call) -> Result<(usize, (usize, Vec<AlertView>)), Reply> {
+    let expressions: Vec<_> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
+    let matchers = matchers(&expressions)?;
     let given = call.param("min-level");
     let unknown = || Reply::bad_request(&format!("unknown alert level '{}'", given.to_uppercase()));
     let min_level = if given.is_empty() { Level::Info } else { Level::parse(&given).ok_or_else(unknown)? };
@@ -70,17 +71,17 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
     let catalog = call.server.engine.catalog_in_turn();
     let found = find(&catalog, min_level, |labels, _| matchers.iter().all(|matcher| matcher.matches(labels)));
     let shown = found.iter().skip(offset).take(limit).map(|alert| show(&catalog, alert, now));
-    let shown: Vec<Shown> = shown.collect();
-    Ok((shown.iter().map(Shown::bytes).sum(), (found.len(), shown)))
+    let shown: Vec<AlertView> = shown.collect();
+    Ok((shown.iter().map(AlertView::bytes).sum(), (found.len(), shown)))
 }
 
 /// About how many bytes an alert takes in memory until it is sent.
 pub fn alert_bytes(state: &EventState, tags: &TagSet) -> usize {
-    let texts = state.id.len() + state.message.len() + state.details.len() + tags.as_bytes().len();
-    size_of::<EventState>() + texts + 200
+    let string_bytes = state.id.len() + state.message.len() + state.details.len() + tags.as_bytes().len();
+    size_of::<EventState>() + string_bytes + 200
 }
 
-/// The length of a list of alerts that a request asks for.
+/// The requested length of a list of alerts.
 pub fn limit(call: &Call) -> Result<usize, Reply> {
     Ok(usize::try_from(number(call, "limit", LIMIT)?).unwrap_or(LIMIT_MAX).min(LIMIT_MAX))
 }
@@ -90,7 +91,7 @@ pub fn count(catalog: &Catalog, silence: &alert_types::Silence) -> usize {
     find(catalog, Level::Info, |labels, _| silence.matches(labels)).len()
 }
 
-fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
+fn show(catalog: &Catalog, alert: &MergedAlert<'_>, now: Time) -> AlertView {
     let alerting::Alert { state, tags, source, .. } = alert.first();
     let id: Name = state.id.as_str().into();
     let withheld = alert.records.iter().filter(|(_, record)| record.withheld.is_some());
@@ -107,9 +108,9 @@ fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
         .chain(alert.lost().into_iter().map(show_lost))
         .chain(alert.retries().into_iter().map(show_retry));
 
-    Shown {
+    AlertView {
         state: Arc::clone(state),
-        lasts: lasts(state, now),
+        firing_duration: firing_duration(state, now),
         task: source.task.clone(),
         tags: tags.clone(),
         topics: alert.topics(),
@@ -124,9 +125,9 @@ fn show(catalog: &Catalog, alert: &Merged<'_>, now: Time) -> Shown {
     }
 }
 
-impl Shown {
+impl AlertView {
     fn bytes(&self) -> usize {
-        // Each has the comment of a silence.
+        // Each suppression may include the comment of a silence.
         alert_bytes(&self.state, &self.tags)
             + self.suppressed.len() * (alert_types::silence::COMMENT_BYTES_MAX + 500)
     }
@@ -137,7 +138,7 @@ impl Shown {
             level: self.state.level.name().into(),
             message: self.state.message.clone(),
             time: rfc3339(self.state.time),
-            duration: gofmt::duration(self.lasts),
+            duration: gofmt::duration(self.firing_duration),
             tags: show_tags(&self.tags),
             topics: strings(self.topics),
             silences: strings(self.silences),
@@ -153,20 +154,20 @@ pub fn show_tags(tags: &TagSet) -> BTreeMap<String, String> {
     tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// How long the alert has lasted, in whole seconds.
-fn lasts(state: &EventState, now: Time) -> i64 {
+/// How long the alert has been firing, in nanoseconds, rounded down to whole seconds.
+fn firing_duration(state: &EventState, now: Time) -> i64 {
     const SECOND: i64 = 1_000_000_000;
     let since = if state.level == Level::Ok { 0 } else { now.saturating_sub(state.time).max(0) };
     state.duration.saturating_add(since) / SECOND * SECOND
 }
 
-/// Deliveries of an alert that were given up.
+/// Deliveries of an alert that were dropped.
 pub fn show_lost(lost: &alert_types::Lost) -> Suppressed {
     let handlers = [(&lost.handler, &lost.count)];
     Suppressed { error: Some(lost.error.clone()), ..suppressed(&lost.topic, lost.reason.name(), handlers) }
 }
 
-/// Deliveries of an alert that have failed and are tried again.
+/// Deliveries of an alert that have failed and are being retried.
 fn show_retry(Retry { topic, handler, count, error }: Retry<'_>) -> Suppressed {
     Suppressed { error: Some(error.to_owned()), ..suppressed(&topic, "tried again", [(handler, &count)]) }
 }

@@ -1,5 +1,5 @@
-//! POST /check: says what the server would refuse of templates, tasks and handlers, and what it would warn of, and changes
-//! nothing. They may need each other.
+//! POST /check: validates templates, tasks and handlers without defining them, and returns their errors and warnings. The
+//! definitions may depend on each other.
 
 use super::topics::handlers;
 use crate::call::Call;
@@ -36,12 +36,12 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     let ids = tasks.iter().map(|task| text(task, "id")).collect::<Result<Vec<_>, _>>()?;
     for (id, script) in &templates {
         let checked = engine.check_template(id, script, &ids).await.map(|()| Vec::new());
-        note("template", id, judged(checked)?);
+        note("template", id, verdict(checked)?);
     }
 
     for (task, id) in tasks.iter().zip(&ids) {
         let checked = match go_json::parse(task).and_then(new_task) {
-            Ok(task) => judged(engine.check_task(task, &templates).await)?,
+            Ok(task) => verdict(engine.check_task(task, &templates).await)?,
             Err(error) => Err(error.to_string()),
         };
         note("task", id, checked);
@@ -51,15 +51,17 @@ pub async fn check(mut call: Call) -> Result<Reply, Reply> {
     for handler in list(&body, "handlers")? {
         let id = format!("{}/{}", text(handler, "topic")?, text(handler, "id")?);
         let checked = engine.check_script(|| check_handler(engine, handler)).await?;
-        changed_handlers.extend(checked.as_ref().is_ok_and(|checked| checked.is_changed).then(|| id.clone()));
+        if checked.as_ref().is_ok_and(|checked| checked.is_changed) {
+            changed_handlers.push(id.clone());
+        }
         note("handler", &id, checked.map(|checked| checked.warnings));
     }
 
     Ok(Reply::object(Refusals { refused, warnings, changed_handlers }))
 }
 
-/// Returns the warnings or the mistake in a definition. The outer error is the answer of a server that is too busy to check.
-fn judged(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>, String>, Reply> {
+/// Returns the warnings or the error of a definition. The outer error is the response if the server is too busy to check.
+fn verdict(checked: Result<Vec<String>, TaskError>) -> Result<Result<Vec<String>, String>, Reply> {
     match checked {
         Err(error @ TaskError::Unavailable(_)) => Err(Reply::from(error)),
         checked => Ok(checked.map_err(|error| error.to_string())),
@@ -73,7 +75,7 @@ struct CheckedHandler {
 }
 
 fn check_handler(engine: &Engine, given: &Value) -> Result<CheckedHandler, String> {
-    let handler_request::Asked { mut spec, topic, ignored } = handler_request::read(given)?;
+    let handler_request::HandlerRequest { mut spec, topic, ignored } = handler_request::read(given)?;
     handler_request::check_names(&topic, &spec)?;
     let mut is_changed = false;
     if let Ok(before) = handlers::known(engine, &topic, &spec.id) {

@@ -103,7 +103,7 @@ pub async fn recover_shard(mut call: Call) -> Result<Reply, Reply> {
     recovery.map(Reply::object).map_err(|error| refusal(&error))
 }
 
-/// POST /cluster/recover: makes what this member has alone the beginning of a new cluster.
+/// POST /cluster/recover: bootstraps a new cluster from this member's state.
 pub async fn recover(call: Call) -> Reply {
     done(call.server.engine.recover().await)
 }

@@ -1,4 +1,4 @@
-//! The `consistency` parameter of requests. `local`, the default, answers from what this member knows.
+//! The `consistency` parameter of requests. `local`, the default, reads this member's own state.
 //! `linearizable` first waits until it has applied everything that was committed before the request.
 
 use super::cluster::refusal;
@@ -11,25 +11,26 @@ use engine::status::ClusterError;
 use http::Method;
 use std::sync::Arc;
 
-/// Routes below these answer from replicated state.
-const AGREED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
+/// Routes below these read replicated state.
+const REPLICATED: [&str; 7] = ["tasks", "templates", "recordings", "replays", "alerts", "cluster", "api"];
 
-/// Changes below these are refused or taken by the catalog of this member. It must have what another one has just confirmed.
+/// Changes below these are validated against this member's catalog, so it must include what another member has just
+/// confirmed.
 const DEFINED: [&str; 5] = ["tasks", "templates", "alerts", "users", "trial"];
 
-/// Reads the parameter. The error is the answer to an unknown value. Other routes ignore the parameter, and changes of
+/// Reads the parameter. The error is the response to an unknown value. Other routes ignore the parameter, and changes of
 /// definitions always wait.
 pub fn linearizable(call: &Call) -> Result<bool, Reply> {
     if call.parts.method != Method::GET {
         return Ok(first(&call.path).is_some_and(|first| DEFINED.contains(&first)));
     }
-    if call.query().is_empty() || !agreed(&call.path) {
+    if call.query().is_empty() || !is_replicated(&call.path) {
         return Ok(false);
     }
     Ok(one_of(call, "consistency", &["local", "linearizable"])? == "linearizable")
 }
 
-/// Waits until this member has applied everything committed so far. The error is the answer.
+/// Waits until this member has applied everything committed so far. The error is the response.
 pub async fn reached(engine: &Engine) -> Result<(), Reply> {
     match engine.linearizable().await {
         // A standalone server has nothing to wait for.
@@ -38,11 +39,11 @@ pub async fn reached(engine: &Engine) -> Result<(), Reply> {
     }
 }
 
-pub fn agreed(path: &str) -> bool {
-    first(path).is_some_and(|first| AGREED.contains(&first))
+pub fn is_replicated(path: &str) -> bool {
+    first(path).is_some_and(|first| REPLICATED.contains(&first))
 }
 
-/// The path shows tasks or alerts, which go on in a member that is alone.
+/// Whether the path shows tasks or alerts, which keep running on an isolated member.
 pub fn is_of_alerts(path: &str) -> bool {
     matches!(first(path), Some("tasks" | "alerts")) || path.starts_with("/api/v2/alerts") || is_on_call(path)
 }
@@ -81,7 +82,7 @@ mod tests {
             ("/kapacitor/v1/ping", false),
             ("/metrics", false),
         ] {
-            assert_eq!(agreed(path), expected, "{path}");
+            assert_eq!(is_replicated(path), expected, "{path}");
         }
     }
 }

@@ -4,11 +4,11 @@ use super::alerts::{show_lost, show_tags};
 use crate::call::Call;
 use crate::json::{rfc3339, strings};
 use crate::reply::Reply;
-use alert_types::{RECEIVER_PREFIX, Role};
+use alert_types::{ReceiverKind, Role};
 use alerting::explain::{Explained, Pending, Receiver};
 use alerting::log::Sent;
 use alerting::plan::Reason;
-use alerting::{Alerting, Hold};
+use alerting::{Alerting, Hold, HoldScope};
 use api_types::{
     Entries, ExplainedHandler, ExplainedTopic, Explanation, PendingNotifications, SentNotification,
 };
@@ -40,13 +40,13 @@ fn explain(catalog: &Catalog, id: &str) -> Reply {
         return Reply::error(StatusCode::NOT_FOUND, &format!("no topic has the alert {id:?}"));
     }
 
-    let topics = explained.iter().map(|one| show_topic(alerting, one, now)).collect();
+    let topics = explained.iter().map(|topic| show_topic(alerting, topic, now)).collect();
     Reply::object(Explanation { id: id.into(), topics })
 }
 
 fn show_topic(alerting: &Alerting, explained: &Explained<'_>, now: Time) -> ExplainedTopic {
-    let Explained { topic, alert, hold, receivers } = explained;
-    let hold = hold.clone().or_else(|| Some(alerting.inhibiting_rule(topic, alert)?.0));
+    let Explained { topic, alert, receivers, .. } = explained;
+    let hold = alerting.hold(HoldScope::Tree, topic, alert, now);
     let shown = receivers.iter().map(|receiver| show_receiver(alerting, explained, receiver, now));
     let (handlers, receivers) = shown.partition(|shown| shown.group.is_empty());
 
@@ -135,7 +135,7 @@ fn show_receiver(
         reason: reason.name().into(),
         hold: hold.as_ref().map(|hold| show_hold(alerting, explained, hold, now)),
         due: due.map(rfc3339),
-        receiver: topic.strip_prefix(RECEIVER_PREFIX).unwrap_or_default().into(),
+        receiver: ReceiverKind::of(topic).routed_name().unwrap_or_default().into(),
         group: group.as_deref().unwrap_or_default().into(),
     }
 }

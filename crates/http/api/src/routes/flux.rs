@@ -12,7 +12,7 @@ use engine::TaskError;
 use http::{HeaderName, StatusCode};
 use jobs::{FluxError, FluxView};
 use model::Time;
-use request::Place;
+use request::Resource;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ const PLATFORM_ERROR: HeaderName = HeaderName::from_static("x-platform-error-cod
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Tasks or runs in a list, unless the request gives another number, and at most.
+/// The default number of tasks or runs in a list.
 const LIMIT: usize = 100;
 const LIMIT_MAX: usize = 500;
 
@@ -44,14 +44,14 @@ fn error(code: &'static str, text: &str) -> Reply {
     Reply { status, ..Reply::object(error) }.header(PLATFORM_ERROR, code)
 }
 
-/// `what` was to be done, such as `failed to delete task`.
+/// `what` prefixes the message, such as `failed to delete task`.
 fn failed(what: &str, why: &FluxError) -> Reply {
     let code = match why {
         FluxError::NoTask | FluxError::NoRun => NOT_FOUND,
         FluxError::Invalid(_) => INVALID,
         FluxError::Other(TaskError::TooLarge { .. }) => "request too large",
         FluxError::Other(TaskError::Unavailable(_)) => "unavailable",
-        // Somebody else was faster, or there are too many.
+        // A concurrent change came first, or a limit is reached.
         FluxError::Other(_) => CONFLICT,
     };
     error(code, &format!("{what}: {why}"))
@@ -70,7 +70,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
     long_list(call, find, write).await
 }
 
-/// The tasks that a request asks for, with the links to this and the next page, and their bytes.
+/// The tasks that a request selects, with the links to this and the next page, and their size in bytes.
 fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
     served(call)?;
     let after = request::id_in(call, "after")?.unwrap_or_default();
@@ -110,7 +110,7 @@ fn find(call: &Call) -> Result<(usize, (Value, Vec<FluxView>)), Reply> {
     Ok((bytes, (links, found)))
 }
 
-/// Leaves out what is empty.
+/// Omits parameters with empty values.
 fn url_query(pairs: &[(&str, &str)]) -> String {
     let given = pairs.iter().filter(|(_, value)| !value.is_empty());
     given.map(|(key, value)| format!("{key}={}", gofmt::url::escape(value))).collect::<Vec<_>>().join("&")
@@ -162,7 +162,7 @@ fn links(base: &str, paths: &[(&str, &str)]) -> BTreeMap<String, String> {
     paths.iter().map(|(name, path)| (name.to_string(), format!("{base}{path}"))).collect()
 }
 
-fn one(status: StatusCode, task: &FluxView) -> Reply {
+fn task_reply(status: StatusCode, task: &FluxView) -> Reply {
     Reply { status, ..Reply::object(view(task)) }
 }
 
@@ -171,43 +171,43 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
     let owner = call.user().map(|user| user.name.to_string()).unwrap_or_default();
     let new = request::new_task(&mut call, owner).await?;
-    // The text of the error says what is wrong with the script.
+    // The error of an invalid script is self-explanatory, so it gets no prefix.
     let created = call.server.jobs.create_flux_task(new).await.map_err(|why| match &why {
         FluxError::Invalid(text) => error(INVALID, text),
         _ => failed("failed to create task", &why),
     })?;
-    Ok(one(StatusCode::CREATED, &created))
+    Ok(task_reply(StatusCode::CREATED, &created))
 }
 
 /// GET below /api/v2/tasks/
 pub async fn show(call: Call) -> Result<Reply, Reply> {
     served(&call)?;
     let jobs = call.server.jobs.clone();
-    let nowhere = request::no_url(&call);
-    let place = Place::of(&call)?;
-
+    let not_found = request::no_url(&call);
+    let resource = Resource::of(&call)?;
     let filter = runs::filter(&call);
-    match place {
-        Place::Task(id) => {
+
+    match resource {
+        Resource::Task(id) => {
             let task = jobs.flux_task(id).await.map_err(|why| failed("failed to find task", &why))?;
-            Ok(one(StatusCode::OK, &task))
+            Ok(task_reply(StatusCode::OK, &task))
         }
-        Place::Runs(id) => runs::list(&jobs, id, filter?).await,
-        Place::Logs(id) => runs::logs(&jobs, id).await,
-        Place::Run(id, run) => runs::show(&jobs, id, run).await,
-        Place::RunLogs(id, run) => runs::logs_of(&jobs, id, run).await,
-        Place::Retry(..) => Err(nowhere),
+        Resource::Runs(id) => runs::list(&jobs, id, filter?).await,
+        Resource::Logs(id) => runs::logs(&jobs, id).await,
+        Resource::Run(id, run) => runs::show(&jobs, id, run).await,
+        Resource::RunLogs(id, run) => runs::logs_of(&jobs, id, run).await,
+        Resource::Retry(..) => Err(not_found),
     }
 }
 
 /// POST below /api/v2/tasks/: runs a task, or a run again.
 pub async fn run(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let place = Place::of(&call)?;
+    let resource = Resource::of(&call)?;
     let jobs = call.server.jobs.clone();
-    match place {
-        Place::Runs(id) => runs::begin(&mut call, id).await,
-        Place::Retry(id, run) => runs::retry(&jobs, id, run).await,
+    match resource {
+        Resource::Runs(id) => runs::begin(&mut call, id).await,
+        Resource::Retry(id, run) => runs::retry(&jobs, id, run).await,
         _ => Err(request::no_url(&call)),
     }
 }
@@ -215,22 +215,22 @@ pub async fn run(mut call: Call) -> Result<Reply, Reply> {
 /// PATCH /api/v2/tasks/ID
 pub async fn update(mut call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let Place::Task(id) = Place::of(&call)? else { return Err(request::no_url(&call)) };
+    let Resource::Task(id) = Resource::of(&call)? else { return Err(request::no_url(&call)) };
     let change = request::change(&mut call).await?;
     let updated = call.server.jobs.update_flux_task(id, change).await;
-    updated.map(|task| one(StatusCode::OK, &task)).map_err(|why| failed("failed to update task", &why))
+    updated.map(|task| task_reply(StatusCode::OK, &task)).map_err(|why| failed("failed to update task", &why))
 }
 
 /// DELETE below /api/v2/tasks/: deletes a task, or ends a run.
 pub async fn delete(call: Call) -> Result<Reply, Reply> {
     served(&call)?;
-    let place = Place::of(&call)?;
+    let resource = Resource::of(&call)?;
     let jobs = &call.server.jobs;
-    match place {
-        Place::Task(id) => {
+    match resource {
+        Resource::Task(id) => {
             jobs.delete_flux_task(id).await.map_err(|why| failed("failed to delete task", &why))?
         }
-        Place::Run(id, run) => {
+        Resource::Run(id, run) => {
             jobs.cancel_flux_run(id, run).await.map_err(|why| failed("failed to cancel run", &why))?
         }
         _ => return Err(request::no_url(&call)),

@@ -14,8 +14,8 @@ use model::{Name, Time};
 use serde_json::json;
 use std::sync::Arc;
 
-/// A change, and its deliveries that were given up.
-type Shown = (Arc<Change>, Vec<Lost>);
+/// A change, and its deliveries that were dropped.
+type ChangeView = (Arc<Change>, Vec<Lost>);
 
 /// The parameters that select changes.
 pub(super) struct Selection {
@@ -26,15 +26,16 @@ pub(super) struct Selection {
 
 impl Selection {
     pub fn of(call: &Call) -> Result<Selection, Reply> {
-        let texts: Vec<String> = query::all(call.query(), "match").map(|text| text.into_owned()).collect();
-        let matchers = matchers(&texts)?;
+        let expressions: Vec<String> =
+            query::all(call.query(), "match").map(|text| text.into_owned()).collect();
+        let matchers = matchers(&expressions)?;
         let last = span(&call.param("last"), "last")?;
         let since = last.map(|last| engine::clock::wall().saturating_sub(last));
         let start = moment(&call.param("start"), "start")?.or(since);
         Ok(Selection { matchers, start, stop: moment(&call.param("stop"), "stop")? })
     }
 
-    /// By its labels alone.
+    /// Compares only the labels, not the time.
     pub fn matches(&self, alerting: &Alerting, change: &Change) -> bool {
         change.topics.iter().any(|topic: &Name| {
             let labels = history_labels(alerting, topic, change);
@@ -45,19 +46,20 @@ impl Selection {
 
 /// GET /alerts/history
 pub async fn list(call: Call) -> Result<Reply, Reply> {
-    let write = |(total, changes): (usize, Vec<Shown>)| {
+    let write = |(total, changes): (usize, Vec<ChangeView>)| {
         let changes = changes.into_iter().map(|(change, lost)| show(&change, &lost));
         pretty_list(&json!({ "total": total }), "changes", changes)
     };
     long_list(call, found, write).await
 }
 
-/// The number of all changes that a request asks for, and those that it shows, with their bytes.
-fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
+/// Returns the size of the requested page in bytes, the total number of matching changes, and the page.
+fn found(call: &Call) -> Result<(usize, (usize, Vec<ChangeView>)), Reply> {
     let selection = Selection::of(call)?;
     let period = selection.start.unwrap_or(Time::MIN)..selection.stop.unwrap_or(Time::MAX);
     let offset = usize::try_from(number(call, "offset", 0)?).unwrap_or(0);
     let limit = limit(call)?;
+
     let catalog = call.server.engine.catalog_in_turn();
     let matches =
         |change: &Change| period.contains(&change.time) && selection.matches(catalog.alerting(), change);
@@ -67,7 +69,7 @@ fn found(call: &Call) -> Result<(usize, (usize, Vec<Shown>)), Reply> {
 
     let shown = found.into_iter().skip(offset).take(limit);
     let shown = shown.map(|(number, change)| (Arc::clone(change), history.lost(number).to_vec()));
-    let shown: Vec<Shown> = shown.collect();
+    let shown: Vec<ChangeView> = shown.collect();
     let bytes = shown.iter().map(|(change, lost)| size_of::<Change>() + change.bytes() + lost.len() * 500);
     Ok((bytes.sum(), (total, shown)))
 }

@@ -1,4 +1,4 @@
-//! What clients ask of an InfluxDB before they write to it, so that Telegraf and others can send to this server directly.
+//! The requests that clients send to InfluxDB before they write, so that Telegraf and others can write here directly.
 
 use crate::call::Call;
 use crate::json;
@@ -16,7 +16,7 @@ pub async fn ping(_: Call) -> Reply {
     Reply::new(StatusCode::NO_CONTENT, Content::InfluxDb, "")
 }
 
-/// GET, POST /query: accepts what creates databases and retention policies, which need no creation here.
+/// GET, POST /query: accepts and ignores statements that create databases and retention policies.
 pub async fn query(mut call: Call) -> Result<Reply, Reply> {
     let mut text = call.param("q").into_owned();
     if text.is_empty() && call.header(CONTENT_TYPE).starts_with("application/x-www-form-urlencoded") {
@@ -24,7 +24,7 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
         text = query::get(&String::from_utf8_lossy(&form), "q").unwrap_or_default().into_owned();
     }
 
-    let (status, answer) = match influxql::count_creations(&text) {
+    let (status, body) = match influxql::count_creations(&text) {
         Some(0) => (StatusCode::BAD_REQUEST, json!({"error": "missing required parameter \"q\""})),
         Some(count) => {
             let results: Vec<Value> = (0..count).map(|number| json!({"statement_id": number})).collect();
@@ -32,7 +32,7 @@ pub async fn query(mut call: Call) -> Result<Reply, Reply> {
         }
         None => (StatusCode::BAD_REQUEST, json!({ "error": NO_INFLUXDB })),
     };
-    Ok(Reply::new(status, Content::InfluxDb, [json::compact(&answer), b"\n".to_vec()].concat()))
+    Ok(Reply::new(status, Content::InfluxDb, [json::compact(&body), b"\n".to_vec()].concat()))
 }
 
 const NO_INFLUXDB: &str = "this is Kapacitor (Farad), not InfluxDB: it accepts points but does not store them; send queries to the InfluxDB that has the data";

@@ -2,7 +2,7 @@
 
 pub mod grpc;
 
-use super::write::not_taken;
+use super::write::engine_refusal;
 use crate::body;
 use crate::call::Call;
 use crate::query;
@@ -21,10 +21,10 @@ use xxhash_rust::xxh3::xxh3_128;
 /// Longest body, before and after it is unpacked.
 const BODY_BYTES_MAX: usize = 64 << 20;
 
-/// Most memory that the points of a body may take.
+/// The memory limit for the points of one body.
 const POINTS_BYTES_MAX: usize = 256 << 20;
 
-/// Longest body that does not wait for long ones, after it is unpacked, and most memory of its points.
+/// A body is short if neither its unpacked size nor its points exceed this. Short bodies do not queue behind long ones.
 const SHORT_BYTES: usize = 1 << 20;
 
 /// The messages of Prometheus remote write 1.0 and 2.0.
@@ -50,7 +50,7 @@ pub async fn prometheus(call: Call) -> Reply {
     if reply.body.is_empty() {
         return reply;
     }
-    // Prometheus logs the first line of an answer.
+    // Prometheus logs only the first line of a response.
     let body = reply.error_text().replace('\n', " ").into();
     Reply { body, ..reply }
 }
@@ -73,9 +73,9 @@ async fn remote_write(mut call: Call) -> Reply {
     };
 
     let encoding = encoding(&call);
-    let taken = take(&mut call, destination, |body| snappy(body, &encoding), parse);
-    let (written, samples) = match taken.await {
-        Ok(taken) => taken,
+    let ingested = ingest(&mut call, destination, |body| snappy(body, &encoding), parse);
+    let (written, samples) = match ingested.await {
+        Ok(ingested) => ingested,
         Err(reply) => return reply,
     };
 
@@ -112,13 +112,13 @@ pub async fn otlp(mut call: Call) -> Reply {
         if is_json { reader.json(&utf8(body)?, lines) } else { reader.protobuf(body, lines) }
     };
 
-    match take(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
+    match ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse).await {
         Ok((written, ())) if is_json => {
             Reply::new(StatusCode::OK, Content::Json, otlp::json_answer(&written))
         }
         Ok((written, ())) => Reply::new(StatusCode::OK, Content::Protobuf, otlp::protobuf_answer(&written)),
         Err(reply) => {
-            // Of the errors of a server, senders take only a few for a reason to try again.
+            // Senders retry only a few of the 5xx statuses, so report all of them as 503.
             let is_temporary = reply.status.is_server_error();
             let status = if is_temporary { StatusCode::SERVICE_UNAVAILABLE } else { reply.status };
             let reply = Reply { status, ..reply };
@@ -131,8 +131,8 @@ pub async fn otlp(mut call: Call) -> Reply {
     }
 }
 
-/// POST /api/put, on the port of `[opentsdb]`. As in OpenTSDB the good points of a request are taken, and `?summary` and
-/// `?details` say how many there are.
+/// POST /api/put, on the port of `[opentsdb]`. As in OpenTSDB, the valid points of a request are accepted, and `?summary`
+/// and `?details` report their number.
 pub async fn opentsdb(mut call: Call) -> Reply {
     let (db, rp) = call.server.settings.opentsdb.clone();
     let destination = Destination { input: "opentsdb-http", db, rp };
@@ -140,32 +140,33 @@ pub async fn opentsdb(mut call: Call) -> Reply {
     let [with_details, with_summary] =
         ["details", "summary"].map(|key| query::get(call.query(), key).is_some());
     let parse = |body: &[u8], lines: &mut Lines<'_>| opentsdb::points(&utf8(body)?, lines);
-    let taken = take(&mut call, destination, |body| by_encoding(body, &encoding), parse);
-    let (Written { points, rejected, rejection, .. }, failed) = match taken.await {
-        Ok(taken) => taken,
+    let ingested = ingest(&mut call, destination, |body| by_encoding(body, &encoding), parse);
+    let (Written { points, rejected, rejection, .. }, failed) = match ingested.await {
+        Ok(ingested) => ingested,
         Err(reply) => return reply,
     };
     let status = if rejected > 0 { StatusCode::BAD_REQUEST } else { StatusCode::OK };
 
-    let mut answer = json!({"success": points, "failed": rejected});
+    let mut summary = json!({"success": points, "failed": rejected});
     if with_details {
         let error = |failed: &opentsdb::Failed| {
             let point: Value = serde_json::from_str(&failed.point).unwrap_or_default();
             json!({"datapoint": point, "error": failed.error})
         };
-        answer["errors"] = failed.iter().map(error).collect();
+        summary["errors"] = failed.iter().map(error).collect();
     }
 
-    match (with_details || with_summary, rejected) {
-        (true, _) => Reply { status, ..Reply::json(&answer) },
-        (false, 0) => Reply::no_content(),
-        (false, _) => {
-            let all = points + rejected;
-            Reply::bad_request(&format!(
-                "{rejected} of {all} points were rejected: {rejection}; use /api/put?details for all of them"
-            ))
-        }
+    if with_details || with_summary {
+        return Reply { status, ..Reply::json(&summary) };
     }
+    if rejected == 0 {
+        return Reply::no_content();
+    }
+
+    let all = points + rejected;
+    Reply::bad_request(&format!(
+        "{rejected} of {all} points were rejected: {rejection}; use /api/put?details for all of them"
+    ))
 }
 
 fn otlp_reader(call: &Call) -> otlp::Reader {
@@ -190,7 +191,7 @@ fn by_encoding<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> 
     }
 }
 
-/// Remote write is always compressed, even if a sender does not say so.
+/// Remote write is always compressed, even if a sender omits `Content-Encoding`.
 fn snappy<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
     match encoding {
         "" | "identity" | "snappy" => Ok(Packed::Snappy(body)),
@@ -202,8 +203,8 @@ fn unsupported_encoding(encoding: &str, supported: &str) -> Error {
     Error::Unsupported(format!("unsupported Content-Encoding {}: use {supported}", tick::quote(encoding)))
 }
 
-/// Reads the body, and writes the points that `parse` makes of it, but for those that it rejects.
-async fn take<T: Send>(
+/// Reads the body, and writes the points that `parse` accepts.
+async fn ingest<T: Send>(
     call: &mut Call,
     Destination { input, db, rp }: Destination,
     packed: impl Fn(&[u8]) -> Result<Packed<'_>, Error> + Send + Sync,
@@ -211,11 +212,12 @@ async fn take<T: Send>(
 ) -> Result<(Written, T), Reply> {
     let body = call.read_body(BODY_BYTES_MAX).await?;
     let bytes_max = call.body_length_max(BODY_BYTES_MAX);
+
     let engine: &Engine = &call.server.engine;
     let begun = Instant::now();
-    engine.ready().await.map_err(|error| not_taken(&error))?;
-
+    engine.ready().await.map_err(|error| engine_refusal(&error))?;
     let waited = begun.elapsed();
+
     let mut memory = call.server.body_memory.reserve();
     let mut convert = |is_short: bool| {
         let mut write = engine.write(&db, &rp, Precision::Nano);
@@ -223,15 +225,16 @@ async fn take<T: Send>(
         let converted = convert(packed(&body)?, bytes_max, is_short, &mut memory, &parse, &mut write);
         converted.map(|converted| (write, converted))
     };
-    let mut converted = call.server.short_cpu.acquire().await.run(|| convert(true));
 
+    // The unpacked size is not known in advance, so try every body as a short one first.
+    let mut converted = call.server.short_cpu.acquire().await.run(|| convert(true));
     if let Err(Error::TooLarge(_)) = converted {
         converted = call.server.cpu.acquire().await.run(|| convert(false));
     }
 
     let (mut write, (mut written, parsed)) = converted.map_err(|error| {
         let reply = match error {
-            // The body itself takes memory, too. A request that can never fit must not be told to come again.
+            // Count the body too, so that a request that can never fit gets a 413 and is not retried.
             Error::NoMemory(bytes) => body::without_memory(memory.no_room(bytes + body.len()), Reply::error),
             Error::TooLarge(_) => body::too_large(&error.to_string()),
             Error::Unsupported(text) => Reply::error(StatusCode::UNSUPPORTED_MEDIA_TYPE, &text),
@@ -244,16 +247,16 @@ async fn take<T: Send>(
         }
         reply
     })?;
-    write.set_client(call.writer());
 
+    write.set_client(call.writer());
     if written.without_time == 0 {
-        // Senders repeat a request when they do not hear the answer. Another one with the same points has other times.
+        // Senders retry when a response is lost. If all points have times, an identical body is such a retry.
         write.name(&format!("{input} {:x}", xxh3_128(&body)));
     }
 
     let accepted = write.finish().await.map_err(|error| match error {
         WriteError::Line(error) => Reply::bad_request(&error.to_string()),
-        error => not_taken(&error),
+        error => engine_refusal(&error),
     })?;
     engine.inputs.count(input, written.points, 0);
     engine.inputs.lose(input, written.dropped, &written.rejection);
@@ -261,14 +264,14 @@ async fn take<T: Send>(
 
     if accepted.refused > 0 {
         written.points = written.points.saturating_sub(accepted.refused);
-        (written.rejected, written.rejection) =
-            (written.rejected + accepted.refused, super::write::series_limit());
+        written.rejected += accepted.refused;
+        written.rejection = super::write::series_limit();
     }
     Ok((written, parsed))
 }
 
-/// Unpacks a body and feeds its points to `write`. Memory is reserved before it is taken: a few bytes can stand for millions
-/// of points, so those of a long body are measured before the first of them is written.
+/// Unpacks a body and feeds its points to `write`. Memory is reserved before it is allocated: a few bytes can expand to
+/// millions of points, so those of a long body are measured before the first is written.
 fn convert<T>(
     packed: Packed<'_>,
     bytes_max: usize,

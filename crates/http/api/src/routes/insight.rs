@@ -1,4 +1,4 @@
-//! Says why an alert did not fire, and which rules are noisy.
+//! Explains why an alert did not fire, and which rules are noisy.
 
 use super::alerts::limit;
 use super::history::Selection;

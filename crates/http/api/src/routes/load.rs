@@ -11,7 +11,7 @@ pub async fn reload(call: Call) -> Reply {
     };
 
     let jobs = call.server.jobs.clone();
-    // It is carried out to its end, even when the client does not wait for it.
+    // Spawned, so that the load completes even if the client disconnects.
     match tokio::spawn(async move { load_dir.load(&jobs, true).await }).await {
         Ok(report) => Reply::object(report),
         Err(_) => {

@@ -1,4 +1,4 @@
-//! GET /metrics: the figures of a member in Prometheus' text format.
+//! GET /metrics: the metrics of a member in Prometheus' text format.
 
 mod cluster;
 mod influxdb;
@@ -37,7 +37,7 @@ pub async fn show(call: Call) -> Reply {
 
 fn process(text: &mut Text) {
     let process = Process::read();
-    let figures = [
+    let families = [
         ("process_cpu_seconds_total", Kind::Counter, "User and system CPU time.", process.cpu_seconds),
         ("process_resident_memory_bytes", Kind::Gauge, "Resident memory.", process.resident_bytes.map(float)),
         ("process_virtual_memory_bytes", Kind::Gauge, "Virtual memory.", process.virtual_bytes.map(float)),
@@ -45,7 +45,7 @@ fn process(text: &mut Text) {
         ("process_open_fds", Kind::Gauge, "Open file descriptors.", process.open_files.map(float)),
     ];
 
-    for (name, kind, help, value) in figures {
+    for (name, kind, help, value) in families {
         if let Some(value) = value {
             text.single(name, kind, help, value);
         }
@@ -115,7 +115,7 @@ fn whole(text: &mut Text, engine: &Engine) {
 
 fn log(text: &mut Text, engine: &Engine) {
     let log = engine.stats().log;
-    let figures = [
+    let families = [
         ("farad_log_appends_total", Kind::Counter, "Appends to the write-ahead log.", float(log.appends)),
         ("farad_log_records_total", Kind::Counter, "Records appended to the log.", float(log.records)),
         ("farad_log_bytes_total", Kind::Counter, "Bytes appended to the log.", float(log.bytes)),
@@ -144,7 +144,7 @@ fn log(text: &mut Text, engine: &Engine) {
         ("farad_log_pending_bytes", Kind::Gauge, "Log bytes not yet fsynced.", float(log.pending_bytes)),
     ];
 
-    for (name, kind, help, value) in figures {
+    for (name, kind, help, value) in families {
         text.single(name, kind, help, value);
     }
 }
@@ -155,7 +155,7 @@ fn clients(text: &mut Text, clients: &Clients) {
     for (what, refused) in [
         ("connections", &clients.connections_refused),
         ("requests", &clients.requests_refused),
-        ("heads", &clients.heads_refused),
+        ("heads", &clients.headers_refused),
     ] {
         text.sample(&[("what", what)], float(refused.load(Relaxed)));
     }
@@ -163,13 +163,13 @@ fn clients(text: &mut Text, clients: &Clients) {
 
 fn ingress(text: &mut Text, engine: &Engine) {
     text.family("farad_ingress_points_total", Kind::Counter, "Points accepted.");
-    for taken in engine.local_ingress() {
+    for ingress in engine.local_ingress() {
         let labels = [
-            ("database", &*taken.db),
-            ("retention_policy", &*taken.rp),
-            ("measurement", &*taken.measurement),
+            ("database", &*ingress.db),
+            ("retention_policy", &*ingress.rp),
+            ("measurement", &*ingress.measurement),
         ];
-        text.sample(&labels, float(taken.points));
+        text.sample(&labels, float(ingress.points));
     }
 
     let help = "Points that were accepted but reach no task, by reason.";
@@ -210,10 +210,10 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
         text.sample(&[("task", &view.task.id)], f64::from(u8::from(view.executing())));
     }
 
-    // The samples of a family must stand together, so the tasks are walked once per figure.
-    type Figure = fn(&pipeline::stats::NodeStats) -> f64;
+    // The samples of a family must be contiguous, so the tasks are visited once per metric.
+    type Getter = fn(&pipeline::stats::NodeStats) -> f64;
 
-    let figures: [(&str, Kind, &str, Figure); 5] = [
+    let families: [(&str, Kind, &str, Getter); 5] = [
         ("farad_node_collected_total", Kind::Counter, "Points or batches that the node received.", |stats| {
             float(stats.collected.get())
         }),
@@ -229,11 +229,11 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
         }),
     ];
 
-    for (name, kind, help, figure) in figures {
+    for (name, kind, help, value_of) in families {
         text.family(name, kind, help);
         for task in views.iter().filter_map(|view| view.running.as_ref()) {
             for (number, node) in task.names.iter().enumerate() {
-                text.sample(&[("task", &task.id), ("node", node)], figure(task.stats(number)));
+                text.sample(&[("task", &task.id), ("node", node)], value_of(task.stats(number)));
             }
         }
     }
@@ -269,9 +269,9 @@ fn tasks(text: &mut Text, views: &[TaskView]) {
 
 fn deliveries(text: &mut Text, engine: &Engine) {
     let lanes = engine.stats().lanes;
-    type Figure = fn(&handler::LaneStats) -> f64;
+    type Getter = fn(&handler::LaneStats) -> f64;
 
-    let figures: [(&str, Kind, &str, Figure); 9] = [
+    let families: [(&str, Kind, &str, Getter); 9] = [
         ("farad_deliveries_delivered_total", Kind::Counter, "Notifications delivered.", |lane| {
             float(lane.delivered)
         }),
@@ -300,12 +300,12 @@ fn deliveries(text: &mut Text, engine: &Engine) {
         }),
     ];
 
-    for (name, kind, help, figure) in figures {
+    for (name, kind, help, value_of) in families {
         text.family(name, kind, help);
         for lane in &lanes {
             text.sample(
                 &[("topic", &lane.topic), ("handler", &lane.handler), ("kind", &lane.kind)],
-                figure(lane),
+                value_of(lane),
             );
         }
     }

@@ -12,10 +12,10 @@ use serde_json::{Map, Value, json};
 use std::sync::OnceLock;
 
 pub async fn show(call: Call) -> Reply {
-    // It takes long to make, and stays the same.
-    static MADE: OnceLock<Reply> = OnceLock::new();
+    // The document is expensive to build and never changes.
+    static DOCUMENT: OnceLock<Reply> = OnceLock::new();
     let permit = call.server.cpu.acquire().await;
-    permit.run(|| MADE.get_or_init(|| Reply::json(&document(&call.server.settings.version))).clone())
+    permit.run(|| DOCUMENT.get_or_init(|| Reply::json(&document(&call.server.settings.version))).clone())
 }
 
 fn document(version: &str) -> Value {
@@ -64,8 +64,8 @@ fn describe(
     let in_path = in_path.map(|name| {
         json!({"name": name, "in": "path", "required": true, "schema": {"type": "string", "minLength": 1}})
     });
-    let agreed = *method == Method::GET && consistency::agreed(path);
-    let in_query = query.split_whitespace().chain(agreed.then_some("consistency"));
+    let is_replicated = *method == Method::GET && consistency::is_replicated(path);
+    let in_query = query.split_whitespace().chain(is_replicated.then_some("consistency"));
     let in_query = in_query.map(|name| {
         let schema = &parameters.as_value()["properties"][name];
         json!({"name": name, "in": "query", "description": schema["description"], "schema": schema})
@@ -84,15 +84,15 @@ fn describe(
         described["requestBody"] = json!({ "content": content });
     }
 
-    let answers = responses.iter().map(|(status, content)| (status.to_string(), content));
-    let answers = answers.chain([("default".to_owned(), error)]).map(|(status, kind)| {
-        let mut answer = json!({"description": if status == "default" { "An error" } else { "Done" }});
+    let statuses = responses.iter().map(|(status, content)| (status.to_string(), content));
+    let statuses = statuses.chain([("default".to_owned(), error)]).map(|(status, kind)| {
+        let mut response = json!({"description": if status == "default" { "An error" } else { "Done" }});
         if let Some(content) = content(kind, schemas) {
-            answer["content"] = content;
+            response["content"] = content;
         }
-        (status, answer)
+        (status, response)
     });
-    described["responses"] = Value::Object(answers.collect());
+    described["responses"] = Value::Object(statuses.collect());
     described
 }
 

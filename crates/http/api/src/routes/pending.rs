@@ -14,13 +14,13 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
     let (pending, missing) = call.server.engine.pending_alerts().await;
     let total = pending.len();
 
-    let alerts = pending.into_iter().take(limit).map(|one| PendingAlert {
-        id: one.id,
-        task: one.task.to_string(),
-        level: one.level,
-        since: rfc3339(one.since),
-        due: rfc3339(one.due),
-        tags: Entries(one.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()),
+    let alerts = pending.into_iter().take(limit).map(|alert| PendingAlert {
+        id: alert.id,
+        task: alert.task.to_string(),
+        level: alert.level,
+        since: rfc3339(alert.since),
+        due: rfc3339(alert.due),
+        tags: Entries(alert.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()),
     });
 
     Ok(Reply::object(PendingAlerts {

@@ -1,4 +1,4 @@
-//! Profiles of this process, for `go tool pprof` and all that read its format.
+//! Profiles of this process, in the format of `go tool pprof`.
 
 use crate::call::Call;
 use crate::cpu_profile::{CpuProfile, CpuProfileError};
@@ -54,7 +54,7 @@ pub async fn symbol(call: Call) -> Reply {
         for given in call.query().split('+') {
             let digits = given.strip_prefix("0x").unwrap_or(given);
             let Ok(address) = usize::from_str_radix(digits, 16) else { continue };
-            // It takes the address behind a call, and looks at the one before it.
+            // `resolve` expects a return address, and looks up the address before it.
             backtrace::resolve(address.wrapping_add(1) as *mut c_void, |symbol| {
                 if let Some(name) = symbol.name() {
                     names.push_str(&format!("{address:#x} {name}\n"));
@@ -67,7 +67,7 @@ pub async fn symbol(call: Call) -> Reply {
 
 /// GET /debug/pprof/profile
 pub async fn profile(call: Call) -> Result<Reply, Reply> {
-    // As in Go, what is no number counts as missing.
+    // As in Go, a value that is not a number counts as missing.
     let seconds = call.param("seconds").parse().ok().filter(|seconds| *seconds > 0).unwrap_or(SECONDS);
     if seconds > SECONDS_MAX {
         return Err(Reply::bad_request(&format!("a profile takes at most {SECONDS_MAX} seconds")));

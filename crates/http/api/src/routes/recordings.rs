@@ -62,7 +62,7 @@ fn recording(view: &RecordingView) -> Recording {
     }
 }
 
-/// The time of which a stream recording has the points.
+/// The period that a stream recording covers.
 enum StreamTime {
     Until(Time),
     Past(Duration),
@@ -133,7 +133,7 @@ fn missing(name: &str) -> Reply {
     Reply::bad_request(&format!("must provide {name}"))
 }
 
-/// Without an end it is now.
+/// `stop` defaults to now.
 pub(super) fn range(start: &str, stop: &str) -> Result<(Time, Time), Reply> {
     let start = moment(start, "start")?.ok_or_else(|| missing("start time"))?;
     Ok((start, moment(stop, "stop")?.unwrap_or_else(engine::clock::wall)))

@@ -5,7 +5,7 @@ use crate::reply::Reply;
 use http::StatusCode;
 use limits::Failure;
 
-/// POST /subscriptions: brings them up to date, without waiting for the next look at their databases.
+/// POST /subscriptions: updates them without waiting for the next poll of the databases.
 pub async fn renew(call: Call) -> Reply {
     reply(call.server.listeners.renew_subscriptions().await)
 }

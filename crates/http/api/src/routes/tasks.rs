@@ -79,7 +79,7 @@ async fn show_endpoint(call: Call, id: &str, endpoint: &str) -> Result<Reply, Re
         bytes = engine.endpoint_bytes(id, &name).await;
     }
 
-    let share = call.server.answer_memory.reserve(bytes.ok_or(TaskError::NoTask)?).await?;
+    let share = call.server.response_memory.reserve(bytes.ok_or(TaskError::NoTask)?).await?;
     let (rows, missing) = engine.endpoint(id, &name).await.ok_or(TaskError::NoTask)?;
     Ok(Reply::pieces(&call.parts.headers, series(rows), share).missing(&missing))
 }

@@ -29,7 +29,7 @@ pub async fn list(call: Call) -> Result<Reply, Reply> {
         let fields = listing::fields(&call, FIELDS, "vars")?;
         // Formatting is skipped for a script that is not shown.
         let raw = raw || !fields.contains(&"script");
-        Ok(listing::reply("templates", &fields, templates.map(|one| view(&call.server, &one, raw))))
+        Ok(listing::reply("templates", &fields, templates.map(|template| view(&call.server, &template, raw))))
     })
 }
 

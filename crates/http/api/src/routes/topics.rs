@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 const PREFIX: &str = "/kapacitor/v1/alerts/topics/";
 
-/// Limits the events in one answer.
+/// Limits the events in one response.
 const EVENTS_MAX: usize = 100_000;
 
 /// GET /alerts/topics
@@ -56,7 +56,7 @@ pub async fn show(call: Call) -> Result<Reply, Reply> {
         ("handlers", "") => list_handlers(&call, &catalog, topic),
         ("handlers", id) => handler(&call.server.engine, &catalog, topic, id),
         // As in Kapacitor, anything else below the topic is ignored.
-        _ => one(&catalog, topic),
+        _ => topic_reply(&catalog, topic),
     }
 }
 
@@ -94,7 +94,7 @@ pub async fn delete(call: Call) -> Reply {
     }
 }
 
-fn one(catalog: &Catalog, name: &str) -> Result<Reply, Reply> {
+fn topic_reply(catalog: &Catalog, name: &str) -> Result<Reply, Reply> {
     let unknown = || not_found(format!("unknown topic: {}", tick::quote(name)));
     let topic = open(catalog, name).ok_or_else(unknown)?;
     Ok(Reply::object(show_topic(name, topic)))
@@ -107,7 +107,7 @@ async fn list_events(call: Call, topic: String) -> Result<Reply, Reply> {
     }
 
     let bytes = select_events(&call, &topic)?.iter().map(|state| event_bytes(state)).sum();
-    let share = call.server.answer_memory.reserve(bytes).await?;
+    let share = call.server.response_memory.reserve(bytes).await?;
     let members = json!({"link": link("self", &format!("{PREFIX}{topic}/events")), "topic": topic});
     let events = select_events(&call, &topic)?;
     let events = events.into_iter().map(move |state| show_event(&topic, &state));
@@ -236,7 +236,7 @@ fn matches(pattern: &str, name: &str) -> Result<bool, Reply> {
     if pattern.is_empty() { Ok(true) } else { glob::matches(pattern, name).map_err(bad) }
 }
 
-/// The URL that was asked for, under Kapacitor's base.
+/// The requested URL, under Kapacitor's base.
 fn own_url(call: &Call) -> String {
     debug_assert!(call.path.starts_with(BASE));
     match call.query() {

@@ -122,7 +122,7 @@ pub async fn delete(call: Call) -> Result<Reply, Reply> {
     Ok(Reply::no_content())
 }
 
-/// Refuses to take its rights from the only administrator: nobody could give them back.
+/// Refuses to demote or delete the only administrator, because nobody could undo that.
 fn keep_one_admin(call: &Call, name: &str) -> Result<(), Reply> {
     let users = users(call)?;
     let mut admins = users.users().filter(|user| user.admin);

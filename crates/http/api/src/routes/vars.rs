@@ -1,4 +1,4 @@
-//! GET /debug/vars: figures in the form of Go's expvar, one key per line.
+//! GET /debug/vars: statistics in the form of Go's expvar, one key per line.
 
 use crate::call::Call;
 use crate::reply::{Content, Reply};
@@ -55,7 +55,7 @@ pub async fn show(call: Call) -> Reply {
     Reply::new(StatusCode::OK, Content::Json, out)
 }
 
-/// The figures of Go's `runtime.MemStats` that mean something here.
+/// The fields of Go's `runtime.MemStats` that mean something here.
 fn memory() -> Value {
     let process = Process::read();
     json!({

@@ -7,7 +7,7 @@ pub mod v3;
 
 use self::check::Check;
 use self::read::{Reader, Text};
-use crate::body::{self, Unreadable};
+use crate::body::{self, BodyError};
 use crate::call::Call;
 use crate::reply::Reply;
 use api_types::BASE;
@@ -19,7 +19,7 @@ use limits::budget::NoRoom;
 use line::{Precision, Summary};
 use std::time::Instant;
 
-/// Seconds after which a write that was refused for lack of room is worth another try.
+/// Seconds after which a client should retry a write that was refused for lack of capacity.
 const RETRY_AFTER: u32 = 1;
 
 const NOT_UTF8: &str =
@@ -47,18 +47,18 @@ enum Dialect {
 
 enum Refusal {
     TooLong(u64),
-    NoRoom(NoRoom),
-    Unreadable(Unreadable),
+    NoMemory(NoRoom),
+    Unreadable(BodyError),
     Gzip(&'static str),
     Encoding(EncodingError),
     Write(WriteError),
     Line(line::Error),
     NoDatabase,
-    /// So many points of new series were dropped, and the others accepted.
+    /// This many points of new series were dropped, and the others accepted.
     SeriesLimit(u64),
 }
 
-/// The large variant is the usual one, so a box would only cost.
+/// The large variant is the usual one, so boxing it would only add an allocation.
 #[allow(clippy::large_enum_variant)]
 enum Target<'e> {
     Write(engine::Write<'e>),
@@ -80,7 +80,10 @@ impl Target<'_> {
                 Accepted { summary, refused: 0 } => Ok(summary),
                 Accepted { refused, .. } => Err(Refusal::SeriesLimit(refused)),
             },
-            Target::Check(check) => check.finish().map_err(Refusal::Line).and(Err(Refusal::NoDatabase)),
+            Target::Check(check) => {
+                check.finish().map_err(Refusal::Line)?;
+                Err(Refusal::NoDatabase)
+            }
         }
     }
 }
@@ -101,11 +104,11 @@ fn split_policy(name: &str) -> Option<(String, String)> {
 async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) -> Reply {
     let Destination { db, rp, .. } = &destination;
     let max = call.server.settings.max_body_bytes;
-    let announced = call.content_length().is_some_and(|bytes| max > 0 && bytes > max);
-    let refusal = if announced {
+    let declares_too_long = call.content_length().is_some_and(|bytes| max > 0 && bytes > max);
+    let refusal = if declares_too_long {
         Refusal::TooLong(max)
     } else {
-        match take(&mut call, max, &destination, dialect).await {
+        match ingest(&mut call, max, &destination, dialect).await {
             Ok(summary) => {
                 call.server.health.log_written();
                 if call.server.settings.write_tracing {
@@ -122,13 +125,15 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
     };
 
     // A client that sends `Expect` waits with its body until we begin to read.
-    let sent = !announced || !call.parts.headers.contains_key(EXPECT);
-    if sent
-        && let Refusal::TooLong(_)
-        | Refusal::Gzip(_)
-        | Refusal::Encoding(_)
-        | Refusal::NoRoom(NoRoom::Ever { .. }) = refusal
-    {
+    let is_sending = !declares_too_long || !call.parts.headers.contains_key(EXPECT);
+    let needs_drain = matches!(
+        refusal,
+        Refusal::TooLong(_)
+            | Refusal::Gzip(_)
+            | Refusal::Encoding(_)
+            | Refusal::NoMemory(NoRoom::Ever { .. })
+    );
+    if is_sending && needs_drain {
         call.memory.release();
         body::drain(&mut call.body).await;
     }
@@ -145,7 +150,7 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
     let reply = match (dialect, refusal) {
         (Dialect::InfluxDb3 { .. }, Refusal::Write(WriteError::Line(error))) => v3::invalid_lines(&error),
         (_, refusal) if call.path.starts_with(BASE) => explain(refusal),
-        // Telegraf sends a batch again and again if it was refused without JSON, and nothing behind it.
+        // Unless the error is JSON, Telegraf retries the batch forever and sends nothing after it.
         (_, refusal) => explain(refusal).into_json(),
     };
 
@@ -155,7 +160,8 @@ async fn write_to(mut call: Call, destination: Destination, dialect: Dialect) ->
     reply
 }
 
-async fn take(
+/// Streams the body into the engine, and waits until the write is committed.
+async fn ingest(
     call: &mut Call,
     max: u64,
     destination: &Destination,
@@ -166,13 +172,11 @@ async fn take(
     let engine = call.server.engine.clone();
     let begun = Instant::now();
 
-    if !db.is_empty() {
-        engine.ready().await.map_err(Refusal::Write)?;
-    }
-
     let mut target = if db.is_empty() {
         Target::Check(Box::new(Check::new(*precision)))
     } else {
+        engine.ready().await.map_err(Refusal::Write)?;
+
         let mut write = engine.write(db, rp, *precision);
         write.set_client(call.writer());
         write.count_wait(begun.elapsed());
@@ -223,9 +227,9 @@ fn explain(refusal: Refusal) -> Reply {
             );
             Reply::text(StatusCode::PAYLOAD_TOO_LARGE, &text).closing()
         }
-        Refusal::NoRoom(no_room) => body::without_memory(no_room, Reply::text).closing(),
+        Refusal::NoMemory(shortage) => body::without_memory(shortage, Reply::text).closing(),
         Refusal::Unreadable(unreadable) => {
-            let (status, text) = unreadable.answer();
+            let (status, text) = unreadable.status_and_message();
             Reply::text(status, &text).closing()
         }
         Refusal::Gzip(error) => bad(error),
@@ -237,11 +241,11 @@ fn explain(refusal: Refusal) -> Reply {
         Refusal::SeriesLimit(points) => bad(&format!("partial write: {} dropped={points}", series_limit())),
         Refusal::NoDatabase => bad("database is required"),
         Refusal::Line(error) | Refusal::Write(WriteError::Line(error)) => bad(&error.to_string()),
-        Refusal::Write(error) => not_taken(&error),
+        Refusal::Write(error) => engine_refusal(&error),
     }
 }
 
-pub(super) fn not_taken(error: &WriteError) -> Reply {
+pub(super) fn engine_refusal(error: &WriteError) -> Reply {
     let status = match error {
         WriteError::Log(store::Error::DiskFull { .. }) => StatusCode::INSUFFICIENT_STORAGE,
         WriteError::Log(store::Error::TooLarge { .. }) => {

@@ -1,4 +1,4 @@
-//! Answers a request: finds the route, runs it, and adds the headers that all answers have.
+//! Serves a request: finds the route, runs it, and adds the common response headers.
 
 use crate::access::{Access, is_health_check};
 use crate::body;
@@ -26,11 +26,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tower::Service;
 
-/// Answers of this many bytes and more count as large.
+/// Responses of at least this many bytes count as large.
 const LARGE_BYTES: usize = 64 << 10;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
-/// Chronograf switches features off for early versions.
+/// Chronograf disables features for early versions.
 const KAPACITOR_VERSION: HeaderName = HeaderName::from_static("x-kapacitor-version");
 const OWN_VERSION: HeaderName = HeaderName::from_static("x-farad-version");
 
@@ -44,8 +44,8 @@ const INFLUXDB_VERSION: (HeaderName, HeaderValue) =
 const INFLUXDB_BUILD: (HeaderName, HeaderValue) =
     (HeaderName::from_static("x-influxdb-build"), HeaderValue::from_static("Farad"));
 
-/// Header in the answers of a member that goes on without a majority.
-const ALONE: HeaderName = HeaderName::from_static("x-farad-alone");
+/// Marks the responses of an isolated member, which continues without quorum.
+const ISOLATED: HeaderName = HeaderName::from_static("x-farad-alone");
 const ONE_DISK: HeaderValue =
     HeaderValue::from_static("no majority: points are on one disk until the other members are back");
 
@@ -59,7 +59,7 @@ const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 const LOGFMT: HeaderValue = HeaderValue::from_static("application/logfmt");
 
 /// Pages of the console run no script and load no file but those of this server, and no other page may hold them in a frame.
-/// With `no-referrer`, browsers would not say where a form comes from.
+/// With `no-referrer`, browsers would not send the origin of a form.
 const PAGE_HEADERS: [(HeaderName, HeaderValue); 4] = [
     (
         CONTENT_SECURITY_POLICY,
@@ -78,8 +78,8 @@ const CORS_HEADERS: HeaderValue = HeaderValue::from_static(
     "Accept, Accept-Encoding, Authorization, Content-Length, Content-Type, X-CSRF-Token, X-HTTP-Method-Override",
 );
 
-/// `refusal` is the answer to a request that may not reach its route.
-pub async fn answer(
+/// `refusal` is the response to a request that must not reach its route.
+pub async fn handle(
     server: Arc<Server>,
     router: Router,
     mut request: Request<Incoming>,
@@ -108,7 +108,7 @@ pub async fn answer(
         (Some(why), _) => Reply::error(StatusCode::FORBIDDEN, &why),
         (None, Some(refusal)) => {
             let (parts, body) = request.into_parts();
-            body::drain_unasked(&parts.headers, &mut Body::new(body)).await;
+            body::drain_refused(&parts.headers, &mut Body::new(body)).await;
             refusal
         }
         (None, None) => reply(router, request).await,
@@ -127,7 +127,7 @@ pub async fn answer(
     }
 
     if server.engine.is_isolated() {
-        headers.insert(ALONE, ONE_DISK);
+        headers.insert(ISOLATED, ONE_DISK);
     }
 
     if is_ping {
@@ -148,14 +148,14 @@ pub async fn answer(
     response
 }
 
-/// Makes the response. A large one counts against the memory for answers until it is sent, because clients may
-/// be slow to read it. It also waits for a processor, because compression takes long.
+/// Builds the response. A large one counts against the response memory until it is sent, because clients may read slowly.
+/// It also waits for a CPU permit, because compression is expensive.
 async fn respond_in_turn(server: &Server, reply: Reply, gzip: bool) -> Response<Body> {
     if reply.body.len() < LARGE_BYTES {
         return respond(reply, None, gzip, &server.version);
     }
 
-    match server.answer_memory.reserve(reply.body.len()).await {
+    match server.response_memory.reserve(reply.body.len()).await {
         Ok(share) => {
             let permit = server.cpu.acquire().await;
             permit.run(|| respond(reply, Some(share), gzip, &server.version))
@@ -182,9 +182,9 @@ async fn reply(mut router: Router, mut request: Request<Incoming>) -> Reply {
         *request.uri_mut() = uri;
     }
 
-    let answered = router.call(request).await;
-    // The router cannot fail, and all its handlers answer with a `Reply`.
-    let reply = answered.ok().and_then(|mut response| response.extensions_mut().remove::<Reply>());
+    let routed = router.call(request).await;
+    // The router cannot fail, and all its handlers return a `Reply`.
+    let reply = routed.ok().and_then(|mut response| response.extensions_mut().remove::<Reply>());
     reply.unwrap_or_else(Reply::not_found)
 }
 

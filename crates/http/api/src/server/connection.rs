@@ -1,10 +1,10 @@
 //! Serves one connection until it ends or is cut.
 
-use super::pulse::{Pulse, Watch, Watched};
+use super::pulse::{MeteredStream, Pulse, Watch};
 use super::repoll::Repoll;
-use super::{HEADS_FULL, answer, told};
+use super::{HEADERS_FULL, dispatch, shutdown_requested};
 use crate::clients::Client;
-use crate::clients::heads::HeadMemory;
+use crate::clients::header_memory::HeaderMemory;
 use crate::state::Server;
 use crate::tls::{self, HANDSHAKE_MAX, Tls};
 use http::HeaderValue;
@@ -28,19 +28,19 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval_at, timeout};
 
-const HEAD_BYTES_MAX: usize = 64 << 10;
+const HEADER_BYTES_MAX: usize = 64 << 10;
 
 /// Bytes that are read ahead on one connection.
 const BUFFER_MAX: usize = 256 << 10;
 
-/// Finds clients that are gone without a word while they wait, for example for the next line of the log.
+/// Detects clients that vanish while they wait, for example for the next line of the log.
 const KEEPALIVE: TcpKeepalive =
     TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(15));
 
-/// Bytes that the system takes for a client that does not read. Otherwise megabytes pass before it is noticed.
+/// Limits the kernel's buffer of unsent bytes. Otherwise a client that stops reading is noticed only after megabytes.
 const UNSENT_MAX: u32 = 16 << 10;
 
-/// Longest time for the answer to a connection that is refused.
+/// The timeout for sending the response to a refused connection.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
 
 /// A connection before its first request.
@@ -52,32 +52,40 @@ pub enum Incoming {
 }
 
 impl Incoming {
-    /// Sends an answer, and closes the connection.
-    pub fn refuse(self, answer: &'static [u8]) {
+    /// Sends a response, and closes the connection.
+    pub fn refuse(self, response: &'static [u8]) {
         let mut stream: Box<dyn Stream> = match self {
             Incoming::New(stream, _) => Box::new(stream),
             Incoming::Open(stream) => stream,
         };
         tokio::spawn(async move {
-            let _ = timeout(REFUSAL_MAX, stream.write_all(answer)).await;
+            let _ = timeout(REFUSAL_MAX, stream.write_all(response)).await;
         });
     }
 
     /// Counts what goes over the wire. `None` if the client does not speak TLS where it must.
-    async fn open(self, pulse: Arc<Pulse>, heads: HeadMemory) -> io::Result<Option<Box<dyn Stream>>> {
+    async fn open(
+        self,
+        pulse: Arc<Pulse>,
+        header_memory: HeaderMemory,
+    ) -> io::Result<Option<Box<dyn Stream>>> {
         let (mut stream, tls) = match self {
             Incoming::New(stream, tls) => (stream, tls),
-            Incoming::Open(stream) => return Ok(Some(Box::new(Watched::new(stream, pulse, heads)))),
+            Incoming::Open(stream) => {
+                return Ok(Some(Box::new(MeteredStream::new(stream, pulse, header_memory))));
+            }
         };
         stream.set_nodelay(true)?;
         SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE)?;
         SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_MAX)?;
 
-        let Some(tls) = tls else { return Ok(Some(Box::new(Watched::new(stream, pulse, heads)))) };
+        let Some(tls) = tls else {
+            return Ok(Some(Box::new(MeteredStream::new(stream, pulse, header_memory))));
+        };
         if tls::refuse_plain(&mut stream).await? {
             return Ok(None);
         }
-        Ok(Some(Box::new(tls::accept(&tls, Watched::new(stream, pulse, heads)).await?)))
+        Ok(Some(Box::new(tls::accept(&tls, MeteredStream::new(stream, pulse, header_memory)).await?)))
     }
 }
 
@@ -89,10 +97,10 @@ pub async fn run(
     mut stopped: watch::Receiver<bool>,
 ) {
     let pulse = Arc::new(Pulse::default());
-    let heads = server.clients.heads(&client);
+    let header_memory = server.clients.header_memory(&client);
     let opened = tokio::select! {
-        () = told(&mut stopped) => return,
-        opened = timeout(HANDSHAKE_MAX, incoming.open(pulse.clone(), heads.clone())) => opened,
+        () = shutdown_requested(&mut stopped) => return,
+        opened = timeout(HANDSHAKE_MAX, incoming.open(pulse.clone(), header_memory.clone())) => opened,
     };
 
     let io = match opened {
@@ -102,24 +110,24 @@ pub async fn run(
         Err(_) => return tracing::debug!(%peer, "a TLS handshake took too long"),
     };
 
-    let of_requests = pulse.clone();
+    let request_pulse = pulse.clone();
     let shared = server.shared.clone();
     let writes = engine::Connection::default();
     let service = service_fn(move |mut request: http::Request<_>| {
         request.extensions_mut().insert(writes.clone());
         let server = server.clone();
         let router = router.clone();
-        let running = (of_requests.request(), heads.begin());
+        let running = (request_pulse.request(), header_memory.begin());
         let refusal = server.clients.refuse(&client);
 
         async move {
-            let answer = answer::answer(server, router, request, peer, refusal);
-            let mut response = CLIENT.scope(network(peer.ip()), answer).await;
+            let handled = dispatch::handle(server, router, request, peer, refusal);
+            let mut response = CLIENT.scope(network(peer.ip()), handled).await;
             if !running.1.may_stay_open() {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
 
-            // The request runs until its answer is written, which may be a stream without an end.
+            // The request counts as running until its response is written, which may be an endless stream.
             let until_written = move |error| {
                 let _ = &running;
                 error
@@ -132,7 +140,7 @@ pub async fn run(
     builder
         .header_read_timeout(None)
         .max_buf_size(BUFFER_MAX)
-        .max_header_size(HEAD_BYTES_MAX)
+        .max_header_size(HEADER_BYTES_MAX)
         // As Go writes them. Some clients compare names with their case.
         .title_case_headers(true);
 
@@ -153,15 +161,15 @@ pub async fn run(
                 }
                 break;
             }
-            () = told(&mut stopped), if !stopping => {
+            () = shutdown_requested(&mut stopped), if !stopping => {
                 stopping = true;
                 std::pin::Pin::new(connection.get_mut()).graceful_shutdown();
             }
             _ = ticks.tick() => {
                 let now = Instant::now();
-                let why = watch.look(&pulse, now).or_else(|| {
-                    let is_in_the_way = shared.answer_memory.is_scarce() && watch.is_unread(now);
-                    is_in_the_way.then_some("the client is not reading its response, and other requests need the memory")
+                let why = watch.check(&pulse, now).or_else(|| {
+                    let blocks_others = shared.response_memory.is_scarce() && watch.is_unread(now);
+                    blocks_others.then_some("the client is not reading its response, and other requests need the memory")
                 });
                 if let Some(why) = why {
                     tracing::debug!(%peer, why, "closed a connection");
@@ -172,15 +180,15 @@ pub async fn run(
     }
 
     if pulse.is_refused() {
-        shared.clients.heads_refused.fetch_add(1, Relaxed);
+        shared.clients.headers_refused.fetch_add(1, Relaxed);
         let stream = connection.into_inner().into_parts().io.into_inner();
-        let _ = timeout(REFUSAL_MAX, refuse_head(stream)).await;
+        let _ = timeout(REFUSAL_MAX, refuse_headers(stream)).await;
     }
 }
 
-/// Reads on for a moment: a connection that is closed before takes the answer with it.
-async fn refuse_head(mut stream: Box<dyn Stream>) -> io::Result<()> {
-    stream.write_all(HEADS_FULL).await?;
+/// Sends the refusal, then drains the request: closing with unread data resets the connection and can lose the response.
+async fn refuse_headers(mut stream: Box<dyn Stream>) -> io::Result<()> {
+    stream.write_all(HEADERS_FULL).await?;
     stream.shutdown().await?;
     tokio::io::copy(&mut stream, &mut tokio::io::sink()).await.map(drop)
 }

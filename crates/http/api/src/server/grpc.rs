@@ -1,6 +1,6 @@
 //! Serves the port of `[opentelemetry]`: gRPC, which is HTTP/2.
 
-use super::{ACCEPT_RETRY, answer, told};
+use super::{ACCEPT_RETRY, dispatch, shutdown_requested};
 use crate::reply::Reply;
 use crate::routes;
 use crate::state::Server;
@@ -31,13 +31,13 @@ const CALLS_MAX: u32 = 100;
 /// Bytes that a client may send on a connection before they are read.
 const WINDOW_BYTES: u32 = 256 << 10;
 
-/// Interval of pings, which find clients that are gone without a word.
+/// The interval of pings, which detect clients that have vanished.
 const PING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Time for a connection that is closed to finish calls that have just begun.
 const CLOSE_MAX: Duration = Duration::from_secs(1);
 
-/// Answers calls until `stopped` is true and the running ones have finished.
+/// Serves calls until `stopped` is true and the running ones have finished.
 pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watch::Receiver<bool>) {
     let router = routes::grpc_router(server.clone());
     let connections = Arc::new(ConnectionLimit::new(CONNECTIONS_MAX as usize));
@@ -46,7 +46,7 @@ pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watc
     let mut running = JoinSet::new();
     loop {
         tokio::select! {
-            () = told(&mut stopped) => break,
+            () = shutdown_requested(&mut stopped) => break,
             accepted = listener.accept() => match accepted {
                 Ok((stream, peer)) => {
                     let connections = connections.clone();
@@ -54,7 +54,7 @@ pub async fn serve(listener: TcpListener, server: Arc<Server>, mut stopped: watc
                     let stopped = on_stop.clone();
                     running.spawn(async move {
                         match connections.admit().await {
-                            Some(_place) => connection.run(&connections, stopped).await,
+                            Some(_permit) => connection.run(&connections, stopped).await,
                             None => tracing::warn!(%peer, "refused a gRPC connection: there are {CONNECTIONS_MAX} busy ones"),
                         }
                     });
@@ -89,18 +89,18 @@ impl Connection {
             let server = server.clone();
             let router = router.clone();
             let call = begun.begin();
-            let mut head = server.clients.heads.reserve_half();
+            let mut header_memory = server.clients.header_memory.reserve_half();
             let bytes = request.headers().iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-            let refusal = (!head.grow(bytes)).then(|| {
+            let refusal = (!header_memory.grow(bytes)).then(|| {
                 let text = "too many concurrent calls: there is no memory for their metadata; try again";
                 Reply::error(StatusCode::SERVICE_UNAVAILABLE, text).retry_after(1)
             });
 
             async move {
-                let answer = answer::answer(server, router, request, peer, refusal);
-                let answer = CLIENT.scope(network(peer.ip()), answer).await;
-                drop((call, head));
-                Ok::<_, Infallible>(answer)
+                let handled = dispatch::handle(server, router, request, peer, refusal);
+                let response = CLIENT.scope(network(peer.ip()), handled).await;
+                drop((call, header_memory));
+                Ok::<_, Infallible>(response)
             }
         });
 
@@ -115,14 +115,14 @@ impl Connection {
 
         let ended = tokio::select! {
             ended = &mut connection => ended,
-            () = told(&mut stopped) => {
+            () = shutdown_requested(&mut stopped) => {
                 connection.as_mut().graceful_shutdown();
                 connection.await
             }
             () = calls.idle(connections, idle_max) => {
                 tracing::debug!(%peer, "closing an idle gRPC connection");
                 connection.as_mut().graceful_shutdown();
-                // One that never said anything would not end.
+                // A connection whose client never sent anything would not finish its shutdown.
                 timeout(CLOSE_MAX, connection).await.unwrap_or(Ok(()))
             }
         };
@@ -138,15 +138,15 @@ impl Connection {
 struct Calls(Arc<watch::Sender<usize>>);
 
 /// A call that runs until this is dropped.
-struct Running(Calls);
+struct CallGuard(Calls);
 
 impl Calls {
-    fn begin(&self) -> Running {
+    fn begin(&self) -> CallGuard {
         self.0.send_modify(|calls| *calls += 1);
-        Running(self.clone())
+        CallGuard(self.clone())
     }
 
-    /// Returns when there has been no call for too long, or when another connection needs the place.
+    /// Returns when there has been no call for too long, or when another connection needs the slot.
     async fn idle(&self, connections: &ConnectionLimit, idle_max: Duration) {
         let mut calls = self.0.subscribe();
         loop {
@@ -162,7 +162,7 @@ impl Calls {
     }
 }
 
-impl Drop for Running {
+impl Drop for CallGuard {
     fn drop(&mut self) {
         self.0.0.send_modify(|calls| *calls -= 1);
     }

@@ -1,7 +1,7 @@
 //! Finds connections that make no progress, so that they can be cut. It compares counters, because timers for
 //! each read and each request would cost more than the request.
 
-use crate::clients::heads::HeadMemory;
+use crate::clients::header_memory::HeaderMemory;
 use crate::settings::Timeouts;
 use std::io;
 use std::pin::Pin;
@@ -24,15 +24,15 @@ pub struct Pulse {
     ended: AtomicU64,
     /// `read` when the last request ended.
     read_at_end: AtomicU64,
-    /// There was no memory for the head of a request.
+    /// There was no memory for the headers of a request.
     refused: AtomicBool,
 }
 
 impl Pulse {
     /// Counts a request as running until the guard is dropped.
-    pub fn request(self: &Arc<Pulse>) -> InRequest {
+    pub fn request(self: &Arc<Pulse>) -> RequestGuard {
         self.begun.fetch_add(1, Relaxed);
-        InRequest(self.clone())
+        RequestGuard(self.clone())
     }
 
     pub fn is_refused(&self) -> bool {
@@ -40,97 +40,98 @@ impl Pulse {
     }
 }
 
-pub struct InRequest(Arc<Pulse>);
+pub struct RequestGuard(Arc<Pulse>);
 
-impl Drop for InRequest {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
         self.0.read_at_end.store(self.0.read.load(Relaxed), Relaxed);
         self.0.ended.fetch_add(1, Relaxed);
     }
 }
 
-/// The next event on a connection. A number that changes means progress.
+/// What a connection is waiting for. A change of the number means progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Waits {
-    /// The server finishes the answer.
-    Served,
-    /// The client reads more of the answer, of which so many bytes are written.
+enum Phase {
+    /// The server is producing the response.
+    Serving,
+    /// The client must read more of the response. Has the number of bytes written.
     Unread(u64),
-    /// The client sends the rest of a request's head, after so many requests.
-    Head(u64),
-    /// The client sends another request, after so many.
+    /// The client must send the rest of the request headers. Has the number of finished requests.
+    Headers(u64),
+    /// The client may send another request. Has the number of finished requests.
     Idle(u64),
 }
 
 /// Watches a connection through its counters.
 pub struct Watch {
     timeouts: Timeouts,
-    waits: Waits,
+    phase: Phase,
     since: Instant,
 }
 
 impl Watch {
     pub fn new(timeouts: Timeouts, now: Instant) -> Watch {
-        Watch { timeouts, waits: Waits::Head(0), since: now }
+        Watch { timeouts, phase: Phase::Headers(0), since: now }
     }
 
-    /// Compares the counters with the last look. Returns the reason when the connection must be cut.
-    pub fn look(&mut self, pulse: &Pulse, now: Instant) -> Option<&'static str> {
-        let waits = waits(pulse);
-        if waits != self.waits {
-            (self.waits, self.since) = (waits, now);
+    /// Compares the counters with the last check. Returns the reason if the connection must be closed.
+    pub fn check(&mut self, pulse: &Pulse, now: Instant) -> Option<&'static str> {
+        let phase = phase(pulse);
+        if phase != self.phase {
+            self.phase = phase;
+            self.since = now;
             return None;
         }
 
-        let (limit, why) = match waits {
-            Waits::Served => return None,
-            Waits::Unread(_) => (self.timeouts.unread_response, "the client is not reading the response"),
-            Waits::Head(_) => (self.timeouts.request_headers, "the client does not finish its request"),
-            Waits::Idle(_) => (self.timeouts.idle, "idle"),
+        let (limit, why) = match phase {
+            Phase::Serving => return None,
+            Phase::Unread(_) => (self.timeouts.unread_response, "the client is not reading the response"),
+            Phase::Headers(_) => (self.timeouts.request_headers, "the client does not finish its request"),
+            Phase::Idle(_) => (self.timeouts.idle, "idle"),
         };
         (now.duration_since(self.since) >= limit).then_some(why)
     }
 
-    /// True if the client has read nothing of its answer since the look before this one.
+    /// True if the client has read nothing of its response since the previous check.
     pub fn is_unread(&self, now: Instant) -> bool {
-        matches!(self.waits, Waits::Unread(_)) && now > self.since
+        matches!(self.phase, Phase::Unread(_)) && now > self.since
     }
 }
 
-fn waits(pulse: &Pulse) -> Waits {
+fn phase(pulse: &Pulse) -> Phase {
     let ended = pulse.ended.load(Relaxed);
     if pulse.stuck.load(Relaxed) > 0 {
-        Waits::Unread(pulse.written.load(Relaxed))
+        Phase::Unread(pulse.written.load(Relaxed))
     } else if pulse.begun.load(Relaxed) > ended {
-        Waits::Served
+        Phase::Serving
     } else if ended == 0 || pulse.read.load(Relaxed) > pulse.read_at_end.load(Relaxed) {
-        Waits::Head(ended)
+        Phase::Headers(ended)
     } else {
-        Waits::Idle(ended)
+        Phase::Idle(ended)
     }
 }
 
-/// A stream that counts its traffic, and reads no more of the heads of requests than there is memory for. It frees that
+/// A stream that counts its traffic, and reads no more of the request headers than there is memory for. It frees that
 /// memory before the client can see a refusal or the end of the connection, so that a retry finds it available.
-pub struct Watched<S> {
+pub struct MeteredStream<S> {
     stream: Take<S>,
     pulse: Arc<Pulse>,
-    heads: HeadMemory,
+    header_memory: HeaderMemory,
 }
 
-impl<S: AsyncRead> Watched<S> {
-    pub fn new(stream: S, pulse: Arc<Pulse>, heads: HeadMemory) -> Watched<S> {
-        Watched { stream: stream.take(0), pulse, heads }
+impl<S: AsyncRead> MeteredStream<S> {
+    pub fn new(stream: S, pulse: Arc<Pulse>, header_memory: HeaderMemory) -> MeteredStream<S> {
+        MeteredStream { stream: stream.take(0), pulse, header_memory }
     }
 }
 
-impl<S> Drop for Watched<S> {
+impl<S> Drop for MeteredStream<S> {
     fn drop(&mut self) {
-        self.heads.release();
+        self.header_memory.release();
     }
 }
 
-impl<S> Watched<S> {
+impl<S> MeteredStream<S> {
     fn wrote(&self, result: &Poll<io::Result<usize>>) {
         match result {
             Poll::Ready(Ok(bytes)) => {
@@ -143,13 +144,13 @@ impl<S> Watched<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for MeteredStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Watched { stream, pulse, heads } = &mut *self;
+        let MeteredStream { stream, pulse, header_memory } = &mut *self;
         if pulse.is_refused() {
             // The rest of the request is discarded, which needs no memory.
             return Pin::new(stream.get_mut()).poll_read(cx, buf);
@@ -157,23 +158,23 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
 
         let before = buf.filled().len();
         let wanted = buf.remaining();
-        let room = heads.room(wanted);
-        if room == 0 && wanted > 0 {
+        let allowed = header_memory.allowance(wanted);
+        if allowed == 0 && wanted > 0 {
             pulse.refused.store(true, Relaxed);
-            heads.release();
+            header_memory.release();
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
 
-        stream.set_limit(room as u64);
+        stream.set_limit(allowed as u64);
         let result = Pin::new(stream).poll_read(cx, buf);
         let read = buf.filled().len() - before;
-        heads.add(read);
+        header_memory.add(read);
         pulse.read.fetch_add(read as u64, Relaxed);
         result
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for MeteredStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let result = Pin::new(self.stream.get_mut()).poll_write(cx, buf);
         self.wrote(&result);
@@ -199,7 +200,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Watched<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.heads.release();
+        self.header_memory.release();
         Pin::new(self.stream.get_mut()).poll_shutdown(cx)
     }
 }
@@ -215,7 +216,7 @@ mod tests {
         start + Duration::from_secs(seconds)
     }
 
-    const HEAD_MAX: Duration = Duration::from_secs(30);
+    const HEADERS_TIMEOUT: Duration = Duration::from_secs(30);
     const IDLE: u64 = 180;
     const UNREAD: u64 = 60;
 
@@ -228,9 +229,9 @@ mod tests {
             let is_free = || budget.reserve().grow(BUDGET);
 
             // The connection's service holds a clone, which outlives the stream.
-            let heads = HeadMemory::new(&budget, &MemoryBudget::new(1 << 20));
+            let header_memory = HeaderMemory::new(&budget, &MemoryBudget::new(1 << 20));
             let request = io::Cursor::new(vec![0_u8; 2 * BUDGET]);
-            let mut stream = Watched::new(request, Arc::default(), heads.clone());
+            let mut stream = MeteredStream::new(request, Arc::default(), header_memory.clone());
             stream.read_exact(&mut vec![0; BUDGET]).await.expect("within the budget");
             assert!(!is_free());
 
@@ -248,15 +249,15 @@ mod tests {
     }
 
     #[test]
-    fn a_head_that_trickles_is_cut() {
+    fn trickling_headers_time_out() {
         let pulse = Arc::new(Pulse::default());
         let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         for part in 0..10 {
             pulse.read.fetch_add(1, Relaxed);
-            assert_eq!(watch.look(&pulse, start + HEAD_MAX * part / 10), None);
+            assert_eq!(watch.check(&pulse, start + HEADERS_TIMEOUT * part / 10), None);
         }
-        assert!(watch.look(&pulse, start + HEAD_MAX).is_some());
+        assert!(watch.check(&pulse, start + HEADERS_TIMEOUT).is_some());
     }
 
     #[test]
@@ -265,13 +266,13 @@ mod tests {
         let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         let request = pulse.request();
-        assert_eq!(watch.look(&pulse, after(start, 1)), None);
-        assert_eq!(watch.look(&pulse, after(start, 10_000)), None);
+        assert_eq!(watch.check(&pulse, after(start, 1)), None);
+        assert_eq!(watch.check(&pulse, after(start, 10_000)), None);
 
         drop(request);
-        assert_eq!(watch.look(&pulse, after(start, 10_001)), None);
-        assert_eq!(watch.look(&pulse, after(start, 10_000 + IDLE)), None);
-        assert_eq!(watch.look(&pulse, after(start, 10_001 + IDLE)), Some("idle"));
+        assert_eq!(watch.check(&pulse, after(start, 10_001)), None);
+        assert_eq!(watch.check(&pulse, after(start, 10_000 + IDLE)), None);
+        assert_eq!(watch.check(&pulse, after(start, 10_001 + IDLE)), Some("idle"));
     }
 
     #[test]
@@ -281,26 +282,26 @@ mod tests {
         let mut watch = Watch::new(Timeouts::default(), start);
         for second in 0..1000 {
             drop(pulse.request());
-            assert_eq!(watch.look(&pulse, after(start, second)), None);
+            assert_eq!(watch.check(&pulse, after(start, second)), None);
         }
     }
 
     #[test]
-    fn an_answer_that_is_not_read_is_cut() {
+    fn an_unread_response_times_out() {
         let pulse = Arc::new(Pulse::default());
         let start = Instant::now();
         let mut watch = Watch::new(Timeouts::default(), start);
         let _running = pulse.request();
         pulse.stuck.store(1, Relaxed);
-        assert_eq!(watch.look(&pulse, after(start, 1)), None);
+        assert_eq!(watch.check(&pulse, after(start, 1)), None);
         assert!(!watch.is_unread(after(start, 1)));
-        assert_eq!(watch.look(&pulse, after(start, 2)), None);
+        assert_eq!(watch.check(&pulse, after(start, 2)), None);
         assert!(watch.is_unread(after(start, 2)));
 
         pulse.written.fetch_add(1, Relaxed);
-        assert_eq!(watch.look(&pulse, after(start, 50)), None);
+        assert_eq!(watch.check(&pulse, after(start, 50)), None);
         assert!(!watch.is_unread(after(start, 50)));
-        assert_eq!(watch.look(&pulse, after(start, 49 + UNREAD)), None);
-        assert!(watch.look(&pulse, after(start, 50 + UNREAD)).is_some());
+        assert_eq!(watch.check(&pulse, after(start, 49 + UNREAD)), None);
+        assert!(watch.check(&pulse, after(start, 50 + UNREAD)).is_some());
     }
 }

@@ -1,7 +1,7 @@
-//! Polls a future again at once when it has woken itself.
+//! Polls a future again immediately when it has woken itself.
 //!
 //! hyper does so twice for each request with a body. Left to tokio, each of these wake-ups wakes another thread as well,
-//! which finds nothing to do. For a small write that cost as much as the write.
+//! which finds nothing to do. For a small write that costs as much as the write.
 
 use futures::task::AtomicWaker;
 use std::pin::Pin;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::SeqCst};
 use std::task::{Context, Poll, Wake, Waker};
 
-/// Polls in a row, after which other tasks have their turn.
+/// Consecutive polls after which the future yields to other tasks.
 const POLLS_MAX: usize = 32;
 
 const IDLE: u8 = 0;

@@ -1,8 +1,6 @@
 //! The alert list and the page of an alert.
 
-use super::send_form;
-use crate::fixture::Fixture;
-use crate::silences::told;
+use crate::fixture::{Fixture, notified_levels, send_form};
 use console_pages::url::page;
 use serde_json::json;
 use test_support::http::{Response, Server};
@@ -44,7 +42,7 @@ async fn an_alert_has_a_chart_and_a_runbook_and_can_be_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_search_finds_alerts_or_says_why_not() {
+async fn a_search_finds_alerts_or_explains_why_not() {
     let server = with_alerts().await;
     for (search, expected) in [
         ("WEB1", "1 critical"),
@@ -90,7 +88,7 @@ async fn an_alert_of_a_deleted_task_is_resolved_without_its_namesake() {
     assert_eq!(send_form(&server, "/console/alerts", &[], &form).await.status, 303);
     let list = server.get("/console").await;
     assert!(!list.text().contains("cpu CRITICAL") && list.text().contains("mem CRITICAL"), "{}", list.text());
-    assert_eq!(told(&file, 2).await, ["CRITICAL", "OK"]);
+    assert_eq!(notified_levels(&file, 2).await, ["CRITICAL", "OK"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

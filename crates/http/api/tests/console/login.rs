@@ -2,9 +2,7 @@
 
 mod sso;
 
-use super::send_form;
-use crate::fixture::Fixture;
-use crate::users;
+use crate::fixture::{Fixture, guarded, log_in, send_form};
 use auth::SessionLimits;
 use serde_json::json;
 use std::time::Duration;
@@ -19,7 +17,7 @@ async fn a_login_ends_when_it_is_idle_and_after_its_lifetime() {
         (SessionLimits { idle: long, lifetime: short }, true),
     ] {
         let limit = |settings| {
-            let mut settings = users::guarded(settings);
+            let mut settings = guarded(settings);
             settings.auth.sessions = sessions;
             settings
         };
@@ -43,7 +41,7 @@ async fn a_login_ends_when_it_is_idle_and_after_its_lifetime() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pages_need_a_login_and_the_permissions_of_the_api() {
-    let server = users::start().await;
+    let server = Fixture::start_guarded().await;
     let away = server.get("/console/tasks?q=a").await;
     assert_eq!(away.header("Location"), Some("/console/login?back=%2Fconsole%2Ftasks%3Fq%3Da"));
     assert_eq!(log_in(&server, "admin", "wrong").await, None);
@@ -97,18 +95,18 @@ async fn pages_need_a_login_and_the_permissions_of_the_api() {
     let old = ("Authorization", "Basic YWRtaW46b2xk");
     assert_eq!(server.send("GET", "/console/tasks", &[old, admin[0]], b"").await.status, 200);
 
-    let asked = server.send("GET", "/console/tasks", &[old], b"").await;
-    assert_eq!(asked.header("Location"), Some("/console/login?back=%2Fconsole%2Ftasks"));
+    let redirect = server.send("GET", "/console/tasks", &[old], b"").await;
+    assert_eq!(redirect.header("Location"), Some("/console/login?back=%2Fconsole%2Ftasks"));
 
     let sent = send_form(&server, "/console/tasks/t", &[], &[("do", "save")]).await;
     assert!(sent.status == 403 && sent.text().contains("You are logged out"), "{}", sent.text());
     assert_eq!(server.post("/console/check", "stream").await.status, 303, "the editor follows it");
 
-    // An open page that is led there gets no events, and so finds out.
+    // A live page that is redirected there gets no events, which is how it notices.
     let login = server.send("GET", "/console/login", &[("Accept", "text/event-stream")], b"").await;
     assert!(login.text().starts_with("<!DOCTYPE html>"), "{}", login.text());
 
-    // Who has copied the cookie is logged out, too. Another session of the same user goes on.
+    // A copy of the cookie is invalid too. Another session of the same user continues.
     let other = log_in(&server, "reader", "x").await.expect("a session");
     let out = send_form(&server, "/console/logout", &reader, &[]).await;
     assert_eq!(out.header("Location"), Some("/console/login"), "{}", out.text());
@@ -131,19 +129,9 @@ async fn pages_need_a_login_and_the_permissions_of_the_api() {
     );
 }
 
-/// The cookie of a new session, if the password is correct.
-pub async fn log_in(server: &Fixture, name: &str, password: &str) -> Option<String> {
-    let sent = [("name", name), ("password", password), ("back", "/console/tasks")];
-    let response = send_form(server, "/console/login", &[], &sent).await;
-    let cookie = response.header("Set-Cookie")?.to_owned();
-    assert!(cookie.contains("HttpOnly; SameSite=Lax"), "{cookie}");
-    assert_eq!(response.header("Location"), Some("/console/tasks"));
-    cookie.split(';').next().map(str::to_owned)
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_login_keeps_the_name_but_not_the_password() {
-    let server = users::start().await;
+    let server = Fixture::start_guarded().await;
     let sent = [("name", "a\"nn"), ("password", "mistyped"), ("back", "/console/tasks")];
     let response = send_form(&server, "/console/login", &[], &sent).await;
     let page = response.text();
@@ -153,7 +141,7 @@ async fn a_failed_login_keeps_the_name_but_not_the_password() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn on_call_handles_the_alerts_that_write_alerts_posts() {
-    let server = users::start().await;
+    let server = Fixture::start_guarded().await;
     for permission in ["on_call", "write_alerts"] {
         let user = json!({"name": permission, "password": "x", "permissions": [permission]});
         let created = server.post("/kapacitor/v1/users?u=admin&p=secret", &user.to_string()).await;

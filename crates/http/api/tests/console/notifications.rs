@@ -6,9 +6,7 @@ mod rules;
 mod silences;
 mod tables;
 
-use super::FORM;
-use crate::fixture::{Fixture, Response};
-use crate::users;
+use crate::fixture::{FORM, Fixture, Response};
 use console_pages::url::page;
 use gofmt::url::escape;
 use regex::Regex;
@@ -189,7 +187,7 @@ async fn hostile_text_stays_text() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_sees_no_buttons_and_changes_nothing() {
-    let server = users::start().await;
+    let server = Fixture::start_guarded().await;
     let user = json!({"name": "ann", "password": "x", "type": "normal", "permissions": ["read_api"]});
     let receiver = test_support::http::Server::start(|_| test_support::http::Response::status(200));
     for (method, path, body) in [

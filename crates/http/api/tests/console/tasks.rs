@@ -1,8 +1,6 @@
 //! The rule builder, the editor and trials.
 
-use super::send_form;
-use crate::fixture::{Fixture, Response};
-use crate::recordings::RECORDING_TIME;
+use crate::fixture::{Fixture, RECORDING_TIME, Response, send_form};
 use serde_json::{Value, json};
 use test_support::{http, until_async};
 
@@ -171,7 +169,7 @@ async fn scripts_are_checked_and_never_lost() {
     assert_eq!(task().script, "stream|from()|log()");
 
     let running = server.engine.running_task("t").expect("it runs");
-    assert_eq!(running.names.len(), 3, "it goes on with the new script");
+    assert_eq!(running.names.len(), 3, "it continues with the new script");
     assert_eq!(send_form(&server, "/console/tasks/t", &[], &[("do", "disable")]).await.status, 303);
     assert_eq!(task().status, catalog::Status::Disabled);
 
@@ -483,9 +481,9 @@ async fn the_editor_knows_what_arrives() {
     assert_eq!(server.post("/write?db=d", "cpu,host=a idle=1").await.status, 204);
 
     let complete = async |script: &str, at: usize| {
-        let answer = server.post(&format!("/console/complete?at={at}"), script).await;
-        let answer: Value = serde_json::from_slice(&answer.body).expect("JSON");
-        (answer["start"].as_u64(), answer["choices"].clone())
+        let response = server.post(&format!("/console/complete?at={at}"), script).await;
+        let response: Value = serde_json::from_slice(&response.body).expect("JSON");
+        (response["start"].as_u64(), response["choices"].clone())
     };
 
     // Browsers count the emoji as two.
@@ -495,12 +493,12 @@ async fn the_editor_knows_what_arrives() {
 
     let (_, found) = complete("stream|from()|where(lambda: \"", 29).await;
     let names: Vec<&str> =
-        found.as_array().expect("a list").iter().filter_map(|one| one["name"].as_str()).collect();
+        found.as_array().expect("a list").iter().filter_map(|choice| choice["name"].as_str()).collect();
     assert_eq!(names, ["idle", "host"]);
 
     let (_, found) = complete("stream|from()|win", 17).await;
-    let window = found.as_array().expect("a list").iter().find(|one| one["name"] == "window");
-    let about = window.expect("a node")["about"].as_str().expect("a text");
+    let window = found.as_array().expect("a list").iter().find(|choice| choice["name"] == "window");
+    let about = window.expect("a node")["about"].as_str().expect("a string");
     assert!(about.starts_with("Collects the points of a period"), "{about}");
 }
 

@@ -1,4 +1,4 @@
-//! Takes alerts as Prometheus sends them.
+//! Accepts alerts as Prometheus sends them.
 
 use super::refused;
 use crate::call::Call;
@@ -15,16 +15,16 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An alert without an end lasts so long after it was sent.
-const LASTS: i64 = 5 * 60 * 1_000_000_000;
+/// An alert without an end resolves this long after it was sent, unless the routing tree sets `resolve_timeout`.
+const DEFAULT_RESOLVE_TIMEOUT: i64 = 5 * 60 * 1_000_000_000;
 
-/// Bytes of the labels of an alert, which are kept as long as it lasts.
+/// The limit on an alert's labels, which are stored for as long as it fires.
 const LABEL_BYTES_MAX: usize = 8 << 10;
 
 const ANNOTATION_BYTES_MAX: usize = 64 << 10;
 
-/// POST /api/v2/alerts: valid alerts are taken even if others are refused.
-pub async fn take(mut call: Call) -> Reply {
+/// POST /api/v2/alerts: valid alerts are accepted even if others are refused.
+pub async fn receive(mut call: Call) -> Reply {
     let given = match call.read_json().await {
         Ok(Ok(Value::Array(given))) => given,
         Ok(_) => return refused(Reply::bad_request("the body must be a JSON list of alerts")),
@@ -33,34 +33,43 @@ pub async fn take(mut call: Call) -> Reply {
 
     let now = engine::clock::wall();
     let routes = call.server.engine.catalog().routes().cloned();
-    let (taken, wrong): (Vec<_>, Vec<_>) =
-        given.iter().map(|alert| read(alert, now, routes.as_deref())).partition(Result::is_ok);
-    let taken: Vec<(Arc<Event>, Time)> = taken.into_iter().flatten().collect();
-    if !taken.is_empty()
-        && let Err(error) = call.server.engine.receive_alerts(taken).await
+    let mut accepted = Vec::new();
+    let mut first_error = None;
+    for alert in &given {
+        match read(alert, now, routes.as_deref()) {
+            Ok(event) => accepted.push(event),
+            Err(reply) => first_error = first_error.or(Some(reply)),
+        }
+    }
+
+    if !accepted.is_empty()
+        && let Err(error) = call.server.engine.receive_alerts(accepted).await
     {
         return refused(Reply::from(error));
     }
 
-    match wrong.into_iter().find_map(Result::err) {
-        Some(reply) => refused(reply),
-        None if given.iter().any(ends_before_it_starts) => Reply::new(StatusCode::OK, Content::Json, "")
-            .warning("an alert ends before it starts, which Alertmanager would refuse"),
-        None => Reply::new(StatusCode::OK, Content::Json, ""),
+    if let Some(reply) = first_error {
+        return refused(reply);
     }
+
+    let reply = Reply::new(StatusCode::OK, Content::Json, "");
+    if given.iter().any(ends_before_it_starts) {
+        return reply.warning("an alert ends before it starts, which Alertmanager would refuse");
+    }
+    reply
 }
 
-/// The event of an alert, and how long it lasts unless it is sent again.
+/// The event of an alert, and the time at which it expires unless it is sent again.
 fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>, Time), Reply> {
-    let labels = texts(alert, "labels")?;
-    let mut annotations = texts(alert, "annotations")?;
+    let labels = string_map(alert, "labels")?;
+    let mut annotations = string_map(alert, "annotations")?;
     if labels.is_empty() {
         return Err(Reply::bad_request("an alert needs labels, such as alertname"));
     }
 
     let limits = [("labels", &labels, LABEL_BYTES_MAX), ("annotations", &annotations, ANNOTATION_BYTES_MAX)];
-    for (what, texts, max) in limits {
-        let bytes: usize = texts.iter().map(|(name, value)| name.len() + value.len()).sum();
+    for (what, pairs, max) in limits {
+        let bytes: usize = pairs.iter().map(|(name, value)| name.len() + value.len()).sum();
         if bytes > max {
             return Err(Reply::bad_request(&format!(
                 "the {what} of an alert have {bytes} bytes, and {max} are allowed: send shorter ones"
@@ -74,11 +83,11 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
 
     let start = instant(alert, "startsAt")?;
     let end = instant(alert, "endsAt")?;
-    let over = end.filter(|end| *end <= now);
-    let start = start.or(over).unwrap_or(now);
+    let resolved_at = end.filter(|end| *end <= now);
+    let start = start.or(resolved_at).unwrap_or(now);
     let severity = labels.get("severity").copied().unwrap_or_default();
     let firing = routes.map_or(&Severities::default(), |routes| &routes.severities).level(severity);
-    let lasts = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(LASTS);
+    let resolve_timeout = routes.and_then(|routes| routes.resolve_timeout).unwrap_or(DEFAULT_RESOLVE_TIMEOUT);
     let id = short_id(id(&labels));
 
     let text = |names: [&str; 3]| names.into_iter().find_map(|name| annotations.get(name).copied());
@@ -90,12 +99,12 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
             .to_owned(),
         message,
         id,
-        time: over.unwrap_or(start),
-        duration: over.map_or(0, |end| end.saturating_sub(start).max(0)),
-        level: if over.is_some() { Level::Ok } else { firing },
+        time: resolved_at.unwrap_or(start),
+        duration: resolved_at.map_or(0, |end| end.saturating_sub(start).max(0)),
+        level: if resolved_at.is_some() { Level::Ok } else { firing },
     };
 
-    let previous_level = if over.is_some() { firing } else { Level::Ok };
+    let previous_level = if resolved_at.is_some() { firing } else { Level::Ok };
     let annotations = annotations.into_iter().map(|(name, value)| (name.into(), Field::Str(value.into())));
     let annotations: Vec<(Name, Field)> = annotations.collect();
     let mut event = catalog::received::event(state, previous_level, TagSet::new(labels), annotations);
@@ -104,7 +113,7 @@ fn read(alert: &Value, now: Time, routes: Option<&Routes>) -> Result<(Arc<Event>
         event.fields.insert(at, (UTC_OFFSET.into(), Field::Int(seconds.into())));
     }
 
-    Ok((Arc::new(event), end.unwrap_or(now.saturating_add(lasts))))
+    Ok((Arc::new(event), end.unwrap_or(now.saturating_add(resolve_timeout))))
 }
 
 /// The seconds east of UTC in which the start is written, unless they are zero.
@@ -118,7 +127,7 @@ fn ends_before_it_starts(alert: &Value) -> bool {
 }
 
 /// Labels or annotations. Empty ones count as absent.
-fn texts<'a>(alert: &'a Value, name: &str) -> Result<BTreeMap<&'a str, &'a str>, Reply> {
+fn string_map<'a>(alert: &'a Value, name: &str) -> Result<BTreeMap<&'a str, &'a str>, Reply> {
     let wrong = || Reply::bad_request(&format!("the {name} of an alert must be an object with strings"));
     match member(alert, name) {
         None | Some(Value::Null) => Ok(BTreeMap::new()),
@@ -135,7 +144,7 @@ fn id(labels: &BTreeMap<&str, &str>) -> String {
     let name = labels.get("alertname").copied().unwrap_or_default();
     let mut id = String::with_capacity(labels.iter().map(|(name, value)| name.len() + value.len() + 2).sum());
 
-    // A name such as `job:errors` cannot be taken for one with labels.
+    // A name such as `job:errors` has no `=`, so it cannot be confused with a name that is followed by labels.
     push_escaped(&mut id, name, if name.contains('=') { &[':'] } else { &[] });
     for (at, (name, value)) in labels.iter().filter(|(name, _)| **name != "alertname").enumerate() {
         id.push(if at == 0 { ':' } else { ',' });
@@ -183,7 +192,7 @@ mod tests {
 
         let (event, until) = read(&json!({"labels": {"alertname": "x"}}), second, None).expect("valid");
         assert_eq!((event.state.id.as_str(), event.state.message.as_str()), ("x", "x"));
-        assert_eq!((event.state.level, until), (Level::Critical, second + LASTS));
+        assert_eq!((event.state.level, until), (Level::Critical, second + DEFAULT_RESOLVE_TIMEOUT));
     }
 
     #[test]
@@ -209,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_an_alert() {
+    fn invalid_alerts_are_refused() {
         for alert in [
             json!({}),
             json!({"labels": {"alertname": ""}}),

@@ -27,7 +27,7 @@ pub async fn all(call: Call) -> Reply {
     long_list(call, selected, write).await.unwrap_or_else(refused)
 }
 
-/// The silences that a request asks for, and their bytes.
+/// The silences that a request selects, and their size in bytes.
 fn selected(call: &Call) -> Result<(usize, Vec<Arc<Silence>>), Reply> {
     let filters = matchers(&filters(call))?;
     let now = engine::clock::wall();

@@ -1,4 +1,4 @@
-//! Transfers leadership: finds the groups that an order means, and the new leader of each.
+//! Transfers leadership: finds the groups that a request selects, and the new leader of each.
 
 use crate::task_request::given;
 use api_types::Transfer;
@@ -26,7 +26,7 @@ enum Groups {
     All,
 }
 
-/// A group (`None` for the control group) and its new leader (`None` for the member that fits best).
+/// A group (`None` for the control group) and its new leader (`None` for the best candidate).
 type Step = (Option<u32>, Option<String>);
 
 impl Order {
@@ -57,42 +57,45 @@ impl Order {
             }
         };
         let from = id(&self.from)?;
-
         let to = id(&self.to)?;
+
         if from.is_some() && from == to {
             return Err(ClusterError::Invalid("from and to are the same member".to_owned()));
         }
 
-        let led = |group: &GroupView| from.is_none() || group.leader == from;
+        let is_selected = |group: &GroupView| from.is_none() || group.leader == from;
+        let names_member = from.is_some() || to.is_some();
         let mut steps = Vec::new();
         match self.groups {
-            Groups::Control => steps.extend(led(&status.control).then_some((None, to.clone()))),
+            Groups::Control => {
+                if is_selected(&status.control) {
+                    steps.push((None, to.clone()));
+                }
+            }
             Groups::Shard(number) => {
-                let found = status.shards.iter().find(|shard| shard.shard == number);
-                let unknown = || {
+                let Some(shard) = status.shards.iter().find(|shard| shard.shard == number) else {
                     let last = status.shards.last().map_or(0, |shard| shard.shard);
-                    ClusterError::Invalid(format!(
+                    return Err(ClusterError::Invalid(format!(
                         "there is no shard {number}: shards are numbered 0 to {last}"
-                    ))
+                    )));
                 };
-                let shard = found.ok_or_else(unknown)?;
-                steps.extend(led(&shard.group).then_some((Some(number), to.clone())));
+                if is_selected(&shard.group) {
+                    steps.push((Some(number), to.clone()));
+                }
             }
             Groups::Shards | Groups::All => {
-                if self.groups == Groups::All
-                    && (from.is_some() || to.is_some())
-                    && led(&status.control)
-                    && fits(&status.control, to.as_ref())
+                let includes_control = self.groups == Groups::All && names_member;
+                if includes_control && is_selected(&status.control) && can_lead(&status.control, to.as_ref())
                 {
                     steps.push((None, to.clone()));
                 }
 
-                for shard in status.shards.iter().filter(|shard| led(&shard.group)) {
+                for shard in status.shards.iter().filter(|shard| is_selected(&shard.group)) {
                     let preferred = Some(shard.preferred_leader.clone()).filter(|id| !id.is_empty());
                     // Without from and to, each shard goes to its preferred leader.
-                    let to = if from.is_none() && to.is_none() { preferred } else { to.clone() };
-                    let known = from.is_some() || to.is_some();
-                    if known && fits(&shard.group, to.as_ref()) {
+                    let to = if names_member { to.clone() } else { preferred };
+                    let should_transfer = from.is_some() || to.is_some();
+                    if should_transfer && can_lead(&shard.group, to.as_ref()) {
                         steps.push((Some(shard.shard), to));
                     }
                 }
@@ -102,13 +105,13 @@ impl Order {
     }
 }
 
-/// A member can take a group if it is a voter and does not lead the group yet.
-fn fits(group: &GroupView, to: Option<&String>) -> bool {
+/// A member can take over a group if it is a voter and does not lead the group yet.
+fn can_lead(group: &GroupView, to: Option<&String>) -> bool {
     to.is_none_or(|to| group.voters.contains(to) && group.leader.as_ref() != Some(to))
 }
 
-/// Takes one step after the other. A step that fails does not stop the rest. The error has the number of
-/// failures and the first one.
+/// Runs the transfers in sequence. A failure does not stop the rest. The error has the number of failures and the first
+/// one.
 pub async fn carry_out(engine: &Engine, order: &Order) -> Result<(), ClusterError> {
     let status = engine.cluster_status().await;
     if status.state == engine::status::State::Standalone {

@@ -11,7 +11,7 @@ use model::Time;
 use serde::de::DeserializeOwned;
 
 /// The object that a path below the tasks names.
-pub enum Place {
+pub enum Resource {
     Task(u64),
     Logs(u64),
     Runs(u64),
@@ -20,17 +20,17 @@ pub enum Place {
     Retry(u64, u64),
 }
 
-impl Place {
-    pub fn of(call: &Call) -> Result<Place, Reply> {
+impl Resource {
+    pub fn of(call: &Call) -> Result<Resource, Reply> {
         let rest = call.rest(BASE).trim_start_matches('/');
         let parts: Vec<&str> = rest.split('/').collect();
         Ok(match parts[..] {
-            [task] => Place::Task(id(task)?),
-            [task, "logs"] => Place::Logs(id(task)?),
-            [task, "runs"] => Place::Runs(id(task)?),
-            [task, "runs", run] => Place::Run(id(task)?, id(run)?),
-            [task, "runs", run, "logs"] => Place::RunLogs(id(task)?, id(run)?),
-            [task, "runs", run, "retry"] => Place::Retry(id(task)?, id(run)?),
+            [task] => Resource::Task(id(task)?),
+            [task, "logs"] => Resource::Logs(id(task)?),
+            [task, "runs"] => Resource::Runs(id(task)?),
+            [task, "runs", run] => Resource::Run(id(task)?, id(run)?),
+            [task, "runs", run, "logs"] => Resource::RunLogs(id(task)?, id(run)?),
+            [task, "runs", run, "retry"] => Resource::Retry(id(task)?, id(run)?),
             _ => return Err(no_url(call)),
         })
     }

@@ -10,7 +10,7 @@ use http::StatusCode;
 use jobs::FluxFilter;
 use jobs::Jobs;
 
-/// What is missing when InfluxDB does not answer.
+/// Names the missing part of a response when InfluxDB does not respond.
 const HISTORY: &str = "the history of runs in InfluxDB";
 
 fn log(run: &FluxRun) -> impl Iterator<Item = FluxLog> {
@@ -52,7 +52,7 @@ async fn find(jobs: &Jobs, task: u64, filter: FluxFilter) -> Result<(Vec<FluxRun
     Ok((runs, missing.map(|_| HISTORY.to_owned()).into_iter().collect()))
 }
 
-/// The runs that a request asks for.
+/// The runs that a request selects.
 pub fn filter(call: &Call) -> Result<FluxFilter, Reply> {
     let filter = FluxFilter {
         limit: request::limit(call)?,

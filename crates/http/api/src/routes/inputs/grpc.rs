@@ -1,6 +1,7 @@
-//! OpenTelemetry over gRPC. The body of a call is one message behind its length. The status follows the answer in trailers.
+//! OpenTelemetry over gRPC. The body of a call is one length-prefixed message. The status follows the response in
+//! trailers.
 
-use super::{Destination, otlp_reader, take};
+use super::{Destination, ingest, otlp_reader};
 use crate::call::Call;
 use crate::reply::{Content, Reply};
 use axum::body::Body;
@@ -23,13 +24,13 @@ pub async fn export(mut call: Call) -> Reply {
     let destination = Destination { input: "opentelemetry", db, rp };
     let reader = otlp_reader(&call);
     let parse = |body: &[u8], lines: &mut Lines<'_>| reader.protobuf(body, lines);
-    match take(&mut call, destination, |body| packed(body, &encoding), parse).await {
+    match ingest(&mut call, destination, |body| packed(body, &encoding), parse).await {
         Ok((written, ())) => reply(&framed(&otlp::protobuf_answer(&written)), &Status::new(Code::Ok, "")),
         Err(refused) => reply(&[], &Status::new(code(refused.status), refused.error_text())),
     }
 }
 
-/// The only message of a body. `encoding` says how it is compressed, if it is.
+/// The only message of a body. `encoding` applies only if the message is flagged as compressed.
 fn packed<'b>(body: &'b [u8], encoding: &str) -> Result<Packed<'b>, Error> {
     match body.split_first_chunk::<5>() {
         Some(([flag, length @ ..], message)) if u32::from_be_bytes(*length) as usize == message.len() => {
@@ -60,7 +61,7 @@ fn code(status: StatusCode) -> Code {
 
 fn reply(body: &[u8], status: &Status) -> Reply {
     let mut trailers = HeaderMap::new();
-    // Fails for details that are no header, and there are none.
+    // This fails only for details that are not a valid header, and the status has no details.
     let _ = status.add_header(&mut trailers);
     let body = Full::new(Bytes::copy_from_slice(body));
     let body = Body::new(body.with_trailers(async { Some(Ok::<_, Infallible>(trailers)) }));

@@ -1,4 +1,4 @@
-//! Metrics of the cluster, from what this member knows, so that a scrape asks no other member.
+//! Cluster metrics from this member's local state, so that a scrape contacts no other member.
 
 use super::text::{Kind, Text};
 use engine::status::{ClusterStatus, GroupView, MemberStatus, Role, ShardView, State};
@@ -37,9 +37,9 @@ fn own_groups(status: &ClusterStatus) -> Vec<(String, &GroupView)> {
 }
 
 fn groups(text: &mut Text, status: &ClusterStatus) {
-    type Figure = fn(&GroupView) -> f64;
+    type Getter = fn(&GroupView) -> f64;
 
-    let positions: [(&str, &str, &str, Figure); 4] = [
+    let positions: [(&str, &str, &str, Getter); 4] = [
         ("farad_raft_current_term", "farad_raft_term", "Current Raft term.", |group| group.term as f64),
         ("farad_raft_log_last_index", "farad_raft_last_index", "Index of the last log entry.", |group| {
             group.last_index as f64
@@ -58,7 +58,7 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
         ),
     ];
 
-    let figures: [(&str, Kind, &str, Figure); 3] = [
+    let families: [(&str, Kind, &str, Getter); 3] = [
         ("farad_raft_leader", Kind::Gauge, "1 if this member leads the Raft group.", |group| {
             f64::from(u8::from(group.role == Role::Leader))
         }),
@@ -71,26 +71,27 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
     ];
 
     let groups = own_groups(status);
-    let family = |text: &mut Text, name: &'static str, kind: Kind, help: &str, figure: Figure| {
+    let family = |text: &mut Text, name: &'static str, kind: Kind, help: &str, value_of: Getter| {
         text.family(name, kind, help);
         for (group, view) in &groups {
-            text.sample(&[("group", group)], figure(view));
+            text.sample(&[("group", group)], value_of(view));
         }
     };
 
-    for (name, deprecated, help, figure) in positions {
-        family(text, name, Kind::Gauge, help, figure);
+    for (name, deprecated, help, value_of) in positions {
+        family(text, name, Kind::Gauge, help, value_of);
         text.deprecated_alias(deprecated, Kind::Counter);
     }
 
-    for (name, kind, help, figure) in figures {
-        family(text, name, kind, help, figure);
+    for (name, kind, help, value_of) in families {
+        family(text, name, kind, help, value_of);
     }
 
     let this = status.members.iter().find(|member| member.this);
-    let alone = this.and_then(|member| member.alone.as_ref()).is_some_and(|alone| alone.until.is_none());
+    let is_isolated =
+        this.and_then(|member| member.alone.as_ref()).is_some_and(|alone| alone.until.is_none());
     text.family("farad_alone", Kind::Gauge, "1 if this member is isolated and continues without quorum.");
-    text.sample(&[], f64::from(u8::from(alone)));
+    text.sample(&[], f64::from(u8::from(is_isolated)));
 
     let help = "Entries that a follower is behind, reported by the leader.";
     text.family("farad_raft_lag_entries", Kind::Gauge, help);
@@ -102,9 +103,9 @@ fn groups(text: &mut Text, status: &ClusterStatus) {
 }
 
 fn shards(text: &mut Text, shards: &[ShardView]) {
-    type Figure = fn(&ShardView) -> f64;
+    type Getter = fn(&ShardView) -> f64;
 
-    let figures: [(&str, &str, Figure); 5] = [
+    let families: [(&str, &str, Getter); 5] = [
         ("farad_shard_queue_bytes", "Bytes queued for the shard's tasks.", |shard| shard.queue_bytes as f64),
         ("farad_shard_log_bytes", "The shard's even share of the member's log.", |shard| {
             shard.log_bytes as f64
@@ -122,10 +123,10 @@ fn shards(text: &mut Text, shards: &[ShardView]) {
         ),
     ];
 
-    for (name, help, figure) in figures {
+    for (name, help, value_of) in families {
         text.family(name, Kind::Gauge, help);
         for shard in shards.iter().filter(|shard| is_in(&shard.group)) {
-            text.sample(&[("shard", &shard.shard.to_string())], figure(shard));
+            text.sample(&[("shard", &shard.shard.to_string())], value_of(shard));
         }
     }
 }
@@ -244,8 +245,8 @@ mod tests {
         }
 
         assert!(!text.contains("shard-1") && !text.contains("shard=\"1\""), "{text}");
-        let mut alone = Text::default();
-        write(&mut alone, &ClusterStatus::default());
-        assert_eq!(alone.finish(), "");
+        let mut standalone = Text::default();
+        write(&mut standalone, &ClusterStatus::default());
+        assert_eq!(standalone.finish(), "");
     }
 }

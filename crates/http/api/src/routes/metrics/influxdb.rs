@@ -5,9 +5,9 @@ use super::text::{Kind, Text};
 use engine::Engine;
 use engine::status::InfluxView;
 
-type Figure = fn(&InfluxView) -> f64;
+type Getter = fn(&InfluxView) -> f64;
 
-const FIGURES: [(&str, Kind, &str, Figure); 8] = [
+const FAMILIES: [(&str, Kind, &str, Getter); 8] = [
     ("farad_influxdb_up", Kind::Gauge, "1 if InfluxDB responded to the last request.", |view| {
         f64::from(u8::from(view.answers == Some(true)))
     }),
@@ -39,10 +39,10 @@ const FIGURES: [(&str, Kind, &str, Figure); 8] = [
 
 pub fn write(text: &mut Text, engine: &Engine, ports: &[listeners::PortView]) {
     let views = engine.influx_views();
-    for (name, kind, help, figure) in FIGURES {
+    for (name, kind, help, value_of) in FAMILIES {
         text.family(name, kind, help);
         for view in &views {
-            text.sample(&[("influxdb", &view.name)], figure(view));
+            text.sample(&[("influxdb", &view.name)], value_of(view));
         }
     }
 

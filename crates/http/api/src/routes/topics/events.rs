@@ -1,4 +1,4 @@
-//! Gives a topic the alerts that another server had, so that tasks go on from their levels.
+//! Imports another server's alerts into a topic, so that tasks continue from their levels.
 
 use crate::call::Call;
 use crate::reply::Reply;

@@ -3,7 +3,7 @@
 use super::{PREFIX, show_handler};
 use crate::call::Call;
 use crate::go_json;
-use crate::handler_request::{Asked, check_names, read, specs};
+use crate::handler_request::{HandlerRequest, check_names, read, specs};
 use crate::json_patch::Patch;
 use crate::operations::firing_notice;
 use crate::reply::Reply;
@@ -16,12 +16,14 @@ pub async fn create(mut call: Call) -> Result<Reply, Reply> {
     let (topic, _) = names(&call);
     let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("invalid handler json: {why}"));
-    let asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
+    let request = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
+
     let actor = call.into_actor();
-    let mut warnings = actor.create_handler(&topic, &asked).await?;
+    let mut warnings = actor.create_handler(&topic, &request).await?;
     let server = &actor.server;
-    warnings.extend(server.cpu.acquire().await.run(|| firing_notice(&server.engine, &topic, &asked.spec.id)));
-    Ok(Reply::object(show_handler(&topic, &asked.spec, warnings)))
+    warnings
+        .extend(server.cpu.acquire().await.run(|| firing_notice(&server.engine, &topic, &request.spec.id)));
+    Ok(Reply::object(show_handler(&topic, &request.spec, warnings)))
 }
 
 /// PUT /alerts/topics/T/handlers/H
@@ -30,9 +32,9 @@ pub async fn replace(mut call: Call) -> Result<Reply, Reply> {
     let before = known(&call.server.engine, &topic, &id)?;
     let body = call.read_bytes().await?;
     let invalid = |why: String| Reply::bad_request(&format!("failed to unmarshal JSON: {why}"));
-    let mut asked = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
-    handler::restore_secrets(&mut asked.spec, &before);
-    update(call, &topic, &id, asked).await
+    let mut request = go_json::read(&body).and_then(|value| read(&value)).map_err(invalid)?;
+    handler::restore_secrets(&mut request.spec, &before);
+    update(call, &topic, &id, request).await
 }
 
 /// PATCH /alerts/topics/T/handlers/H
@@ -42,27 +44,28 @@ pub async fn patch(mut call: Call) -> Result<Reply, Reply> {
     let body = call.read_bytes().await?;
     let patch = go_json::read(&body).and_then(Patch::read);
     let patch = patch.map_err(|why| Reply::bad_request(&format!("invalid patch json: {why}")))?;
+
     let HandlerSpec { id: _, kind, options, matching } = &before;
     let mut document =
         json!({"id": id, "topic": topic, "kind": &**kind, "options": options, "match": matching});
     patch.apply(&mut document).map_err(|why| Reply::bad_request(&format!("failed to apply patch: {why}")))?;
 
-    let asked = read(&document)
+    let request = read(&document)
         .map_err(|why| Reply::bad_request(&format!("failed to unmarshal patched json: {why}")))?;
 
     // A patch that removes the topic does not change it.
-    let moved = !asked.topic.is_empty() && asked.topic != topic;
+    let moved = !request.topic.is_empty() && request.topic != topic;
     if moved {
-        check_names(&asked.topic, &asked.spec).map_err(|why| Reply::bad_request(&why))?;
+        check_names(&request.topic, &request.spec).map_err(|why| Reply::bad_request(&why))?;
         return Err(Reply::bad_request("failed to update handler: cannot change topic in update"));
     }
 
-    update(call, &topic, &id, asked).await
+    update(call, &topic, &id, request).await
 }
 
-async fn update(call: Call, topic: &str, id: &str, asked: Asked) -> Result<Reply, Reply> {
-    let warnings = call.into_actor().replace_handler(topic, id, &asked).await?;
-    Ok(Reply::object(show_handler(topic, &asked.spec, warnings)))
+async fn update(call: Call, topic: &str, id: &str, request: HandlerRequest) -> Result<Reply, Reply> {
+    let warnings = call.into_actor().replace_handler(topic, id, &request).await?;
+    Ok(Reply::object(show_handler(topic, &request.spec, warnings)))
 }
 
 /// The topic and the handler in a path; empty when missing.

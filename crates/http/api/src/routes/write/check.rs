@@ -1,4 +1,4 @@
-//! Checks line protocol without taking the points.
+//! Validates line protocol and discards the points.
 
 use line::{Builder, LANE_NONE, Limits, MORE_NONE, Parser, Precision, Router, SeriesIndex, Slot};
 use model::{Origin, TagSet};
@@ -11,7 +11,7 @@ pub struct Check {
     parser: Parser,
     index: SeriesIndex,
     builder: Builder,
-    nowhere: Nowhere,
+    router: NullRouter,
 }
 
 impl Check {
@@ -21,23 +21,23 @@ impl Check {
             parser: Parser::new(precision, 0, Limits::default()),
             index: SeriesIndex::new(INDEX_BYTES_MAX),
             builder: Builder::new(),
-            nowhere: Nowhere(Arc::new(origin)),
+            router: NullRouter(Arc::new(origin)),
         }
     }
 
     pub fn feed(&mut self, chunk: &[u8]) {
-        self.parser.feed(chunk, &mut self.index, &mut self.nowhere, &mut self.builder);
+        self.parser.feed(chunk, &mut self.index, &mut self.router, &mut self.builder);
     }
 
     pub fn finish(mut self) -> Result<(), line::Error> {
-        self.parser.finish(&mut self.index, &mut self.nowhere, &mut self.builder).map(|_| ())
+        self.parser.finish(&mut self.index, &mut self.router, &mut self.builder).map(|_| ())
     }
 }
 
-/// Sends every series nowhere.
-struct Nowhere(Arc<Origin>);
+/// Routes no series to any shard.
+struct NullRouter(Arc<Origin>);
 
-impl Router for Nowhere {
+impl Router for NullRouter {
     fn resolve(&mut self, _: &str, _: &TagSet) -> Slot {
         Slot { origin: 0, plan: 0, lane: LANE_NONE, series: 0, more: MORE_NONE }
     }

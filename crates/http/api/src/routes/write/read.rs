@@ -1,4 +1,4 @@
-//! Feeds the body of a write to its target, in steps that do not hold up other requests.
+//! Feeds the body of a write to its target, in steps that do not stall other requests.
 
 use super::{Refusal, Target};
 use crate::body;
@@ -42,8 +42,9 @@ impl Reader<'_, '_> {
             let mut rest = &chunk[..];
             while !rest.is_empty() {
                 // The decoder returns as soon as its buffer of 32 KiB is full.
-                let read = decoder.write(rest);
-                rest = &rest[read.map_err(|error| refusal(&mut decoder, in_words_of_go(&error)))?..];
+                let consumed =
+                    decoder.write(rest).map_err(|error| refusal(&mut decoder, go_message(&error)))?;
+                rest = &rest[consumed..];
                 self.cpu.yield_if_due().await;
             }
         }
@@ -103,12 +104,12 @@ impl<'r, 'e> Text<'r, 'e> {
         }
 
         let Text { memory, points, .. } = self;
-        let beyond = write_bytes(text) - text.len();
+        let overhead = write_bytes(text) - text.len();
         if !memory.grow(text.len()) {
-            return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + text.len() + beyond)));
+            return Err(Refusal::NoMemory(memory.no_room(points.bytes() as usize + text.len() + overhead)));
         }
-        if !points.grow(beyond) {
-            return Err(Refusal::NoRoom(memory.no_room(points.bytes() as usize + beyond)));
+        if !points.grow(overhead) {
+            return Err(Refusal::NoMemory(memory.no_room(points.bytes() as usize + overhead)));
         }
 
         check(self.received, self.max)?;
@@ -119,10 +120,11 @@ impl<'r, 'e> Text<'r, 'e> {
 
 impl Write for Text<'_, '_> {
     fn write(&mut self, text: &[u8]) -> io::Result<usize> {
-        self.feed(text).map_err(|refusal| {
+        if let Err(refusal) = self.feed(text) {
+            // The gzip decoder passes on only an `io::Error`, so keep the reason for the response.
             self.refusal = Some(refusal);
-            io::Error::other("refused")
-        })?;
+            return Err(io::Error::other("refused"));
+        }
         Ok(text.len())
     }
 
@@ -131,12 +133,13 @@ impl Write for Text<'_, '_> {
     }
 }
 
-/// The reason why decompression failed: the refusal of the write, or else `wrong`.
-fn refusal(decoder: &mut MultiGzDecoder<Text<'_, '_>>, wrong: &'static str) -> Refusal {
-    decoder.get_mut().refusal.take().unwrap_or(Refusal::Gzip(wrong))
+/// The reason why decompression failed: the refusal of the write, or else `gzip_error`.
+fn refusal(decoder: &mut MultiGzDecoder<Text<'_, '_>>, gzip_error: &'static str) -> Refusal {
+    decoder.get_mut().refusal.take().unwrap_or(Refusal::Gzip(gzip_error))
 }
 
-fn in_words_of_go(error: &io::Error) -> &'static str {
+/// Go's message for an error of `flate2`, which names the cause only in its text.
+fn go_message(error: &io::Error) -> &'static str {
     let text = error.to_string();
     let known = [("header", "gzip: invalid header"), ("checksum", "gzip: invalid checksum")];
     let found = known.into_iter().find(|(part, _)| text.contains(part));

@@ -1,10 +1,7 @@
 //! Single sign-on through a proxy, and with a fake OpenID provider that issues invalid tokens on request.
 //! `node/tests/console/login.rs` uses a real provider.
 
-use crate::console::send_form;
-use crate::fixture::signed;
-use crate::fixture::{Fixture, Response, read_all};
-use crate::users::guarded;
+use crate::fixture::{Fixture, Response, guarded, read_all, send_form, signed};
 use api::{Prefix, Settings, query};
 use auth::{AuthSettings, Oidc, OidcSettings, TrustedProxy};
 use base64::Engine;

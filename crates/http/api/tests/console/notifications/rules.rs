@@ -53,8 +53,10 @@ async fn the_library_is_set_up_for_the_data_that_arrives() {
     })
     .await;
     write(&server, |minute| idle(minute).map(line).concat()).await;
-    until("the notification", || slack.requests().iter().any(|one| one.text().contains("CPU usage on web1")))
-        .await;
+    until("the notification", || {
+        slack.requests().iter().any(|request| request.text().contains("CPU usage on web1"))
+    })
+    .await;
     let page = server.get("/console/tasks/telegraf-cpu").await;
     shows(
         &page,
@@ -102,7 +104,7 @@ async fn a_noisy_rule_is_found_and_tuned_in_its_script() {
 
     let report = call(&server, "GET", "alerts/noisy?last=1h", Value::Null).await;
     let counts =
-        |one: &Value| ["notifications", "firings", "flapping", "brief"].map(|name| one[name].as_u64());
+        |noise: &Value| ["notifications", "firings", "flapping", "brief"].map(|name| noise[name].as_u64());
     assert_eq!(counts(&report["rules"][0]), [11, 6, 4, 5].map(Some));
     assert_eq!(report["alerts"][0]["id"], "m:host=flaps");
     assert_eq!(report["alerts"][0]["savings"][0], json!({"longer-by": "5m", "notifications": 10}));
