@@ -1,4 +1,4 @@
-//! Appends of small, medium and large records, flushed each second and at once.
+//! Appends of small, medium and large records, flushed each second and immediately.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -15,7 +15,7 @@ fn append(criterion: &mut Criterion) {
     for (name, sync) in policies {
         let mut group = criterion.benchmark_group(format!("append/{name}"));
         for size in SIZES {
-            let dir = tempfile::tempdir().expect("a folder");
+            let dir = tempfile::tempdir().expect("a directory");
             let options = Options { sync, ..Options::default() };
             let (log, _) = Log::open(dir.path(), options).expect("an open log");
             let payload = vec![7u8; size];
@@ -44,7 +44,7 @@ fn append(criterion: &mut Criterion) {
 fn read(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("read");
     for size in SIZES {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let (log, _) = Log::open(dir.path(), Options::default()).expect("an open log");
         let payload = vec![7u8; size];
 

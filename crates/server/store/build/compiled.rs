@@ -1,8 +1,8 @@
 //! Compiles RocksDB once for all profiles and checkouts, and keeps the library in the user's cache.
 //!
 //! The crate librocksdb-sys would compile it for each profile, and each of its 343 sources by itself. Here
-//! its sources are compiled in some thirty units, which saves more than half of the time: most of it goes
-//! into headers. An interrupted build goes on with the units that are missing.
+//! its sources are compiled in about thirty units, which saves more than half of the time: most of it goes
+//! into headers. An interrupted build resumes with the units that are missing.
 
 use crate::{Result, cache, units, variable};
 use std::collections::hash_map::DefaultHasher;
@@ -17,30 +17,30 @@ use std::{env, thread};
 
 /// The path of the library, which is compiled if it is not there yet.
 pub fn library() -> Result<PathBuf> {
-    let crate_folder = PathBuf::from(variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR")?);
+    let crate_dir = PathBuf::from(variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR")?);
     let compiler = compiler()?;
-    let folder = cache()?.join(key(&crate_folder, &compiler)?);
-    let library = folder.join("librocksdb.a");
+    let dir = cache()?.join(key(&crate_dir, &compiler)?);
+    let library = dir.join("librocksdb.a");
 
     // A cache that can only be read is good enough once it has the library.
     if library.exists() {
         return Ok(library);
     }
 
-    let lock = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join("lock")));
+    let lock = fs::create_dir_all(&dir).and_then(|()| File::create(dir.join("lock")));
     let lock = lock.map_err(|error| {
         format!(
-            "cannot write to {}: {error}. Set XDG_CACHE_HOME to a folder that you can write to",
-            folder.display()
+            "cannot write to {}: {error}. Set XDG_CACHE_HOME to a directory that you can write to",
+            dir.display()
         )
     })?;
 
     // Other builds wait for the first one.
     lock.lock()?;
     if !library.exists() {
-        let units = folder.join("units");
+        let units = dir.join("units");
         fs::create_dir_all(&units)?;
-        let objects = Units { crate_folder, compiler, folder: units.clone() }.compile()?;
+        let objects = Units { crate_dir, compiler, dir: units.clone() }.compile()?;
         let archive =
             cc::Build::new().cargo_metadata(false).out_dir(&units).try_create_archive("rocksdb", objects)?;
 
@@ -55,18 +55,18 @@ pub fn library() -> Result<PathBuf> {
 
 /// Names the library after all that it depends on: the version of the crate, the target, the compiler and
 /// its flags.
-fn key(crate_folder: &Path, compiler: &cc::Tool) -> Result<String> {
+fn key(crate_dir: &Path, compiler: &cc::Tool) -> Result<String> {
     let version = Command::new(compiler.path()).arg("--version").output();
     let version = version.map_err(|error| format!("cannot run {}: {error}", compiler.path().display()))?;
-    // `cargo vendor` leaves the version out of the folder's name.
-    let rocksdb = fs::read(crate_folder.join("build_version.cc"))?;
+    // `cargo vendor` leaves the version out of the directory's name.
+    let rocksdb = fs::read(crate_dir.join("build_version.cc"))?;
     let mut hasher = DefaultHasher::new();
     (compiler.path(), version.stdout, compiler.args(), rocksdb).hash(&mut hasher);
-    let name = crate_folder.file_name().unwrap_or_default().to_string_lossy();
+    let name = crate_dir.file_name().unwrap_or_default().to_string_lossy();
     Ok(format!("{name}-{}-{:016x}", variable("TARGET")?, hasher.finish()))
 }
 
-/// The compiler with the flags that librocksdb-sys would give it, but for the folders of headers.
+/// The compiler with the flags that librocksdb-sys would give it, but for the directories of headers.
 fn compiler() -> Result<cc::Tool> {
     if variable("CARGO_CFG_TARGET_OS")? != "linux" {
         return Err(
@@ -134,18 +134,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 struct Units {
-    crate_folder: PathBuf,
+    crate_dir: PathBuf,
     compiler: cc::Tool,
-    /// The folder of the objects.
-    folder: PathBuf,
+    /// The directory of the objects.
+    dir: PathBuf,
 }
 
 impl Units {
     /// Compiles all units on as many threads as cargo runs jobs, and returns their objects.
     fn compile(&self) -> Result<Vec<PathBuf>> {
-        let sources = fs::read_to_string(self.crate_folder.join("rocksdb_lib_sources.txt"))?;
+        let sources = fs::read_to_string(self.crate_dir.join("rocksdb_lib_sources.txt"))?;
         let mut sources: Vec<&str> = sources.split_whitespace().collect();
-        // The crate has a generated copy of this one in another folder.
+        // The crate has a generated copy of this one in another directory.
         for source in sources.iter_mut().filter(|source| **source == "util/build_version.cc") {
             *source = "build_version.cc";
         }
@@ -153,7 +153,7 @@ impl Units {
         let total = units.len();
         // The largest last, where `pop` begins, so that no processor is idle for long at the end.
         let length = |source: &&str| {
-            fs::metadata(self.crate_folder.join("rocksdb").join(source)).map_or(0, |file| file.len())
+            fs::metadata(self.crate_dir.join("rocksdb").join(source)).map_or(0, |file| file.len())
         };
         units.sort_by_key(|unit| unit.iter().map(length).sum::<u64>());
 
@@ -177,21 +177,21 @@ impl Units {
         Ok(objects.into_inner().expect("no worker has panicked").1)
     }
 
-    /// Compiles a unit to one object, or to more if the compiler does not take its files together or runs out
+    /// Compiles a unit to one object, or to more if the compiler rejects the combined files or runs out
     /// of memory.
     fn compile_unit(&self, sources: &[&str]) -> Result<Vec<PathBuf>> {
         let name = format!("{}-{}", sources[0].replace('/', "-"), sources.len());
-        let object = self.folder.join(format!("{name}.o"));
+        let object = self.dir.join(format!("{name}.o"));
         if object.exists() {
             return Ok(vec![object]);
         }
 
-        let unit = self.folder.join(format!("{name}.cc"));
+        let unit = self.dir.join(format!("{name}.cc"));
         let text: String = sources.iter().map(|source| format!("#include \"{source}\"\n")).collect();
         fs::write(&unit, text)?;
 
         // Renamed when it is whole. A compiler may be interrupted, or outlive an interrupted build.
-        let partial = self.folder.join(format!("{name}.{}", std::process::id()));
+        let partial = self.dir.join(format!("{name}.{}", std::process::id()));
         let output = self.command()?.arg("-c").arg(&unit).arg("-o").arg(&partial).output()?;
         if output.status.success() {
             fs::rename(partial, &object)?;
@@ -209,15 +209,12 @@ impl Units {
 
     fn command(&self) -> Result<Command> {
         let mut command = self.compiler.to_command();
-        let headers = [
-            self.crate_folder.join("rocksdb/include"),
-            self.crate_folder.join("rocksdb"),
-            self.crate_folder.clone(),
-        ];
+        let headers =
+            [self.crate_dir.join("rocksdb/include"), self.crate_dir.join("rocksdb"), self.crate_dir.clone()];
 
         let lz4 = PathBuf::from(variable("DEP_LZ4_INCLUDE")?);
-        for folder in headers.iter().chain([&lz4]) {
-            command.arg("-I").arg(folder);
+        for dir in headers.iter().chain([&lz4]) {
+            command.arg("-I").arg(dir);
         }
         Ok(command)
     }

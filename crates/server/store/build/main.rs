@@ -71,7 +71,7 @@ fn variable(name: &str) -> Result<String> {
 fn cache() -> Result<PathBuf> {
     let of_user = env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let of_home = env::home_dir().map(|home| home.join(".cache"));
-    // Cargo runs this program and the linker in different folders, so that a relative path would name two.
+    // Cargo runs this program and the linker in different directories, so that a relative path would name two.
     let cache = of_user.into_iter().chain(of_home).find(|path| path.is_absolute());
-    Ok(cache.ok_or("there is no home folder to keep it in: set XDG_CACHE_HOME")?.join("farad"))
+    Ok(cache.ok_or("there is no home directory to keep it in: set XDG_CACHE_HOME")?.join("farad"))
 }

@@ -1,6 +1,6 @@
 //! The directory that belongs to one member: lock, format version, identity files and subdirectories.
 //!
-//! Other files may lie beside ours and are left alone: a mounted working directory, a log file. A folder
+//! Other files may share the directory and are not touched: a mounted working directory, a log file. A directory
 //! that Kapacitor has used is taken over with its `cluster.id` and `server.id`, so that a user changes
 //! nothing but the binary.
 
@@ -16,21 +16,22 @@ use crate::format::{self, Format};
 
 const LOCK: &str = "LOCK";
 
-/// There from the beginning to the end of a restore.
+/// A marker file that exists while a restore is in progress.
 const UNRESTORED: &str = "unfinished-restore";
 
-/// The server's own files. A folder that Kapacitor has used brings the last two.
+/// The server's own files. A directory that Kapacitor has used already has the last two.
 const FILES: &[&str] = &[LOCK, format::FILE, UNRESTORED, "cluster.id", "server.id"];
 
-/// The server's own folders. Without a [`Format`] they must be missing or empty.
-const FOLDERS: &[&str] = &["log", "state", "snapshots", "set-aside", ALONE, REPLACED];
+/// The server's own directories. Without a [`Format`] they must be missing or empty.
+const DIRECTORIES: &[&str] = &["log", "state", "snapshots", "set-aside", ISOLATION, REPLACED];
 
-const ALONE: &str = "alone";
+/// The data of an isolated member, or of a migration in progress.
+const ISOLATION: &str = "alone";
 
-/// Holds what was replaced last.
+/// Keeps the log and state that were replaced last.
 const REPLACED: &str = "replaced";
 
-/// Stands in [`ALONE`] when that is to take the place of the rest.
+/// A marker file in [`ISOLATION`]: the log and state there replace the main ones at the next open.
 const REPLACES: &str = "replaces";
 
 /// An open, exclusively locked data directory. Dropping it releases the lock.
@@ -61,7 +62,7 @@ impl DataDir {
         if marker.exists() { Err(Error::Unrestored { path: dir.path.clone(), marker }) } else { Ok(dir) }
     }
 
-    /// The same for [`DataDir::begin_restore`], which does not mind that an earlier restore was interrupted.
+    /// Like [`DataDir::open`], but accepts an interrupted restore. Use it for [`DataDir::begin_restore`].
     pub fn open_to_restore(path: impl AsRef<Path>) -> Result<DataDir> {
         let path = path.as_ref();
         files::create_dir(path)?;
@@ -75,7 +76,7 @@ impl DataDir {
         let lock = take_lock(path)?;
         match format.read()? {
             None => format.raise(format::INITIAL)?,
-            // What an interrupted migration has staged is not committed.
+            // An interrupted migration has not committed its staged data, so that must not be swapped in.
             Some(..format::INITIAL) => {}
             Some(_) => replace(path)?,
         }
@@ -114,8 +115,8 @@ impl DataDir {
         &self.path
     }
 
-    /// Has [`DataDir::open`] fail until the restore has ended. Returns false and does nothing when the data directory is in use.
-    /// Removes the remains of an earlier restore.
+    /// Makes [`DataDir::open`] fail until the restore has ended. Returns false and does nothing when the data
+    /// directory is in use. Removes the remains of an earlier restore.
     ///
     /// # Errors
     /// [`Error::Io`] and [`Error::DiskFull`].
@@ -128,7 +129,9 @@ impl DataDir {
                 return Ok(false);
             }
         }
-        files::replace(&marker, b"").map(|()| true)
+
+        files::replace(&marker, b"")?;
+        Ok(true)
     }
 
     /// # Errors
@@ -141,10 +144,10 @@ impl DataDir {
         files::sync_dir(&self.path)
     }
 
-    /// The files and folders that belong to the server alone. Others may lie beside them.
+    /// The files and directories that belong to the server alone. The data directory may contain others.
     pub fn own_paths(&self) -> Vec<PathBuf> {
         let path = self.path.canonicalize().unwrap_or_else(|_| self.path.clone());
-        FILES.iter().chain(FOLDERS).map(|name| path.join(name)).collect()
+        FILES.iter().chain(DIRECTORIES).map(|name| path.join(name)).collect()
     }
 
     pub fn log_dir(&self) -> PathBuf {
@@ -155,12 +158,14 @@ impl DataDir {
         self.path.join("state")
     }
 
-    /// Holds a data directory of its own: what the member has that goes on without a majority.
+    /// The nested data directory that an isolated member uses while it continues without quorum.
+    #[deprecated = "RENAME alone_dir isolation_dir"]
     pub fn alone_dir(&self) -> PathBuf {
-        self.path.join(ALONE)
+        self.path.join(ISOLATION)
     }
 
-    /// Has the next [`DataDir::open`] take log and state from [`DataDir::alone_dir`]. The old ones stay in a folder beside them.
+    /// Makes the next [`DataDir::open`] take log and state from [`DataDir::isolation_dir`]. The old ones stay in a
+    /// directory beside them.
     ///
     /// # Errors
     /// [`Error::Io`] and [`Error::DiskFull`].
@@ -169,7 +174,7 @@ impl DataDir {
         files::replace(&self.alone_dir().join(REPLACES), b"")
     }
 
-    /// Holds the bytes of skipped log entries, which nobody may run.
+    /// Holds the bytes of skipped log entries, which must not be processed.
     pub fn set_aside_dir(&self) -> PathBuf {
         self.path.join("set-aside")
     }
@@ -196,7 +201,7 @@ impl DataDir {
     }
 }
 
-/// Removes a folder, which may be missing.
+/// Removes a directory, which may be missing.
 pub(crate) fn remove_dir(path: &Path) -> Result<()> {
     match fs::remove_dir_all(path) {
         Err(source) if source.kind() != ErrorKind::NotFound => Err(Error::io("remove", path, 0, source)),
@@ -206,9 +211,9 @@ pub(crate) fn remove_dir(path: &Path) -> Result<()> {
 
 /// Replaces log and state as [`DataDir::replace_at_next_open`] has ordered. It may have been interrupted before.
 fn replace(path: &Path) -> Result<()> {
-    let alone = path.join(ALONE);
+    let staged = path.join(ISOLATION);
     let replaced = path.join(REPLACED);
-    if !alone.join(REPLACES).exists() {
+    if !staged.join(REPLACES).exists() {
         return Ok(());
     }
 
@@ -218,36 +223,38 @@ fn replace(path: &Path) -> Result<()> {
         _ => Ok(()),
     };
 
-    if let (true, Ok(entries)) = (alone.join("log").exists(), fs::read_dir(path.join("log"))) {
+    if staged.join("log").exists()
+        && let Ok(entries) = fs::read_dir(path.join("log"))
+    {
         for text_log in entries.flatten().filter(is_text_log) {
-            rename(text_log.path(), alone.join("log").join(text_log.file_name()))?;
+            rename(text_log.path(), staged.join("log").join(text_log.file_name()))?;
         }
     }
 
     for name in ["log", "state"] {
-        if alone.join(name).exists() {
+        if staged.join(name).exists() {
             rename(path.join(name), replaced.join(name))?;
-            rename(alone.join(name), path.join(name))?;
+            rename(staged.join(name), path.join(name))?;
         }
     }
 
     files::sync_dir(&replaced)?;
     files::sync_dir(path)?;
-    fs::remove_dir_all(&alone).map_err(|source| Error::io("remove", &alone, 0, source))
+    fs::remove_dir_all(&staged).map_err(|source| Error::io("remove", &staged, 0, source))
 }
 
-/// Refuses a folder without a [`Format`] in which one of our folders exists and is not empty: it belongs to
+/// Refuses a directory without a [`Format`] in which one of our directories exists and is not empty: it belongs to
 /// something else, because `FORMAT` is written before anything is put into them.
 fn refuse_taken_names(path: &Path) -> Result<()> {
-    for name in FOLDERS {
-        let folder = path.join(name);
-        let is_free = match fs::read_dir(&folder) {
+    for name in DIRECTORIES {
+        let directory = path.join(name);
+        let is_free = match fs::read_dir(&directory) {
             Ok(mut entries) => {
                 entries.all(|entry| *name == "log" && entry.is_ok_and(|entry| is_text_log(&entry)))
             }
             Err(error) if error.kind() == ErrorKind::NotFound => true,
             Err(error) if error.kind() == ErrorKind::NotADirectory => false,
-            Err(source) => return Err(Error::io("list", &folder, 0, source)),
+            Err(source) => return Err(Error::io("list", &directory, 0, source)),
         };
 
         if !is_free {

@@ -10,7 +10,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 /// A failure of the disk, or a request that the store cannot carry out.
 ///
-/// Errors are `Clone` because one failed write answers every caller whose records were in it.
+/// Errors are `Clone` because one failed write is reported to every caller whose records were in it.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     #[error("cannot {operation} {}: {source}; check the disk and the permissions", path.display())]
@@ -114,7 +114,7 @@ impl Error {
     }
 }
 
-/// No space, no quota, or a file size limit: all of them mean that the disk takes no more.
+/// No space, no quota, or a file size limit: all of them mean that the disk is full.
 fn is_full(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::ENOSPC | libc::EDQUOT | libc::EFBIG))
 }

@@ -1,4 +1,4 @@
-//! Small files written so that a power cut leaves either the old or the new content. Files and folders
+//! Small files written so that a power cut leaves either the old or the new content. Files and directories
 //! are for their owner only: the data holds points, scripts and the passwords in them.
 
 use std::ffi::CString;
@@ -14,7 +14,7 @@ pub(crate) const FILE_MODE: u32 = 0o600;
 
 const DIR_MODE: u32 = 0o700;
 
-/// Makes the names inside a folder (creations, renames, removals) survive a power cut.
+/// Makes the names inside a directory (creations, renames, removals) survive a power cut.
 pub(crate) fn sync_dir(dir: &Path) -> Result<()> {
     File::open(dir)
         .and_then(|handle| handle.sync_all())
@@ -54,7 +54,7 @@ pub(crate) fn read_text(path: &Path) -> Result<Option<String>> {
     }
 }
 
-/// Creates a folder that only its owner may enter, and its parents with the usual permissions. A folder that
+/// Creates a directory that only its owner may enter, and its parents with the usual permissions. A directory that
 /// exists stays as it is.
 pub(crate) fn create_dir(path: &Path) -> Result<()> {
     let above = path.parent().map_or(Ok(()), fs::create_dir_all);
@@ -65,7 +65,7 @@ pub(crate) fn create_dir(path: &Path) -> Result<()> {
     created.map_err(|source| Error::io("create the directory", path, 0, source))
 }
 
-/// Like [`create_dir`], for a folder that holds only our own files: one that exists is closed to other users,
+/// Like [`create_dir`], for a directory that holds only our own files: one that exists is closed to other users,
 /// too. That also covers RocksDB's files, whose permissions cannot be chosen.
 pub(crate) fn create_own_dir(path: &Path) -> Result<()> {
     create_dir(path)?;
@@ -85,13 +85,13 @@ pub fn free_bytes(path: &Path) -> Result<u64> {
     let name =
         CString::new(path.as_os_str().as_bytes()).map_err(|error| failed(std::io::Error::other(error)))?;
 
-    let mut answer = std::mem::MaybeUninit::<libc::statvfs>::uninit();
-    // SAFETY: `name` ends in a zero byte and `answer` has room for what the call writes.
-    if unsafe { libc::statvfs(name.as_ptr(), answer.as_mut_ptr()) } != 0 {
+    let mut stats = std::mem::MaybeUninit::<libc::statvfs>::uninit();
+    // SAFETY: `name` ends in a zero byte and `stats` is valid for the call to write.
+    if unsafe { libc::statvfs(name.as_ptr(), stats.as_mut_ptr()) } != 0 {
         return Err(failed(std::io::Error::last_os_error()));
     }
 
-    // SAFETY: the call succeeded, so all of `answer` is written.
-    let answer = unsafe { answer.assume_init() };
-    Ok(u64::from(answer.f_bavail).saturating_mul(u64::from(answer.f_frsize)))
+    // SAFETY: the call succeeded, so all of `stats` is written.
+    let stats = unsafe { stats.assume_init() };
+    Ok(u64::from(stats.f_bavail).saturating_mul(u64::from(stats.f_frsize)))
 }

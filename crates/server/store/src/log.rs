@@ -5,7 +5,7 @@
 //! describes the format. An append returns once the bytes are in the kernel, so they survive the death of the
 //! process. [`Log::durable`] waits until they are flushed to disk.
 //!
-//! * After a crash, all records of an append call are there or none. They lie side by side.
+//! * After a crash, all records of an append call are there or none. They are contiguous.
 //! * Callers do not hand their records to another thread: the caller that holds the writer also writes what
 //!   the others have queued.
 //! * A full disk fails the call and leaves the log as it was. Appends succeed again when space returns.
@@ -49,7 +49,7 @@ use self::disk::Disk;
 use self::format::{CALL_MAX, Op};
 use self::supply::Supply;
 use self::sync::Syncer;
-use self::writer::{Surroundings, Writer};
+use self::writer::{LogContext, Writer};
 use crate::error::{Error, Result};
 
 /// When appended bytes are flushed to disk.
@@ -57,7 +57,7 @@ use crate::error::{Error, Result};
 pub enum Sync {
     /// As soon as they are written; concurrent writes share a flush.
     Always,
-    /// At most this long after they were written. [`Log::durable`] still flushes at once.
+    /// At most this long after they were written. [`Log::durable`] still flushes immediately.
     Interval(Duration),
 }
 
@@ -66,8 +66,8 @@ pub struct Options {
     /// In bytes, clamped to the range from 4 KiB to 1 GiB.
     pub segment_bytes: u64,
     pub sync: Sync,
-    /// The newest segments stay, up to so many bytes, when all that is in them was purged. They never take
-    /// more than an eighth of the free disk.
+    /// The newest segments are retained up to this many bytes, even if all their entries are purged. They never
+    /// take more than an eighth of the free disk.
     pub purged_bytes_max: u64,
 }
 
@@ -108,7 +108,7 @@ impl Position {
 
 /// An open log. Dropping it flushes what is written and stops its threads.
 pub struct Log {
-    around: Arc<Surroundings>,
+    context: Arc<LogContext>,
     writer: Arc<Mutex<Writer>>,
     queue: Queue,
     threads: Vec<(Thread, JoinHandle<()>)>,
@@ -121,7 +121,7 @@ enum Thread {
 }
 
 impl Log {
-    /// Opens the log in the folder `dir`, creating it when missing, and returns what was found. The caller
+    /// Opens the log in the directory `dir`, creating it when missing, and reports what was recovered. The caller
     /// must make sure that no other process has it open (see [`crate::DataDir`]).
     ///
     /// # Errors
@@ -133,32 +133,33 @@ impl Log {
 
     fn open_on(dir: &Path, options: Options, disk: Disk) -> Result<(Log, Recovery)> {
         let segment_bytes = options.segment_bytes.clamp(4096, CALL_MAX);
-        let found = recover::recover(dir, segment_bytes, &disk)?;
-        if let Some(torn) = &found.recovery.torn {
+        let recovered = recover::recover(dir, segment_bytes, &disk)?;
+        if let Some(torn) = &recovered.recovery.torn {
             tracing::warn!(path = %torn.path.display(), offset = torn.offset, "truncated a torn tail");
         }
 
-        let position = Position::new(found.active.number, found.offset);
-        let around = Arc::new(Surroundings {
+        let position = Position::new(recovered.active.number, recovered.offset);
+        let context = Arc::new(LogContext {
             dir: dir.to_owned(),
             disk,
             segment_bytes,
             purged_bytes_max: options.purged_bytes_max,
-            index: Mutex::new(found.index),
-            syncer: Syncer::new(options.sync, Arc::clone(&found.active), position),
+            index: Mutex::new(recovered.index),
+            syncer: Syncer::new(options.sync, Arc::clone(&recovered.active), position),
             supply: Supply::default(),
             counters: Default::default(),
         });
-        let writer = Writer::new(Arc::clone(&around), found.active, found.offset, found.size);
+        let writer = Writer::new(Arc::clone(&context), recovered.active, recovered.offset, recovered.size);
         let writer = Arc::new(Mutex::new(writer));
-        let mut log = Log { around, writer, queue: Queue::default(), threads: Vec::new() };
+        let mut log = Log { context, writer, queue: Queue::default(), threads: Vec::new() };
+
         log.start_threads()?;
         log.release(log.writer.lock().active(), position, log.purged_bytes());
-        Ok((log, found.recovery))
+        Ok((log, recovered.recovery))
     }
 
     fn start_threads(&mut self) -> Result<()> {
-        let around = Arc::clone(&self.around);
+        let context = Arc::clone(&self.context);
         let writer = Arc::clone(&self.writer);
         let sync = move || {
             // Must not wait for the writer, which may itself be waiting for this thread through the supply.
@@ -167,14 +168,14 @@ impl Log {
                     writer.note_durable();
                 }
             };
-            let flushed = || around.supply.look();
-            around.syncer.run(&around.disk, &around.counters, flushed, note);
+            let flushed = || context.supply.wake_after_flush();
+            context.syncer.run(&context.disk, &context.counters, flushed, note);
         };
 
-        let around = Arc::clone(&self.around);
+        let context = Arc::clone(&self.context);
         let supply = move || {
-            let Surroundings { dir, disk, segment_bytes, syncer, counters, .. } = &*around;
-            around.supply.run(dir, *segment_bytes, disk, syncer, counters);
+            let LogContext { dir, disk, segment_bytes, syncer, counters, .. } = &*context;
+            context.supply.run(dir, *segment_bytes, disk, syncer, counters);
         };
         self.start(Thread::Sync, "log-sync", sync)?;
         self.start(Thread::Supply, "log-supply", supply)
@@ -184,7 +185,7 @@ impl Log {
         let handle = std::thread::Builder::new()
             .name(name.to_owned())
             .spawn(body)
-            .map_err(|source| Error::io("start the thread of", &self.around.dir, 0, source))?;
+            .map_err(|source| Error::io("start the thread of", &self.context.dir, 0, source))?;
         self.threads.push((thread, handle));
         Ok(())
     }
@@ -198,16 +199,16 @@ impl Log {
     pub fn append(&self, records: &[Record<'_>]) -> Result<Position> {
         let appended = self.append_all(records);
         if matches!(appended, Err(Error::DiskFull { .. })) {
-            // What stays without need makes room for the next call.
-            self.release(self.writer.lock().active(), self.around.syncer.written(), 0);
+            // Free the retained segments that hold only purged entries, so that the next call can succeed.
+            self.release(self.writer.lock().active(), self.context.syncer.written(), 0);
         }
         appended
     }
 
     fn append_all(&self, records: &[Record<'_>]) -> Result<Position> {
-        self.around.syncer.check()?;
+        self.context.syncer.check()?;
         if records.is_empty() {
-            return Ok(self.around.syncer.written());
+            return Ok(self.context.syncer.written());
         }
 
         let call = Call::new(records)?;
@@ -218,22 +219,23 @@ impl Log {
             return self.write_with(&mut self.writer.lock(), call);
         }
 
-        let answer = self.queue.stage(&call);
+        // The writer is busy. Queue a copy, so that the next holder of the lock writes all queued calls together.
+        let slot = self.queue.stage(&call);
         let mut writer = self.writer.lock();
-        if answer.lock().is_none() {
+        if slot.lock().is_none() {
             self.write_queued(&mut writer);
         }
 
-        let result = answer.lock().take();
+        let result = slot.lock().take();
         result.unwrap_or(Err(Error::Closed))
     }
 
     /// Writes the queued calls, then this one.
     fn write_with(&self, writer: &mut MutexGuard<'_, Writer>, call: Call<'_>) -> Result<Position> {
         self.write_queued(writer);
-        let mut answer = Err(Error::Closed);
-        writer.write(std::slice::from_ref(&call), |_, result| answer = result);
-        answer
+        let mut outcome = Err(Error::Closed);
+        writer.write(std::slice::from_ref(&call), |_, result| outcome = result);
+        outcome
     }
 
     fn write_queued(&self, writer: &mut MutexGuard<'_, Writer>) {
@@ -242,12 +244,13 @@ impl Log {
             return;
         }
         let payloads: Vec<_> = staged.iter().map(|staged| staged.payloads()).collect();
-        let calls: Vec<_> = staged.iter().zip(&payloads).map(|(s, p)| s.call(p)).collect();
-        writer.write(&calls, |number, result| staged[number].answer(result));
+        let calls: Vec<_> =
+            staged.iter().zip(&payloads).map(|(staged, payloads)| staged.call(payloads)).collect();
+        writer.write(&calls, |number, result| staged[number].complete(result));
     }
 
     fn change(&self, op: Op, group: u64, index: u64) -> Result<Position> {
-        self.around.syncer.check()?;
+        self.context.syncer.check()?;
         let mut writer = self.writer.lock();
         self.write_queued(&mut writer);
         let position = writer.change(op, group, index)?;
@@ -255,18 +258,18 @@ impl Log {
         Ok(position)
     }
 
-    /// Bytes of segments that may stay without need.
+    /// How many bytes of segments with only purged entries may be retained.
     fn purged_bytes(&self) -> u64 {
-        let free = crate::files::free_bytes(&self.around.dir).unwrap_or(0);
-        self.around.purged_bytes_max.min(free / 8)
+        let free = crate::files::free_bytes(&self.context.dir).unwrap_or(0);
+        self.context.purged_bytes_max.min(free / 8)
     }
 
     fn release(&self, active: u32, position: Position, purged_bytes_max: u64) {
-        let freed = self.around.index.lock().release(active, purged_bytes_max);
+        let freed = self.context.index.lock().release(active, purged_bytes_max);
         if !freed.is_empty() {
-            self.around.supply.free(freed, position);
+            self.context.supply.free(freed, position);
             // A flush that fails is reported to the next caller; the segments then simply stay.
-            let _ = self.around.syncer.request(position);
+            let _ = self.context.syncer.request(position);
         }
     }
 
@@ -277,7 +280,7 @@ impl Log {
     /// As [`Log::append`].
     pub fn purge(&self, group: u64, index: u64) -> Result<Position> {
         if self.bounds(group).purged.is_some_and(|purged| purged >= index) {
-            return Ok(self.around.syncer.written());
+            return Ok(self.context.syncer.written());
         }
         self.change(Op::Purge, group, index)
     }
@@ -288,7 +291,7 @@ impl Log {
     /// As [`Log::append`].
     pub fn truncate_after(&self, group: u64, index: u64) -> Result<Position> {
         if self.bounds(group).last.is_none_or(|last| last <= index) {
-            return Ok(self.around.syncer.written());
+            return Ok(self.context.syncer.written());
         }
         self.change(Op::Truncate, group, index)
     }
@@ -299,7 +302,7 @@ impl Log {
     /// As [`Log::append`].
     pub fn forget(&self, group: u64) -> Result<Position> {
         if self.bounds(group) == Bounds::default() {
-            return Ok(self.around.syncer.written());
+            return Ok(self.context.syncer.written());
         }
         self.change(Op::Forget, group, 0)
     }
@@ -310,7 +313,7 @@ impl Log {
     /// # Errors
     /// [`Error::SyncFailed`], or [`Error::Closed`] when the log is dropped first.
     pub fn durable(&self, position: Position) -> impl Future<Output = Result<()>> + Send + use<> {
-        self.around.syncer.wait(position)
+        self.context.syncer.wait(position)
     }
 
     /// Blocks until everything up to `position` is flushed to disk. Not for async workers.
@@ -318,23 +321,23 @@ impl Log {
     /// # Errors
     /// As [`Log::durable`].
     pub fn wait_durable(&self, position: Position) -> Result<()> {
-        self.around.syncer.wait_blocking(position)
+        self.context.syncer.wait_blocking(position)
     }
 
     pub fn durable_position(&self) -> Position {
-        self.around.syncer.durable()
+        self.context.syncer.durable()
     }
 
     /// Reads the group's entries with indexes in `range`, as they are when the reader gets to them. The first
     /// item is [`Error::Purged`] when the start of the range has been purged.
     pub fn read(&self, group: u64, range: Range<u64>) -> Reader {
-        Reader::new(Arc::clone(&self.around), group, range, false)
+        Reader::new(Arc::clone(&self.context), group, range, false)
     }
 
-    /// The same with purged entries that are still on disk. Those that are not are left out. The first item may
+    /// Like [`Log::read`], but includes the purged entries that are still on disk. The first item may
     /// be [`Error::Purged`] when the entries are removed at that moment; a new reader begins after them.
     pub fn read_purged(&self, group: u64, range: Range<u64>) -> Reader {
-        Reader::new(Arc::clone(&self.around), group, range, true)
+        Reader::new(Arc::clone(&self.context), group, range, true)
     }
 
     pub fn first_index(&self, group: u64) -> Option<u64> {
@@ -343,7 +346,7 @@ impl Log {
 
     /// The group's last entry that keeps a segment from being freed, not counting the two newest segments.
     pub fn pinning_index(&self, group: u64) -> Option<u64> {
-        self.around.index.lock().pinning_index(group)
+        self.context.index.lock().pinning_index(group)
     }
 
     pub fn last_index(&self, group: u64) -> Option<u64> {
@@ -352,53 +355,53 @@ impl Log {
 
     /// Purge mark, first and last index of the group at one moment.
     pub fn bounds(&self, group: u64) -> Bounds {
-        self.around.index.lock().bounds(group)
+        self.context.index.lock().bounds(group)
     }
 
     /// All groups, ascending.
     pub fn groups(&self) -> Vec<u64> {
-        let mut groups: Vec<_> = self.around.index.lock().all().map(|(group, _)| group).collect();
+        let mut groups: Vec<_> = self.context.index.lock().all().map(|(group, _)| group).collect();
         groups.sort_unstable();
         groups
     }
 
     pub fn stats(&self) -> LogStats {
-        let written = self.around.syncer.written();
-        let durable = self.around.syncer.durable();
+        let written = self.context.syncer.written();
+        let durable = self.context.syncer.durable();
         let pending_bytes = if written.segment() == durable.segment() {
             u64::from(written.offset().saturating_sub(durable.offset()))
         } else {
             u64::from(written.offset())
         };
 
-        let index = self.around.index.lock();
+        let index = self.context.index.lock();
         LogStats {
             segments: index.segments.len() as u64,
             segment_bytes: index.segments.values().map(|facts| facts.bytes).sum(),
             pending_bytes,
-            ..self.around.counters.read()
+            ..self.context.counters.read()
         }
     }
 
     /// Simulates a power failure: what is not flushed by now is gone once the log is dropped. Until then every
     /// append fails.
     pub fn power_off(&self) {
-        self.around.syncer.power_off();
+        self.context.syncer.power_off();
     }
 
-    /// Simulates a slow disk: each flush takes so much longer from now on.
+    /// Simulates a slow disk: each flush takes `delay` longer from now on.
     pub fn slow_down(&self, delay: Duration) {
-        self.around.disk.faults.sync_delay.store(delay.as_micros() as u64, SeqCst);
+        self.context.disk.faults.sync_delay.store(delay.as_micros() as u64, SeqCst);
     }
 
     /// Simulates a full disk: no new segment can be allocated.
     pub fn set_disk_full(&self, is_full: bool) {
-        self.around.disk.faults.no_allocation.store(is_full, SeqCst);
+        self.context.disk.faults.no_allocation.store(is_full, SeqCst);
     }
 
-    /// Simulates bad sectors: so many reads fail from now on.
+    /// Simulates bad sectors: the next `count` reads fail.
     pub fn fail_reads(&self, count: u32) {
-        self.around.disk.faults.bad_reads.store(count, SeqCst);
+        self.context.disk.faults.bad_reads.store(count, SeqCst);
     }
 
     fn join(&mut self, which: Thread) {
@@ -416,13 +419,13 @@ impl Log {
 impl Drop for Log {
     fn drop(&mut self) {
         // The supply waits for flushes, so it goes first.
-        self.around.supply.stop();
+        self.context.supply.stop();
         self.join(Thread::Supply);
-        self.around.syncer.stop();
+        self.context.syncer.stop();
         self.join(Thread::Sync);
 
-        if let Some(left) = self.around.syncer.left()
-            && let Err(error) = segment::cut_behind(&self.around.dir, left.segment(), left.offset().into())
+        if let Some(end) = self.context.syncer.surviving_end()
+            && let Err(error) = segment::cut_after(&self.context.dir, end.segment(), end.offset().into())
         {
             tracing::error!(%error, "the simulated power failure did not remove what it should");
         }

@@ -1,7 +1,7 @@
 //! Marks of what each shard is working on, in a memory-mapped file that outlives the process.
 //!
 //! Setting a mark is a store to memory, without a system call. The kernel keeps the page when the process is
-//! killed, so that the next process finds in the file what the last one died of. After a power cut the file
+//! killed, so that the next process can see which entries the last one was processing. After a power cut the file
 //! may hold older marks or none.
 
 use std::fs::{File, OpenOptions};
@@ -21,20 +21,21 @@ const MAGIC: u64 = u64::from_le_bytes(*b"farmark1");
 /// Words before the marks: [`MAGIC`], and how the process ended.
 const HEADER: usize = 2;
 
-/// The process ended on purpose. 0: it runs, or was killed from outside.
-const PURPOSE: u64 = 1;
+/// The process exited cleanly. 0 means that it is running, or was killed.
+const CLEAN_EXIT: u64 = 1;
 
-/// The process ended by a fault of its own.
+/// The process crashed.
 const FAULT: u64 = 2;
 
-/// Signals of a process that ends by a fault of its own. An allocation that fails and a full stack end in an abort.
+/// The signals of a crash. Failed allocations and stack overflows end in `SIGABRT`.
 const FAULTS: [libc::c_int; 5] = [libc::SIGABRT, libc::SIGSEGV, libc::SIGBUS, libc::SIGILL, libc::SIGFPE];
 
 /// The handlers that these signals had before.
-static BEFORE: [OnceLock<libc::sigaction>; FAULTS.len()] = [const { OnceLock::new() }; FAULTS.len()];
+static PREVIOUS_HANDLERS: [OnceLock<libc::sigaction>; FAULTS.len()] =
+    [const { OnceLock::new() }; FAULTS.len()];
 
 /// The word for [`FAULT`], or null.
-static ENDED: AtomicPtr<AtomicU64> = AtomicPtr::new(std::ptr::null_mut());
+static EXIT_WORD: AtomicPtr<AtomicU64> = AtomicPtr::new(std::ptr::null_mut());
 
 /// Words of a mark: the index plus one (0 for no mark), the task, and the clock.
 const WORDS: usize = 3;
@@ -85,7 +86,7 @@ impl Marks {
 
     fn found(&self) -> Vec<Mark> {
         let (header, marks) = self.0.words().split_at(HEADER);
-        if header[0].load(Ordering::Relaxed) != MAGIC || header[1].load(Ordering::Relaxed) == PURPOSE {
+        if header[0].load(Ordering::Relaxed) != MAGIC || header[1].load(Ordering::Relaxed) == CLEAN_EXIT {
             return Vec::new();
         }
 
@@ -97,22 +98,22 @@ impl Marks {
         marks.collect()
     }
 
-    /// True if the last process ended by a fault of its own, and not because somebody killed it. Ask before
+    /// True if the last process crashed, rather than being killed. Call this before
     /// [`Self::clear`].
     pub fn ended_by_fault(&self) -> bool {
         self.0.words()[1].load(Ordering::Relaxed) == FAULT
     }
 
-    /// Has the process note in these marks when it ends by a fault.
+    /// Installs signal handlers that record a crash in these marks.
     pub fn watch_faults(&self) {
-        ENDED.store((&raw const self.0.words()[1]).cast_mut(), Ordering::Release);
-        for (signal, before) in FAULTS.into_iter().zip(&BEFORE) {
+        EXIT_WORD.store((&raw const self.0.words()[1]).cast_mut(), Ordering::Release);
+        for (signal, before) in FAULTS.into_iter().zip(&PREVIOUS_HANDLERS) {
             before.get_or_init(|| {
                 // SAFETY: all zeros is a value of this plain structure.
                 let (mut action, mut before): (libc::sigaction, libc::sigaction) =
                     unsafe { std::mem::zeroed() };
                 action.sa_sigaction = note_fault as *const () as usize;
-                // The stack may be what is full.
+                // The crash may be a stack overflow.
                 action.sa_flags = libc::SA_ONSTACK;
                 // SAFETY: both structures outlive the call, and the handler only uses atomics and `sigaction`.
                 unsafe { libc::sigaction(signal, &action, &mut before) };
@@ -129,8 +130,7 @@ impl Marks {
         magic.store(MAGIC, Ordering::Release);
     }
 
-    /// Notes that the process that uses the data directory ends on purpose, so that the next one takes no
-    /// mark for a cause of death.
+    /// Records a clean exit, so that the next process does not blame a marked entry for a crash.
     ///
     /// # Errors
     /// [`Error::Io`], also when there are no marks.
@@ -139,13 +139,13 @@ impl Marks {
         let written = OpenOptions::new()
             .write(true)
             .open(&path)
-            .and_then(|file| file.write_all_at(&PURPOSE.to_le_bytes(), 8));
+            .and_then(|file| file.write_all_at(&CLEAN_EXIT.to_le_bytes(), 8));
         written.map_err(|source| Error::io("write", &path, 1, source))
     }
 
     /// Marks the entry that the shard begins to work on. None of its tasks runs yet.
     pub fn begin(&self, shard: u32, index: u64, clock: i64) {
-        let [entry, task, time] = self.of(shard);
+        let [entry, task, time] = self.words_of(shard);
         // In this order no moment shows the new entry with the last task of the one before.
         task.store(0, Ordering::Release);
         time.store(clock.cast_unsigned(), Ordering::Release);
@@ -154,43 +154,43 @@ impl Marks {
 
     /// Marks the task that runs the entry.
     pub fn task(&self, shard: u32, task: u64) {
-        self.of(shard)[1].store(task, Ordering::Release);
+        self.words_of(shard)[1].store(task, Ordering::Release);
     }
 
     /// Removes the mark of the shard.
     pub fn done(&self, shard: u32) {
-        self.of(shard)[0].store(0, Ordering::Release);
+        self.words_of(shard)[0].store(0, Ordering::Release);
     }
 
-    fn of(&self, shard: u32) -> &[AtomicU64; WORDS] {
+    fn words_of(&self, shard: u32) -> &[AtomicU64; WORDS] {
         let from = HEADER + shard as usize * WORDS;
         self.0.words()[from..].first_chunk().expect("the shard has a mark")
     }
 }
 
-/// Notes the fault, and leaves the rest to who had the signal before: the fault comes again at once.
+/// Records the crash and restores the previous handler, which runs when the fault recurs.
 extern "C" fn note_fault(signal: libc::c_int) {
     // SAFETY: the word stays mapped until the pointer is null.
-    if let Some(ended) = unsafe { ENDED.load(Ordering::Acquire).as_ref() } {
+    if let Some(ended) = unsafe { EXIT_WORD.load(Ordering::Acquire).as_ref() } {
         ended.store(FAULT, Ordering::Release);
     }
     let at = FAULTS.iter().position(|fault| *fault == signal);
-    if let Some(before) = at.and_then(|at| BEFORE[at].get()) {
+    if let Some(before) = at.and_then(|at| PREVIOUS_HANDLERS[at].get()) {
         // SAFETY: it is what the kernel gave for this signal.
         unsafe { libc::sigaction(signal, before, std::ptr::null_mut()) };
     }
 }
 
-/// The file stands beside the log that it refers to.
+/// The file is stored with the log that it refers to.
 fn path_in(data_dir: &Path) -> PathBuf {
     data_dir.join("log").join("marks")
 }
 
-/// Fills the file up to `length`, because a store into a hole of it would end the process when the disk is full.
+/// Fills the file up to `length`, because a store into a hole of it would crash the process when the disk is full.
 fn fill(file: &File, length: usize) -> io::Result<()> {
-    let has = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
-    if has < length {
-        file.write_all_at(&vec![0; length - has], has as u64)?;
+    let current_length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
+    if current_length < length {
+        file.write_all_at(&vec![0; length - current_length], current_length as u64)?;
     }
     Ok(())
 }
@@ -235,7 +235,7 @@ impl Mapping {
 impl Drop for Mapping {
     fn drop(&mut self) {
         let ended = (&raw const self.words()[1]).cast_mut();
-        let _ = ENDED.compare_exchange(ended, std::ptr::null_mut(), Ordering::AcqRel, Ordering::Relaxed);
+        let _ = EXIT_WORD.compare_exchange(ended, std::ptr::null_mut(), Ordering::AcqRel, Ordering::Relaxed);
         // SAFETY: nobody can have a reference into the mapping any more.
         unsafe { libc::munmap(self.address.as_ptr().cast(), self.length) };
     }
@@ -245,15 +245,15 @@ impl Drop for Mapping {
 mod tests {
     use super::*;
 
-    fn folder() -> tempfile::TempDir {
+    fn temporary_dir() -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("log")).unwrap();
         dir
     }
 
     #[test]
-    fn what_was_not_done_is_found_by_the_next_process() {
-        let dir = folder();
+    fn unfinished_entries_are_found_by_the_next_process() {
+        let dir = temporary_dir();
         let path = dir.path();
         let (marks, found) = Marks::open(path, 3).unwrap();
         assert_eq!(found, []);
@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_process_that_ends_on_purpose_leaves_no_marks() {
-        let dir = folder();
+        let dir = temporary_dir();
         let path = dir.path();
         let (marks, _) = Marks::open(path, 1).unwrap();
         marks.clear();
@@ -296,8 +296,8 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_something_else_says_nothing() {
-        let dir = folder();
+    fn a_foreign_file_has_no_marks() {
+        let dir = temporary_dir();
         let path = dir.path();
         std::fs::write(path_in(path), [7; 100]).unwrap();
         assert_eq!(Marks::open(path, 2).unwrap().1, []);

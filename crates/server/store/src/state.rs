@@ -19,7 +19,7 @@ use rocksdb::{
 
 use self::batch::Change;
 pub use self::batch::{Batch, Family};
-pub use self::simulated::Simulated;
+pub use self::simulated::SimulatedFaults;
 use crate::error::{Error, Result};
 use crate::files;
 
@@ -32,7 +32,7 @@ pub struct State {
     full: AtomicBool,
     /// RocksDB's first report of a damaged file.
     damage: Mutex<Option<String>>,
-    simulated: Simulated,
+    simulated: SimulatedFaults,
 }
 
 /// Free bytes below which reopening RocksDB would only fail again.
@@ -42,16 +42,16 @@ const FREE_MIN: u64 = 8 << 20;
 const UNLOGGED_FREE_MIN: u64 = 256 << 20;
 
 impl State {
-    /// Opens the state in the folder `dir`, creating it when missing.
+    /// Opens the state in the directory `dir`, creating it when missing.
     ///
     /// # Errors
     /// [`Error::Locked`] when another process has it open, [`Error::Corrupt`] when its files are
-    /// damaged, [`Error::DiskFull`], or [`Error::State`] with RocksDB's own words.
+    /// damaged, [`Error::DiskFull`], or [`Error::State`] with RocksDB's message.
     pub fn open(dir: impl AsRef<Path>) -> Result<State> {
         let path = dir.as_ref().to_owned();
         files::create_own_dir(&path)?;
         let db = Mutex::new(Some(Arc::new(open_db(&path, false)?)));
-        let simulated = Simulated::new(&path);
+        let simulated = SimulatedFaults::new(&path);
         Ok(State { path, db, full: AtomicBool::new(false), damage: Mutex::default(), simulated })
     }
 
@@ -114,7 +114,8 @@ impl State {
         let skips_log = durable && self.may_skip_log(bytes);
         let db = self.db()?;
 
-        // Growing would take up to three times as much, and a checkpoint is large. Keys and lengths need some room.
+        // Growing would take up to three times as much, and a checkpoint is large. The extra capacity is for
+        // keys and lengths.
         let mut writes = WriteBatch::with_capacity_bytes((bytes + bytes / 8 + 256) as usize);
         for (family, change) in batch.changes() {
             let handle = self.handle(&db, *family)?;
@@ -175,19 +176,19 @@ impl State {
         db.get_cf(self.handle(&db, family)?, key).map_err(|error| self.failed("read", 0, error))
     }
 
-    /// Calls `each` with every key that starts with `prefix` and its value, in the order of the keys,
+    /// Calls `visit` with every key that starts with `prefix` and its value, in the order of the keys,
     /// as they are when the scan starts.
     ///
     /// # Errors
     /// [`Error::Corrupt`] or [`Error::State`].
-    pub fn scan(&self, family: Family, prefix: &[u8], mut each: impl FnMut(&[u8], &[u8])) -> Result<()> {
+    pub fn scan(&self, family: Family, prefix: &[u8], mut visit: impl FnMut(&[u8], &[u8])) -> Result<()> {
         self.scan_from(family, prefix, prefix, |key, value| {
-            each(key, value);
+            visit(key, value);
             ControlFlow::Continue(())
         })
     }
 
-    /// As [`State::scan`], but starts at the key `from` and ends when `each` breaks.
+    /// As [`State::scan`], but starts at the key `from` and ends when `visit` breaks.
     ///
     /// # Errors
     /// As [`State::scan`].
@@ -196,7 +197,7 @@ impl State {
         family: Family,
         prefix: &[u8],
         from: &[u8],
-        mut each: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+        mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> Result<()> {
         let mut options = ReadOptions::default();
         if let Some(end) = batch::end_of(prefix) {
@@ -207,7 +208,7 @@ impl State {
         let mut cursor: DBRawIterator<'_> = db.raw_iterator_cf_opt(self.handle(&db, family)?, options);
         cursor.seek(from.max(prefix));
         while let Some((key, value)) = cursor.item() {
-            if each(key, value).is_break() {
+            if visit(key, value).is_break() {
                 return Ok(());
             }
             cursor.next();
@@ -237,8 +238,8 @@ impl State {
         Ok(())
     }
 
-    /// Makes a copy as of now in the folder `to`, which must not exist. On the same file system it takes next to no time and
-    /// space.
+    /// Makes a copy as of now in the directory `to`, which must not exist. On the same file system it takes
+    /// next to no time and space.
     ///
     /// # Errors
     /// As [`State::write`].
@@ -248,8 +249,8 @@ impl State {
         copied.map_err(|error| translate("copy", &self.path, 0, error))
     }
 
-    /// Faults for simulations to switch on.
-    pub fn simulated(&self) -> &Simulated {
+    /// Faults for simulations to inject.
+    pub fn simulated(&self) -> &SimulatedFaults {
         &self.simulated
     }
 
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_full_disk_the_next_write_opens_the_state_anew() {
+    fn after_a_full_disk_the_next_write_reopens_the_state() {
         let dir = tempfile::tempdir().unwrap();
         let state = State::open(dir.path()).unwrap();
         put(&state, "before").unwrap();
@@ -450,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_goes_its_own_way() {
+    fn a_copy_is_independent() {
         let dir = tempfile::tempdir().unwrap();
         let state = State::open(dir.path().join("one")).unwrap();
         put(&state, "both").unwrap();
@@ -463,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_could_not_be_opened_anew_is_opened_by_the_next_use() {
+    fn a_failed_reopen_is_retried_on_the_next_use() {
         let dir = tempfile::tempdir().unwrap();
         let state = State::open(dir.path()).unwrap();
         put(&state, "kept").unwrap();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use store::{DataDir, Error, Log, Options, State};
 
 #[test]
-fn an_empty_or_missing_folder_becomes_ours() {
+fn an_empty_or_missing_directory_is_initialized() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("a/b");
     let data = DataDir::open(&path).unwrap();
@@ -32,8 +32,8 @@ fn data_is_for_its_owner_only() {
         data
     };
     let data = open();
-    for folder in [path.clone(), data.log_dir(), data.state_dir()] {
-        assert_eq!(mode(&folder), 0o700, "{}", folder.display());
+    for directory in [path.clone(), data.log_dir(), data.state_dir()] {
+        assert_eq!(mode(&directory), 0o700, "{}", directory.display());
     }
     let segments = fs::read_dir(data.log_dir()).unwrap().map(|entry| entry.unwrap().path());
     let files: Vec<PathBuf> =
@@ -44,10 +44,10 @@ fn data_is_for_its_owner_only() {
     }
     drop(data);
 
-    // Folders of earlier versions are closed to other users at the next start. The data directory itself may
+    // Directories of earlier versions are closed to other users at the next start. The data directory itself may
     // be shared on purpose.
-    for folder in [path.clone(), path.join("log"), path.join("state")] {
-        fs::set_permissions(folder, Permissions::from_mode(0o755)).unwrap();
+    for directory in [path.clone(), path.join("log"), path.join("state")] {
+        fs::set_permissions(directory, Permissions::from_mode(0o755)).unwrap();
     }
     let data = open();
     assert_eq!(
@@ -107,7 +107,7 @@ fn a_restore_that_was_interrupted_must_be_repeated() {
 }
 
 #[test]
-fn other_files_may_lie_beside_the_data() {
+fn other_files_may_share_the_directory() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("thesis.tex"), "text").unwrap();
     fs::write(dir.path().join("kapacitord.log"), "").unwrap();
@@ -122,8 +122,8 @@ fn other_files_may_lie_beside_the_data() {
 fn a_text_log_stays_in_place_when_the_data_is_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let data = DataDir::open(dir.path()).unwrap();
-    for folder in [data.log_dir(), data.alone_dir().join("log")] {
-        fs::create_dir_all(folder).unwrap();
+    for directory in [data.log_dir(), data.alone_dir().join("log")] {
+        fs::create_dir_all(directory).unwrap();
     }
     for name in ["kapacitor.log", "0000000001.seg"] {
         fs::write(data.log_dir().join(name), "").unwrap();
@@ -136,15 +136,15 @@ fn a_text_log_stays_in_place_when_the_data_is_replaced() {
 }
 
 #[test]
-fn a_folder_in_which_a_needed_name_is_taken_is_refused_and_left_alone() {
+fn a_directory_with_a_conflicting_name_is_refused_and_unchanged() {
     let file = |path: &Path| fs::write(path, "").unwrap();
-    let folder = |path: &Path| {
+    let directory = |path: &Path| {
         fs::create_dir(path).unwrap();
         fs::write(path.join("notes.txt"), "").unwrap();
     };
 
     for (name, make) in
-        [("log", folder as fn(&Path)), ("state", folder), ("set-aside", folder), ("snapshots", file)]
+        [("log", directory as fn(&Path)), ("state", directory), ("set-aside", directory), ("snapshots", file)]
     {
         let dir = tempfile::tempdir().unwrap();
         make(&dir.path().join(name));
@@ -155,7 +155,7 @@ fn a_folder_in_which_a_needed_name_is_taken_is_refused_and_left_alone() {
 }
 
 #[test]
-fn a_file_in_place_of_the_folder_is_an_error() {
+fn a_file_in_place_of_the_directory_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("file");
     fs::write(&path, "").unwrap();
@@ -163,7 +163,7 @@ fn a_file_in_place_of_the_folder_is_an_error() {
 }
 
 #[test]
-fn kapacitors_folder_is_taken_over_with_its_identity() {
+fn kapacitors_directory_is_taken_over_with_its_identity() {
     let dir = tempfile::tempdir().unwrap();
     let id = "5ecc33a0-7b5f-44a6-a8f0-5b0a4c1d2e3f";
     fs::write(dir.path().join("cluster.id"), id).unwrap();

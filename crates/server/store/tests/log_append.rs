@@ -88,7 +88,7 @@ fn an_empty_call_writes_nothing_and_a_huge_one_is_refused() {
 }
 
 #[test]
-fn segments_follow_each_other_and_a_large_call_gets_the_room_it_needs() {
+fn segments_rotate_and_grow_for_a_large_call() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 4096);
     fill(&log, 1, 1..=100, 200);
@@ -152,7 +152,7 @@ fn purged_entries_can_be_read_while_their_segments_stay() {
     log.purge(1, 495).unwrap();
     let oldest = read(&log, 0)[0].0;
 
-    // Eight segments of some 16 entries, of which the last is in use.
+    // Eight segments of about 16 entries, of which the last is in use.
     assert!((370..400).contains(&oldest), "{oldest}");
     assert_eq!(read(&log, 0), expected(oldest..=500));
     assert_eq!(read(&log, 450), expected(450..=500));
@@ -169,7 +169,7 @@ fn purged_entries_can_be_read_while_their_segments_stay() {
     assert!((oldest..420).contains(&reopened), "{reopened}");
     assert_eq!(read(&log, 0), expected(reopened..=500));
 
-    // What comes after a gap does not continue what was before.
+    // A gap discards the purged entries before it.
     log.purge(1, 600).unwrap();
     append(&log, 1, 601, &payload(1, 601, 200)).unwrap();
     assert_eq!(read(&log, 0), expected(601..=601));

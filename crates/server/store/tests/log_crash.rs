@@ -20,7 +20,7 @@ fn survivors(dir: &Path, len: usize) -> u64 {
         assert_eq!(*bytes, payload(1, *index, len), "entry {index}");
     }
 
-    // And the log goes on from there.
+    // And the log continues from there.
     let next = read.len() as u64 + 1;
     append(&log, 1, next, b"after").unwrap();
     drop(log);
@@ -182,7 +182,7 @@ fn a_hole_is_damage_unless_a_power_cut_explains_it() {
         opened.map(|(log, recovery)| (log.last_index(1), recovery.torn.is_some()))
     };
 
-    // Flushed: damage in any case. Entry 12 was written after the flush and speaks of it.
+    // Flushed: damage in any case. Entry 12 was written after the flush and records it.
     for restarted in [false, true] {
         assert!(matches!(crash(5, restarted), Err(Error::Corrupt { offset: 488, .. })));
     }
@@ -197,7 +197,7 @@ fn a_hole_is_damage_unless_a_power_cut_explains_it() {
 }
 
 #[test]
-fn what_was_cut_off_never_comes_back() {
+fn truncated_entries_never_reappear() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(dir.path(), 64 << 10);
     fill(&log, 1, 1..=20, 56);

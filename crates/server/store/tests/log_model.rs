@@ -1,5 +1,5 @@
 //! The log against a plain model: any sequence of appends, purges, truncations, removals, crashes
-//! and reopenings leaves what the model says.
+//! and reopenings gives the same result in both.
 
 use crate::support;
 use std::collections::BTreeMap;

@@ -51,13 +51,14 @@ fn cases() -> u32 {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(cases()) })]
     #[test]
-    fn what_was_flushed_survives_and_the_rest_is_a_prefix(
+    fn flushed_entries_survive_and_the_rest_is_a_prefix(
         flushed in 0..40u64,
         more in 1..60u64,
         len in prop_oneof![0..100usize, 300..2000usize],
         kept in prop::collection::vec(prop::bool::weighted(0.8), 1..64),
     ) {
-        let (flushed, more) = (flushed * 2, more * 2);
+        let flushed = flushed * 2;
+        let more = more * 2;
         let dir = tempfile::tempdir().unwrap();
         let log = open(dir.path(), SEGMENT);
         append_pairs(&log, 1, flushed, len);
@@ -76,7 +77,7 @@ proptest! {
         prop_assert!(last >= flushed, "{last} of {flushed}");
         prop_assert!(last <= flushed + more && last.is_multiple_of(2), "{last}");
         check(&log, 1, 1..=last, len);
-        // What was lost never comes back, however the log goes on.
+        // Lost entries never reappear, whatever is appended later.
         fill(&log, 1, last + 1..=last + 20, len);
         drop(log);
         check(&open(after.path(), SEGMENT), 1, 1..=last + 20, len);

@@ -52,11 +52,11 @@ fn a_scan_can_start_in_the_middle_and_end_early() {
 
     state.write(&batch, false).unwrap();
     let mut seen = Vec::new();
-    let each = |key: &[u8], _: &[u8]| {
+    let visit = |key: &[u8], _: &[u8]| {
         seen.push(String::from_utf8_lossy(key).into_owned());
         if seen.len() == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    state.scan_from(Family::Control, b"p", b"p2", each).unwrap();
+    state.scan_from(Family::Control, b"p", b"p2", visit).unwrap();
     assert_eq!(seen, ["p2", "p3"]);
     assert_eq!(keys(&state, Family::Control, b"p").len(), 3);
     assert_eq!(keys(&state, Family::Checkpoints, b"").len(), 0);
@@ -64,7 +64,7 @@ fn a_scan_can_start_in_the_middle_and_end_early() {
 }
 
 #[test]
-fn a_simulated_power_failure_takes_what_was_not_flushed() {
+fn a_simulated_power_failure_loses_unflushed_writes() {
     let dir = tempfile::tempdir().unwrap();
     let put = |state: &State, key: &str, durable| {
         let mut batch = Batch::new();
@@ -108,7 +108,7 @@ fn damaged_files_are_reported_as_damage() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn a_deleted_prefix_takes_exactly_its_keys(
+    fn deleting_a_prefix_removes_exactly_its_keys(
         found in prop::collection::btree_set(prop::collection::vec(0xfd_u8.., 0..4), 0..20),
         prefix in prop::collection::vec(0xfd_u8.., 0..3),
     ) {

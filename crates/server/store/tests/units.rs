@@ -5,8 +5,8 @@ mod build_units;
 
 #[test]
 fn each_source_is_in_one_unit_with_its_neighbours() {
-    let names = |folder: &str, count: usize| -> Vec<String> {
-        (0..count).map(|file| format!("{folder}/{file}.cc")).collect()
+    let names = |directory: &str, count: usize| -> Vec<String> {
+        (0..count).map(|file| format!("{directory}/{file}.cc")).collect()
     };
     let sources =
         [names("cache", 13), names("db", 54), names("db/wide", 3), names("port", 2), names("util", 16)];

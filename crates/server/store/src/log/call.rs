@@ -62,15 +62,15 @@ impl<'a> Call<'a> {
 }
 
 /// Receives the result of a queued call.
-pub(crate) type Answer = Arc<Mutex<Option<Result<Position>>>>;
+pub(crate) type ResultSlot = Arc<Mutex<Option<Result<Position>>>>;
 
 /// A call copied into the queue.
 #[derive(Debug)]
-pub(crate) struct Staged {
+pub(crate) struct StagedCall {
     records: Vec<StagedRecord>,
     bytes: Vec<u8>,
     size: u64,
-    answer: Answer,
+    slot: ResultSlot,
 }
 
 #[derive(Debug)]
@@ -82,7 +82,7 @@ struct StagedRecord {
     crc: u32,
 }
 
-impl Staged {
+impl StagedCall {
     pub(crate) fn payloads(&self) -> Vec<&[u8]> {
         let mut rest = self.bytes.as_slice();
         let mut payloads = Vec::with_capacity(self.records.len());
@@ -107,18 +107,18 @@ impl Staged {
         Call { items: self.records.iter().zip(payloads).map(item).collect(), size: self.size }
     }
 
-    pub(crate) fn answer(&self, result: Result<Position>) {
-        *self.answer.lock() = Some(result);
+    pub(crate) fn complete(&self, result: Result<Position>) {
+        *self.slot.lock() = Some(result);
     }
 }
 
 /// The calls that wait for the writer, in the order in which they came.
 #[derive(Debug, Default)]
-pub(crate) struct Queue(Mutex<Vec<Staged>>);
+pub(crate) struct Queue(Mutex<Vec<StagedCall>>);
 
 impl Queue {
     /// Copies a call into the queue.
-    pub(crate) fn stage(&self, call: &Call<'_>) -> Answer {
+    pub(crate) fn stage(&self, call: &Call<'_>) -> ResultSlot {
         let mut bytes = Vec::with_capacity(call.size as usize);
         let mut records = Vec::with_capacity(call.items.len());
         for item in &call.items {
@@ -129,13 +129,13 @@ impl Queue {
             records.push(StagedRecord { group, index, kind, len, crc });
         }
 
-        let answer = Answer::default();
-        let staged = Staged { records, bytes, size: call.size, answer: Arc::clone(&answer) };
+        let slot = ResultSlot::default();
+        let staged = StagedCall { records, bytes, size: call.size, slot: Arc::clone(&slot) };
         self.0.lock().push(staged);
-        answer
+        slot
     }
 
-    pub(crate) fn take(&self) -> Vec<Staged> {
+    pub(crate) fn take(&self) -> Vec<StagedCall> {
         std::mem::take(&mut *self.0.lock())
     }
 }

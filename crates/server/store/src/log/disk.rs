@@ -27,7 +27,7 @@ impl Disk {
             return Err(io::Error::from_raw_os_error(libc::ENOSPC));
         }
         match slices {
-            [one] => file.write_all_at(one, offset),
+            [slice] => file.write_all_at(slice, offset),
             many => write_vectored(file, many, offset),
         }
     }
@@ -116,7 +116,7 @@ fn cannot_allocate(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EOPNOTSUPP | libc::ENOSYS | libc::EINVAL))
 }
 
-/// Faults of the disk that tests and simulations switch on.
+/// Faults of the disk that tests and simulations inject.
 #[derive(Debug)]
 pub(crate) struct Faults {
     /// Bytes that may still be written; a write that goes past them is cut short.

@@ -62,13 +62,13 @@ fn a_write_that_meets_a_full_disk_anywhere_leaves_no_trace() {
 }
 
 #[test]
-fn a_power_failure_takes_what_was_not_flushed() {
+fn a_power_failure_loses_unflushed_entries() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::default();
     let log = open(dir.path(), &disk);
     append(&log, 1, 1..2, 100).unwrap();
     append(&log, 1, 2..51, 10).unwrap();
-    log.wait_durable(log.around.syncer.written()).unwrap();
+    log.wait_durable(log.context.syncer.written()).unwrap();
 
     // Some in the same segment, some in later ones.
     for index in 51..150 {
@@ -119,7 +119,7 @@ fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
     assert!(matches!(refused, Err(Error::DiskFull { .. })), "{refused:?}");
     assert_eq!(indexes(&log, 1), (1..next).collect::<Vec<_>>());
 
-    // Purges still have room, and what they free is used again although nothing can be allocated.
+    // Purges still fit, and what they free is used again although nothing can be allocated.
     log.purge(1, next - 1).unwrap();
     while log.stats().freed == 0 {
         std::thread::yield_now();
@@ -130,7 +130,7 @@ fn without_space_for_a_segment_appends_fail_and_a_purge_gives_it_back() {
 }
 
 #[test]
-fn the_log_goes_on_when_space_returns() {
+fn appends_resume_when_space_returns() {
     let dir = tempfile::tempdir().unwrap();
     let disk = Disk::default();
     let log = open(dir.path(), &disk);

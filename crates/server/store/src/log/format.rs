@@ -7,18 +7,18 @@
 //!           then the payload, then zeros up to a multiple of 8
 //! ```
 //!
-//! All little-endian. The salt is random per segment: its upper half stands in every record as the
+//! All little-endian. The salt is random per segment: its upper half is stored in every record as the
 //! tag, its lower half and the record's offset seed the header's crc. So neither a record left over
 //! from a recycled file, nor one that a client crafted inside its payload, is taken for a record.
 //!
 //! `synced` is the offset up to which this segment was known to be flushed when the record was written.
-//! If it is not zero, all earlier segments were flushed too. It tells damage from a power cut.
+//! If it is not zero, all earlier segments were flushed too. It distinguishes damage from a power cut.
 
 /// Bytes before the first record of a segment.
 pub(crate) const SEGMENT_HEADER: u64 = 64;
 /// Bytes before the payload of a record.
 pub(crate) const RECORD_HEADER: usize = 40;
-/// The largest size of one append call, so that offsets fit 32 bits with room to spare.
+/// The largest size of one append call, so that offsets always fit in 32 bits.
 pub(crate) const CALL_MAX: u64 = 1 << 30;
 
 const MAGIC: [u8; 8] = *b"FARADLOG";

@@ -74,14 +74,14 @@ impl Index {
     /// its records are on their way to the disk.
     pub(crate) fn check(&self, group: u64, index: u64, end: Option<u64>) -> Result<()> {
         let known = self.groups.get(&group);
-        let end = end.or(known.filter(|g| !g.slots.is_empty()).map(Group::end));
+        let end = end.or(known.filter(|group| !group.slots.is_empty()).map(Group::end));
         let expected = match end {
             // The very last number is never used, so that "one past the end" always exists.
             _ if index == u64::MAX => end.unwrap_or(0),
             Some(end) if index == end => return Ok(()),
             Some(end) => end,
             // A group without entries may start anywhere above what was purged.
-            None => match known.and_then(|g| g.purged) {
+            None => match known.and_then(|group| group.purged) {
                 Some(purged) if index <= purged => purged.saturating_add(1),
                 _ => return Ok(()),
             },
@@ -206,7 +206,7 @@ impl Index {
         Ok(from)
     }
 
-    /// The same with purged entries. Starts at the oldest one on disk when `from` is older.
+    /// Like [`Index::slots`], but includes purged entries. Starts at the oldest one on disk when `from` is older.
     pub(crate) fn slots_on_disk(&self, id: u64, from: u64, count: usize, slots: &mut VecDeque<Slot>) -> u64 {
         let Some(group) = self.groups.get(&id) else {
             return from;

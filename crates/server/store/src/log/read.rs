@@ -13,17 +13,16 @@ use super::disk::Disk;
 use super::format::{Header, Op, RECORD_HEADER};
 use super::index::{SegmentFacts, Slot};
 use super::segment;
-use super::writer::Surroundings;
+use super::writer::LogContext;
 use crate::error::{Error, Result};
 
-/// Slots that are looked up in the index at once.
+/// Slots that are looked up in the index in one batch.
 const SLOTS: usize = 1024;
-/// The smallest read, when the group's next entries lie far apart.
+/// The smallest read, when the group's next entries are far apart.
 const WINDOW_MIN: usize = 8 * 1024;
 /// The largest read, and so what one retained small entry may keep in memory.
 const WINDOW_MAX: usize = 256 * 1024;
-/// Up to this average distance between entries, reading what lies between them is cheaper than
-/// reading each for itself.
+/// Up to this average distance between entries, reading the gaps too is cheaper than one read per entry.
 const GAP_MAX: usize = 8 * 1024;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +36,7 @@ pub struct Entry {
 
 /// Iterates over the entries of a group in a range of indexes. Ends after the last entry or the first error.
 pub struct Reader {
-    around: Arc<Surroundings>,
+    context: Arc<LogContext>,
     group: u64,
     next: u64,
     end: u64,
@@ -59,9 +58,9 @@ struct OpenSegment {
 }
 
 impl Reader {
-    pub(crate) fn new(around: Arc<Surroundings>, group: u64, range: Range<u64>, with_purged: bool) -> Reader {
+    pub(crate) fn new(context: Arc<LogContext>, group: u64, range: Range<u64>, with_purged: bool) -> Reader {
         Reader {
-            around,
+            context,
             group,
             next: range.start,
             end: range.end,
@@ -79,7 +78,7 @@ impl Reader {
 
         if self.slots.is_empty() {
             let count = usize::try_from(self.end - self.next).unwrap_or(SLOTS).min(SLOTS);
-            let index = self.around.index.lock();
+            let index = self.context.index.lock();
             self.next = if self.with_purged {
                 index.slots_on_disk(self.group, self.next, count, &mut self.slots)
             } else {
@@ -105,7 +104,7 @@ impl Reader {
 
     /// A segment may be removed or recycled while it is read. That is a purge, not damage.
     fn explain(&self, error: Error) -> Error {
-        let index = self.around.index.lock();
+        let index = self.context.index.lock();
         let is_there = if self.with_purged {
             index.has_on_disk(self.group, self.next)
         } else {
@@ -125,13 +124,13 @@ impl Reader {
         let offset = u64::from(slot.offset);
         let open = match self.open.take() {
             Some(open) if open.number == slot.segment => self.open.insert(open),
-            _ => self.open.insert(OpenSegment::open(&self.around, slot.segment)?),
+            _ => self.open.insert(OpenSegment::open(&self.context, slot.segment)?),
         };
 
         let bytes = match open.cached(offset, RECORD_HEADER) {
             Some(bytes) => bytes,
             None => {
-                let written = self.around.syncer.written();
+                let written = self.context.syncer.written();
                 open.load(offset, reach(&self.slots, slot, written))?;
                 open.bytes(offset, RECORD_HEADER)?
             }
@@ -152,7 +151,7 @@ impl Reader {
     }
 }
 
-/// Returns how many bytes to read at `slot`: up to the last of the `next` entries that lie close together.
+/// Returns how many bytes to read at `slot`: up to the last of the `next` entries that are close together.
 /// Bytes that are not written yet are left out, because the window would still have their old content later.
 fn reach(next: &VecDeque<Slot>, slot: Slot, written: Position) -> usize {
     let mut span = 0;
@@ -162,7 +161,8 @@ fn reach(next: &VecDeque<Slot>, slot: Slot, written: Position) -> usize {
         if distance + WINDOW_MIN > WINDOW_MAX {
             break;
         }
-        (span, count) = (distance, count + 1);
+        span = distance;
+        count += 1;
     }
 
     let dense = count > 0 && span / count <= GAP_MAX;
@@ -188,18 +188,16 @@ impl Iterator for Reader {
 }
 
 impl OpenSegment {
-    fn open(around: &Surroundings, number: u32) -> Result<OpenSegment> {
-        let path = segment::path_of(&around.dir, number);
-        let facts = around.index.lock().segments.get(&number).copied();
+    fn open(context: &LogContext, number: u32) -> Result<OpenSegment> {
+        let path = segment::path_of(&context.dir, number);
+        let facts = context.index.lock().segments.get(&number).copied();
         let Some(SegmentFacts { salt, .. }) = facts else {
             return Err(Error::corrupt(&path, 0, "the segment is not there"));
         };
 
         let file = File::open(&path).map_err(|source| Error::io("open", &path, 0, source))?;
-        let disk = around.disk.clone();
-        let window = Bytes::new();
-        let window_at = 0;
-        Ok(OpenSegment { number, salt, path, file, disk, window, window_at })
+        let disk = context.disk.clone();
+        Ok(OpenSegment { number, salt, path, file, disk, window: Bytes::new(), window_at: 0 })
     }
 
     fn damaged(&self, offset: u64, what: &str) -> Error {

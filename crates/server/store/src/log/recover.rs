@@ -1,10 +1,10 @@
-//! Opening a log that is already there: finds where it ends, tells a torn tail from damage, and
+//! Opening a log that is already there: finds where it ends, distinguishes a torn tail from damage, and
 //! builds the index.
 //!
-//! A power cut may lose any page that was not flushed, so a hole with whole records behind it can
+//! A power cut may lose any page that was not flushed, so a hole with whole records after it can
 //! be a torn tail. The same hole is damage when the machine has not been restarted since (the
-//! kernel loses nothing when a process dies), or when a later record says that the place was
-//! flushed. Damage is reported and never repaired by dropping the records behind it.
+//! kernel loses nothing when a process dies), or when a later record shows that the place was
+//! flushed. Damage is reported and never repaired by dropping the records after it.
 
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -22,8 +22,8 @@ use crate::files;
 
 /// The file with the id of the boot in which the log was last open.
 const BOOT: &str = "boot";
-/// Bytes kept behind the end of a segment that is continued, for the records that close it.
-const SEAL_ROOM: u64 = 1024;
+/// Bytes kept after the end of a segment that is continued, for the records that close it.
+const SEAL_RESERVE: u64 = 1024;
 
 #[derive(Debug, Clone, Default)]
 pub struct Recovery {
@@ -37,6 +37,7 @@ pub struct Recovery {
 
 /// A tail that was being written when the process or the machine died.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[deprecated = "RENAME Torn TornTail"]
 pub struct Torn {
     /// The segment in which the log now ends.
     pub path: PathBuf,
@@ -46,7 +47,7 @@ pub struct Torn {
     pub segments_removed: u64,
 }
 
-pub(crate) struct Recovered {
+pub(crate) struct RecoveredLog {
     pub index: Index,
     pub active: Arc<Segment>,
     pub offset: u64,
@@ -73,7 +74,7 @@ struct End {
     offset: u64,
 }
 
-pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Recovered> {
+pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<RecoveredLog> {
     let started = Instant::now();
     files::create_own_dir(dir)?;
     let same_boot = same_boot(dir)?;
@@ -97,7 +98,7 @@ pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Rec
     }
 
     let end = end.map(|(end, _)| end);
-    drop_behind(dir, &mut segments, end.map_or(0, |end| end.place + 1))?;
+    remove_segments_from(dir, &mut segments, end.map_or(0, |end| end.place + 1))?;
     for segment in &segments {
         index.segments.insert(segment.number, SegmentFacts { salt: segment.salt, bytes: segment.len()? });
     }
@@ -107,16 +108,17 @@ pub(crate) fn recover(dir: &Path, segment_bytes: u64, disk: &Disk) -> Result<Rec
     let size = active.len()?;
     index.segments.insert(active.number, SegmentFacts { salt: active.salt, bytes: size });
     note_boot(dir)?;
+
     recovery.groups = index.all().collect();
     recovery.groups.sort_unstable_by_key(|(group, _)| *group);
     recovery.took = started.elapsed();
-    Ok(Recovered { index, active: Arc::new(active), offset, size, recovery })
+    Ok(RecoveredLog { index, active: Arc::new(active), offset, size, recovery })
 }
 
 /// Returns the end of the log, and true if a torn tail follows it. `None` when nothing was written.
 fn find_end(segments: &[Segment], same_boot: bool) -> Result<Option<(End, bool)>> {
     let mut tail: Vec<(usize, Summary)> = Vec::new();
-    // From the newest segment back to the first one that says how far the log was flushed.
+    // From the newest segment back to the first one that records how far the log was flushed.
     for (place, segment) in segments.iter().enumerate().rev() {
         let summary = summarize(segment)?;
         if tail.is_empty() && summary.records == 0 && !summary.beyond {
@@ -141,7 +143,7 @@ fn find_end(segments: &[Segment], same_boot: bool) -> Result<Option<(End, bool)>
         let followed_on = position < last;
         if let Some(fault) = checked.fault {
             let end = End { place: *place, offset: fault };
-            judge(segment, end, flushed, followed_on || checked.followed, same_boot)?;
+            refuse_damage(segment, end, flushed, followed_on || checked.followed, same_boot)?;
             let offset = checked.call_start.min(fault);
             return Ok(Some((End { place: *place, offset }, true)));
         }
@@ -152,7 +154,7 @@ fn find_end(segments: &[Segment], same_boot: bool) -> Result<Option<(End, bool)>
 
         let end = End { place: *place, offset: summary.end };
         if followed_on || summary.beyond {
-            judge(segment, end, flushed, true, same_boot)?;
+            refuse_damage(segment, end, flushed, true, same_boot)?;
             return Ok(Some((End { offset: checked.call_start.min(end.offset), ..end }, true)));
         }
 
@@ -191,7 +193,7 @@ fn summarize(segment: &Segment) -> Result<Summary> {
 }
 
 /// The result of checking the payloads in the unflushed part of a segment.
-struct Checked {
+struct TailCheck {
     /// The offset of the first record whose payload is not whole.
     fault: Option<u64>,
     /// Whole records follow that one.
@@ -200,10 +202,10 @@ struct Checked {
     call_start: u64,
 }
 
-fn check_tail(segment: &Segment, summary: &Summary, from: u64) -> Result<Checked> {
+fn check_tail(segment: &Segment, summary: &Summary, from: u64) -> Result<TailCheck> {
     let failed = |source| Error::io("read", &segment.path, 0, source);
     let mut scanner = Scanner::new(&segment.file, segment.salt, segment.len()?);
-    let mut checked = Checked { fault: None, followed: false, call_start: u64::MAX };
+    let mut checked = TailCheck { fault: None, followed: false, call_start: u64::MAX };
     while scanner.at() < summary.end {
         let Some((offset, header)) = scanner.next().map_err(failed)? else {
             break;
@@ -214,17 +216,17 @@ fn check_tail(segment: &Segment, summary: &Summary, from: u64) -> Result<Checked
             break;
         }
 
-        match header.continues {
-            true if checked.call_start == u64::MAX => checked.call_start = offset,
-            true => {}
-            false => checked.call_start = u64::MAX,
+        if !header.continues {
+            checked.call_start = u64::MAX;
+        } else if checked.call_start == u64::MAX {
+            checked.call_start = offset;
         }
     }
     Ok(checked)
 }
 
 /// Fails if the place is damaged, and not just a torn tail.
-fn judge(segment: &Segment, end: End, flushed: End, followed: bool, same_boot: bool) -> Result<()> {
+fn refuse_damage(segment: &Segment, end: End, flushed: End, followed: bool, same_boot: bool) -> Result<()> {
     if end < flushed {
         let reason = "a record that had been flushed to disk no longer reads back";
         return Err(Error::corrupt(&segment.path, end.offset, reason));
@@ -236,7 +238,7 @@ fn judge(segment: &Segment, end: End, flushed: End, followed: bool, same_boot: b
     Ok(())
 }
 
-/// True if a record was begun behind the end.
+/// True if a record was begun after the end.
 fn is_torn(segment: &Segment, end: u64) -> Result<bool> {
     let rest = segment.len()?.saturating_sub(end).min(format::RECORD_HEADER as u64);
     let mut bytes = [0u8; format::RECORD_HEADER];
@@ -303,7 +305,7 @@ fn apply_marks(
 }
 
 /// Removes the segments from `keep` on, newest first, so that an interruption leaves no gap.
-fn drop_behind(dir: &Path, segments: &mut Vec<Segment>, keep: usize) -> Result<()> {
+fn remove_segments_from(dir: &Path, segments: &mut Vec<Segment>, keep: usize) -> Result<()> {
     while segments.len() > keep {
         if let Some(segment) = segments.pop() {
             fs::remove_file(&segment.path).map_err(|source| Error::io("remove", &segment.path, 0, source))?;
@@ -337,7 +339,7 @@ fn resume(
     }
 
     // Nothing of what was cut off may ever be read again.
-    last.cut(end.offset, segment_bytes.max(end.offset + SEAL_ROOM), disk)?;
+    last.cut(end.offset, segment_bytes.max(end.offset + SEAL_RESERVE), disk)?;
     last.file.sync_all().map_err(|source| Error::io("flush", &last.path, 0, source))?;
     Ok((last, end.offset))
 }

@@ -6,9 +6,9 @@ use std::os::unix::fs::FileExt;
 
 use super::format::{Header, RECORD_HEADER, SEGMENT_HEADER};
 
-/// Bytes read at once while records are small.
+/// The size of a read while records are small.
 const WINDOW: usize = 256 * 1024;
-/// Bytes read at once while records are large: only the header is wanted.
+/// The size of a read while records are large: only the header is wanted.
 const PEEK: usize = 4 * 1024;
 /// From this payload size on a record counts as large.
 const LARGE: u32 = 32 * 1024;
@@ -28,9 +28,7 @@ pub(crate) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// Starts at the first record.
     pub(crate) fn new(file: &'a File, salt: u64, len: u64) -> Scanner<'a> {
-        let window = Vec::new();
-        let window_at = 0;
-        Scanner { file, salt, len, at: SEGMENT_HEADER, window, window_at, reach: WINDOW }
+        Scanner { file, salt, len, at: SEGMENT_HEADER, window: Vec::new(), window_at: 0, reach: WINDOW }
     }
 
     /// The end of the last record that was returned, where the next header is expected.
@@ -49,7 +47,7 @@ impl<'a> Scanner<'a> {
         Ok(Some((offset, header)))
     }
 
-    /// Moves to the first whole record behind the current place; false when there is none.
+    /// Moves to the first whole record after the current place; false when there is none.
     pub(crate) fn resync(&mut self) -> io::Result<bool> {
         self.reach = WINDOW;
         let mut offset = self.at + 8;

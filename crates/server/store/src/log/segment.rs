@@ -116,8 +116,8 @@ fn fill(path: &Path, number: u32, salt: u64, size: u64, disk: &Disk) -> std::io:
     Ok(file)
 }
 
-/// Removes everything behind a place in the log.
-pub(crate) fn cut_behind(dir: &Path, number: u32, offset: u64) -> Result<()> {
+/// Removes everything after a position in the log.
+pub(crate) fn cut_after(dir: &Path, number: u32, offset: u64) -> Result<()> {
     for later in list(dir)?.into_iter().filter(|later| *later > number).rev() {
         let path = path_of(dir, later);
         fs::remove_file(&path).map_err(|source| Error::io("remove", &path, 0, source))?;
@@ -126,7 +126,7 @@ pub(crate) fn cut_behind(dir: &Path, number: u32, offset: u64) -> Result<()> {
     segment.cut(offset, segment.len()?, &Disk::default())
 }
 
-/// Returns the numbers of the segments in the folder, ascending. Removes spare and unfinished files.
+/// Returns the numbers of the segments in the directory, ascending. Removes spare and unfinished files.
 pub(crate) fn list(dir: &Path) -> Result<Vec<u32>> {
     let failed = |source| Error::io("list", dir, 0, source);
     let mut numbers = Vec::new();
@@ -151,7 +151,7 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<u32>> {
     Ok(numbers)
 }
 
-/// 64 random bits from the process's hash keys: enough to tell segments apart, and nothing that a
+/// 64 random bits from the process's hash keys: enough to distinguish segments, and nothing that a
 /// client can guess.
 fn random() -> u64 {
     let mut hasher = RandomState::new().build_hasher();

@@ -1,5 +1,5 @@
-//! Makes the next segment before it is needed and removes those that nobody needs, in a thread of
-//! its own: creating and unlinking 64 MB takes milliseconds that no writer should wait for.
+//! Makes the next segment before it is needed and removes obsolete ones, on a dedicated thread: creating and
+//! unlinking 64 MB takes milliseconds that no writer should wait for.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
@@ -22,7 +22,7 @@ const SPARES_MAX: usize = 2;
 pub(crate) struct Supply {
     state: Mutex<State>,
     wake: Condvar,
-    answered: Condvar,
+    segment_ready: Condvar,
 }
 
 #[derive(Default)]
@@ -72,7 +72,7 @@ impl Supply {
                 state.wanted = Some(number);
                 self.wake.notify_one();
             }
-            self.answered.wait(&mut state);
+            self.segment_ready.wait(&mut state);
         }
     }
 
@@ -82,7 +82,7 @@ impl Supply {
     }
 
     /// Removes segments once `position` is flushed, where the record ends that made them obsolete.
-    /// The caller asks for that flush, and calls [`Supply::look`] after it.
+    /// The caller asks for that flush, and calls [`Supply::wake_after_flush`] after it.
     pub(crate) fn free(&self, numbers: Vec<u32>, position: Position) {
         let mut state = self.state.lock();
         state.freed.extend(numbers.into_iter().map(|number| (number, position)));
@@ -90,7 +90,7 @@ impl Supply {
     }
 
     /// Wakes the thread after a flush, for which freed segments may be waiting.
-    pub(crate) fn look(&self) {
+    pub(crate) fn wake_after_flush(&self) {
         let state = self.state.lock();
         if !state.freed.is_empty() {
             self.wake.notify_one();
@@ -101,7 +101,7 @@ impl Supply {
     pub(crate) fn stop(&self) {
         self.state.lock().stop = true;
         self.wake.notify_one();
-        self.answered.notify_all();
+        self.segment_ready.notify_all();
     }
 
     /// The body of the thread.
@@ -119,7 +119,7 @@ impl Supply {
                     state.made = Some(made);
                     state.wanted = None;
                     state.making = false;
-                    self.answered.notify_all();
+                    self.segment_ready.notify_all();
                 }
                 Job::Free(freed) => {
                     if let Err(error) = self.remove(dir, size, &freed, counters) {
@@ -161,8 +161,8 @@ impl Supply {
         for number in freed {
             let path = segment::path_of(dir, *number);
             let failed = |source| Error::io("remove", &path, 0, source);
-            let room = self.state.lock().spares.len() < SPARES_MAX;
-            if room && is_whole(&path, size).map_err(failed)? {
+            let keeps_spare = self.state.lock().spares.len() < SPARES_MAX;
+            if keeps_spare && is_whole(&path, size).map_err(failed)? {
                 let spare = segment::spare_path(dir, *number);
                 fs::rename(&path, &spare).map_err(failed)?;
                 self.state.lock().spares.push(spare);

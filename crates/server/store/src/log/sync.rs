@@ -1,4 +1,4 @@
-//! Group commit: one thread flushes the log, one flush answers everybody who waits.
+//! Group commit: one thread flushes the log, and one flush completes all waiters.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
@@ -14,7 +14,7 @@ use super::{Position, Sync};
 use crate::error::{Error, Result};
 
 /// Idle time before the durable position is written into the log.
-const IDLE: Duration = Duration::from_secs(1);
+const IDLE_NOTE_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 struct Progress {
@@ -38,7 +38,7 @@ pub(crate) struct Syncer {
 }
 
 struct State {
-    /// Flush at once up to here.
+    /// Flush immediately up to here.
     want: u64,
     /// Segments that may have unflushed bytes, ascending; the last one is written to.
     open: Vec<Arc<Segment>>,
@@ -98,7 +98,7 @@ impl Syncer {
         self.state.lock().open.push(segment);
     }
 
-    /// Notes that the kernel has everything up to `position`.
+    /// Records that the kernel has everything up to `position`.
     pub(crate) fn wrote(&self, position: Position) {
         self.written.store(position.0, SeqCst);
         if !self.dirty.swap(true, SeqCst) {
@@ -107,7 +107,7 @@ impl Syncer {
         }
     }
 
-    /// Asks for a flush up to `position` at once.
+    /// Requests an immediate flush up to `position`.
     pub(crate) fn request(&self, position: Position) -> Result<()> {
         let mut state = self.state.lock();
         if let Some(error) = &state.failed {
@@ -124,7 +124,7 @@ impl Syncer {
         Ok(())
     }
 
-    /// A position from before the log was reopened may lie beyond its end, where no flush gets to.
+    /// A position from before the log was reopened may lie beyond its end, which no flush would ever reach.
     fn reachable(&self, position: Position) -> Position {
         position.min(self.written())
     }
@@ -174,8 +174,8 @@ impl Syncer {
         self.progressed.notify_all();
     }
 
-    /// The end of what is left after a power failure, if there was one.
-    pub(crate) fn left(&self) -> Option<Position> {
+    /// The end of the data that survives a simulated power failure, if there was one.
+    pub(crate) fn surviving_end(&self) -> Option<Position> {
         self.power_off.get().copied()
     }
 
@@ -195,9 +195,9 @@ impl Syncer {
                     let started = Instant::now();
                     let result = flush(disk, &segments);
                     counters.synced(started.elapsed());
-                    let going_on = self.publish(target, result);
+                    let is_healthy = self.publish(target, result);
                     flushed();
-                    if !going_on {
+                    if !is_healthy {
                         return;
                     }
                 }
@@ -239,10 +239,10 @@ impl Syncer {
                 return Step::Stop;
             } else if noted < durable {
                 let since = *idle_since.get_or_insert_with(Instant::now);
-                if since.elapsed() >= IDLE {
+                if since.elapsed() >= IDLE_NOTE_DELAY {
                     return Step::Note;
                 }
-                let _ = self.wake.wait_until(&mut state, since + IDLE);
+                let _ = self.wake.wait_until(&mut state, since + IDLE_NOTE_DELAY);
             } else {
                 self.wake.wait(&mut state);
             }
@@ -268,7 +268,7 @@ impl Syncer {
     fn publish(&self, target: u64, result: Result<()>) -> bool {
         let mut state = self.state.lock();
         match result {
-            // After a power failure it is too late.
+            // A flush that completes after a simulated power failure does not count.
             Ok(()) if state.failed.is_some() => {}
             Ok(()) => {
                 self.durable.store(target, SeqCst);

@@ -30,7 +30,7 @@ const SCRATCH_KEPT: usize = 1 << 20;
 const RESERVE_MAX: u64 = 16 * 1024;
 
 /// Shared by the writer, the readers and the threads of the log.
-pub(crate) struct Surroundings {
+pub(crate) struct LogContext {
     pub dir: PathBuf,
     pub disk: Disk,
     pub segment_bytes: u64,
@@ -43,7 +43,7 @@ pub(crate) struct Surroundings {
 
 /// The writing end of the active segment.
 pub(crate) struct Writer {
-    around: Arc<Surroundings>,
+    context: Arc<LogContext>,
     segment: Arc<Segment>,
     /// The offset of the next record.
     offset: u64,
@@ -104,21 +104,21 @@ impl<'a> Run<'a> {
     }
 
     fn slices(&self) -> Vec<IoSlice<'_>> {
-        let slice = |piece: &'_ Piece<'a>| match piece {
-            Piece::Scratch(range) => (range.start, range.end, None),
-            Piece::Part(part) => (0, 0, Some(*part)),
-        };
-        let pieces = self.pieces.iter().map(slice);
-        pieces.map(|(start, end, part)| IoSlice::new(part.unwrap_or(&self.scratch[start..end]))).collect()
+        let mut slices = Vec::with_capacity(self.pieces.len());
+        for piece in &self.pieces {
+            slices.push(match piece {
+                Piece::Scratch(range) => IoSlice::new(&self.scratch[range.clone()]),
+                Piece::Part(part) => IoSlice::new(part),
+            });
+        }
+        slices
     }
 }
 
 impl Writer {
     /// Continues `segment` at `offset`.
-    pub(crate) fn new(around: Arc<Surroundings>, segment: Arc<Segment>, offset: u64, size: u64) -> Writer {
-        let ends = HashMap::new();
-        let scratch = Vec::new();
-        Writer { around, segment, offset, size, ends, scratch }
+    pub(crate) fn new(context: Arc<LogContext>, segment: Arc<Segment>, offset: u64, size: u64) -> Writer {
+        Writer { context, segment, offset, size, ends: HashMap::new(), scratch: Vec::new() }
     }
 
     pub(crate) fn position(&self) -> Position {
@@ -136,7 +136,7 @@ impl Writer {
         for (number, call) in calls.iter().enumerate() {
             if let Err(error) = self.place(call, number, &mut run, &mut done) {
                 if matches!(error, Error::DiskFull { .. }) {
-                    self.around.counters.disk_full.fetch_add(1, Relaxed);
+                    self.context.counters.disk_full.fetch_add(1, Relaxed);
                 }
                 done(number, Err(error));
             }
@@ -160,14 +160,14 @@ impl Writer {
             self.flush(run, done);
             // The flush may have failed, and the call may have followed records that were in it.
             self.check(call)?;
-            self.make_room(call.size)?;
+            self.ensure_capacity(call.size)?;
         }
 
         if self.offset + run.len == SEGMENT_HEADER {
             self.place_marks(run);
         }
 
-        let synced = self.around.syncer.durable_in(self.segment.number);
+        let synced = self.context.syncer.durable_in(self.segment.number);
         let last = call.items.len().saturating_sub(1);
         for (position, item) in call.items.iter().enumerate() {
             self.place_item(item, position < last, synced, run);
@@ -190,19 +190,18 @@ impl Writer {
             synced,
         };
         run.copy(&header.encode(self.segment.salt, offset));
-
         for part in item.parts.iter() {
             run.part(part);
         }
-
         run.pad();
+
         let slot = Slot { segment: self.segment.number, offset: offset as u32 };
         run.entries.push((item.group, item.index, slot));
         self.ends.insert(item.group, item.index + 1);
     }
 
     fn place_marks(&self, run: &mut Run<'_>) {
-        let payload = format::encode_marks(self.around.index.lock().marks().into_iter());
+        let payload = format::encode_marks(self.context.index.lock().marks().into_iter());
         let header = Header {
             len: payload.len() as u32,
             payload_crc: crc32fast::hash(&payload),
@@ -214,9 +213,9 @@ impl Writer {
     }
 
     /// Checks that every record of the call follows the last one of its group, which may be in the
-    /// same call. Only a call with more than one record needs a map of its own for that.
+    /// same call. Only a call with more than one record needs a separate map for that.
     fn check(&self, call: &Call<'_>) -> Result<()> {
-        let index = self.around.index.lock();
+        let index = self.context.index.lock();
         if let [item] = call.items.as_slice() {
             return index.check(item.group, item.index, self.ends.get(&item.group).copied());
         }
@@ -231,7 +230,7 @@ impl Writer {
     }
 
     fn reserve(&self) -> u64 {
-        RESERVE_MAX.min(self.around.segment_bytes / 8)
+        RESERVE_MAX.min(self.context.segment_bytes / 8)
     }
 
     /// The size of the purge marks, which come before the first record of a segment. 0 for other records.
@@ -239,7 +238,7 @@ impl Writer {
         if self.offset + ahead > SEGMENT_HEADER {
             return 0;
         }
-        format::record_size(16 * self.around.index.lock().marks().len() as u64)
+        format::record_size(16 * self.context.index.lock().marks().len() as u64)
     }
 
     fn fits(&self, ahead: u64, size: u64) -> bool {
@@ -247,14 +246,14 @@ impl Writer {
     }
 
     /// Rotates or enlarges the active segment so that `size` more bytes fit. The run must be empty.
-    fn make_room(&mut self, size: u64) -> Result<()> {
+    fn ensure_capacity(&mut self, size: u64) -> Result<()> {
         if self.offset > SEGMENT_HEADER && !self.fits(0, size) {
             self.rotate()?;
         }
 
         if !self.fits(0, size) {
             let wanted = self.offset + self.marks_size(0) + size + self.reserve();
-            let disk = &self.around.disk;
+            let disk = &self.context.disk;
             disk.allocate(&self.segment.file, wanted)
                 .map_err(|source| Error::io("enlarge", &self.segment.path, size, source))?;
             self.resized(wanted);
@@ -265,21 +264,21 @@ impl Writer {
     fn resized(&mut self, size: u64) {
         self.size = size;
         let facts = SegmentFacts { salt: self.segment.salt, bytes: size };
-        self.around.index.lock().segments.insert(self.segment.number, facts);
+        self.context.index.lock().segments.insert(self.segment.number, facts);
     }
 
     fn rotate(&mut self) -> Result<()> {
-        let next = self.around.supply.take(self.segment.number + 1)?;
+        let next = self.context.supply.take(self.segment.number + 1)?;
         if let Err(error) = self.control(Op::Seal, 0, 0) {
-            self.around.supply.put_back(next);
+            self.context.supply.put_back(next);
             return Err(error);
         }
 
         let next = Arc::new(next);
-        self.around.syncer.opened(Arc::clone(&next));
+        self.context.syncer.opened(Arc::clone(&next));
         self.segment = next;
         self.offset = SEGMENT_HEADER;
-        self.resized(self.around.segment_bytes);
+        self.resized(self.context.segment_bytes);
         Ok(())
     }
 
@@ -295,16 +294,16 @@ impl Writer {
                 self.count(run);
                 if run.len > 0 {
                     // Comes before the entries are in the index: readers trust bytes up to here only.
-                    self.around.syncer.wrote(self.position());
+                    self.context.syncer.wrote(self.position());
                     self.prepare_next();
                 }
 
-                let mut index = self.around.index.lock();
+                let mut index = self.context.index.lock();
                 for (group, number, slot) in run.entries.drain(..) {
                     index.push(group, number, slot);
                 }
-
                 drop(index);
+
                 for (number, end) in run.calls.drain(..) {
                     done(number, Ok(Position::new(self.segment.number, end)));
                 }
@@ -313,7 +312,7 @@ impl Writer {
                 run.entries.clear();
                 let full = matches!(error, Error::DiskFull { .. });
                 for (number, _) in run.calls.drain(..) {
-                    self.around.counters.disk_full.fetch_add(u64::from(full), Relaxed);
+                    self.context.counters.disk_full.fetch_add(u64::from(full), Relaxed);
                     done(number, Err(error.clone()));
                 }
             }
@@ -326,7 +325,7 @@ impl Writer {
     }
 
     fn count(&self, run: &Run<'_>) {
-        let counters = &self.around.counters;
+        let counters = &self.context.counters;
         counters.appends.fetch_add(run.calls.len() as u64, Relaxed);
         counters.records.fetch_add(run.entries.len() as u64, Relaxed);
         counters.bytes.fetch_add(run.len, Relaxed);
@@ -334,8 +333,8 @@ impl Writer {
     }
 
     fn write_bytes(&mut self, slices: &mut [IoSlice<'_>], len: u64) -> Result<()> {
-        let around = &self.around;
-        match around.disk.write(&self.segment.file, slices, self.offset) {
+        let context = &self.context;
+        match context.disk.write(&self.segment.file, slices, self.offset) {
             Ok(()) => {
                 self.offset += len;
                 Ok(())
@@ -343,7 +342,7 @@ impl Writer {
             Err(source) => {
                 let error = Error::io("write", &self.segment.path, len, source);
                 // Whole records of the failed write must not be found behind later, shorter ones.
-                self.segment.cut(self.offset, self.size, &around.disk)?;
+                self.segment.cut(self.offset, self.size, &context.disk)?;
                 Err(error)
             }
         }
@@ -351,8 +350,8 @@ impl Writer {
 
     /// Asks for the next segment when half of this one is used.
     fn prepare_next(&self) {
-        if self.offset > self.around.segment_bytes / 2 {
-            self.around.supply.request(self.segment.number + 1);
+        if self.offset > self.context.segment_bytes / 2 {
+            self.context.supply.request(self.segment.number + 1);
         }
     }
 
@@ -360,25 +359,25 @@ impl Writer {
     pub(crate) fn change(&mut self, op: Op, group: u64, index: u64) -> Result<Position> {
         let seal = format::record_size(0);
         if self.offset + self.marks_size(0) + 2 * seal > self.size {
-            self.make_room(seal)?;
+            self.ensure_capacity(seal)?;
         }
 
         self.control(op, group, index)?;
-        let mut known = self.around.index.lock();
+        let mut known = self.context.index.lock();
         match op {
             Op::Purge => known.purge(group, index),
             Op::Truncate => known.truncate(group, index),
             Op::Forget => known.forget(group),
             Op::Data | Op::Marks | Op::Seal | Op::Synced => {}
         }
-
         drop(known);
-        self.around.syncer.wrote(self.position());
+
+        self.context.syncer.wrote(self.position());
         Ok(self.position())
     }
 
     /// Writes the durable position into the log. This is best effort: it only makes it easier to
-    /// tell damage from a power cut.
+    /// distinguish damage from a power cut.
     pub(crate) fn note_durable(&mut self) {
         let started = self.offset > SEGMENT_HEADER;
         if started
@@ -394,7 +393,7 @@ impl Writer {
         if self.offset == SEGMENT_HEADER {
             self.place_marks(&mut run);
         }
-        let synced = self.around.syncer.durable_in(self.segment.number);
+        let synced = self.context.syncer.durable_in(self.segment.number);
         let header = Header::control(op, group, index, synced);
         run.copy(&header.encode(self.segment.salt, self.offset + run.len));
         self.write_bytes(&mut run.slices(), run.len)

@@ -3,7 +3,7 @@
 /// A column family of RocksDB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Family {
-    /// The catalog, and what a member knows of itself.
+    /// The catalog, and the member's own metadata.
     Control,
     Checkpoints,
     /// Votes, purge marks and commit marks of Raft groups.
@@ -13,7 +13,7 @@ pub enum Family {
 impl Family {
     pub const ALL: [Family; 3] = [Family::Control, Family::Checkpoints, Family::Raft];
 
-    /// Stands on disk and must never change.
+    /// The name is stored on disk and must never change.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Family::Control => "control",

@@ -13,7 +13,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl State {
-    /// What a read or a compaction has found wrong with a file.
+    /// The corruption that a read or a compaction has reported, if any.
     pub fn damage(&self) -> Option<String> {
         self.damage.lock().clone()
     }
@@ -33,11 +33,18 @@ impl State {
     /// As [`State::write`].
     pub fn discard(&self, family: Family, aside: &Path) -> Result<()> {
         crate::data_dir::remove_dir(aside)?;
-        aside.parent().map(files::create_own_dir).transpose()?;
+        if let Some(parent) = aside.parent() {
+            files::create_own_dir(parent)?;
+        }
+
         // Stops the compactions, and clears the error of one that has failed.
         self.reopen(|_| Ok(()))?;
         self.copy_to(aside)?;
-        self.reopen(|db| db.drop_cf(family.name()).map(|()| *self.damage.lock() = None))
+        self.reopen(|db| {
+            db.drop_cf(family.name())?;
+            *self.damage.lock() = None;
+            Ok(())
+        })
     }
 
     pub(super) fn failed(&self, operation: &'static str, needed: u64, error: rocksdb::Error) -> Error {
@@ -53,7 +60,8 @@ impl State {
         &self,
         change: impl FnOnce(&mut DB) -> std::result::Result<(), rocksdb::Error>,
     ) -> Result<()> {
-        let (mut slot, started) = (self.db.lock(), Instant::now());
+        let mut slot = self.db.lock();
+        let started = Instant::now();
         while slot.as_ref().is_some_and(|db| Arc::strong_count(db) > 1) && started.elapsed() < CLOSE_TIMEOUT {
             std::thread::sleep(CLOSE_POLL_INTERVAL);
         }
@@ -62,6 +70,7 @@ impl State {
             || Error::State { operation: "reopen", path: self.path.clone(), message: "it is in use".into() };
         let db = slot.as_mut().and_then(Arc::get_mut).ok_or_else(in_use)?;
         change(db).map_err(|error| self.failed("repair", 0, error))?;
+
         *slot = None;
         *slot = Some(Arc::new(open_db(&self.path, self.damage().is_some())?));
         Ok(())

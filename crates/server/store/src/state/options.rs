@@ -29,6 +29,7 @@ pub(crate) fn database() -> Options {
 
     // A batch that skips the write-ahead log must still reach all its families or none.
     options.set_atomic_flush(true);
+
     options.set_db_write_buffer_size(MEMTABLES_BYTES);
     options.set_max_total_wal_size(WAL_BYTES);
     options.set_max_manifest_file_size(MANIFEST_BYTES);
@@ -39,13 +40,12 @@ pub(crate) fn database() -> Options {
     options.set_stats_persist_period_sec(0);
     options.set_log_level(LogLevel::Warn);
 
-    // RocksDB's own log file would grow without anybody reading it; what matters goes where our
-    // own log goes.
+    // RocksDB's own log file would grow unnoticed, so its messages go to the server's log.
     options.set_info_logger(InfoLogger::new_callback_logger(LogLevel::Warn, report));
     options
 }
 
-/// The options of each column family, with a block cache of its own.
+/// The options of each column family, with a separate block cache.
 pub(crate) fn family(family: Family) -> Options {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES / Family::ALL.len()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub struct Simulated {
+pub struct SimulatedFaults {
     dir: PathBuf,
     /// Microseconds that a flush takes longer.
     flush_delay: AtomicU64,
@@ -20,19 +20,19 @@ pub struct Simulated {
 }
 
 /// The newest write-ahead log, and its length when it was last flushed.
-type Flushed = Option<(PathBuf, u64)>;
+type FlushedLog = Option<(PathBuf, u64)>;
 
 #[derive(Default)]
 enum Power {
     #[default]
     Reliable,
-    MayFail(Flushed),
-    Off(Flushed),
+    MayFail(FlushedLog),
+    Off(FlushedLog),
 }
 
-impl Simulated {
-    pub(super) fn new(dir: &Path) -> Simulated {
-        Simulated {
+impl SimulatedFaults {
+    pub(super) fn new(dir: &Path) -> SimulatedFaults {
+        SimulatedFaults {
             dir: dir.to_owned(),
             flush_delay: AtomicU64::new(0),
             is_full: false.into(),
@@ -41,12 +41,12 @@ impl Simulated {
         }
     }
 
-    /// Makes each flush take so much longer from now on.
+    /// Makes each flush take `delay` longer from now on.
     pub fn slow_down(&self, delay: Duration) {
         self.flush_delay.store(delay.as_micros() as u64, Relaxed);
     }
 
-    /// Notes from now on what is flushed. [`Simulated::power_off`] loses nothing without it.
+    /// Starts to track flushes. [`SimulatedFaults::power_off`] loses nothing without it.
     pub fn expect_power_failure(&self) {
         *self.power.lock() = Power::MayFail(newest_log(&self.dir).ok());
     }
@@ -69,7 +69,7 @@ impl Simulated {
         }
     }
 
-    /// Removes what a power failure has taken. RocksDB must be closed.
+    /// Removes the data that a power failure would have lost. RocksDB must be closed.
     pub(super) fn cut_unflushed(&self) {
         let Power::Off(Some((path, length))) = &*self.power.lock() else { return };
         // RocksDB flushes a log by itself when it begins another one.

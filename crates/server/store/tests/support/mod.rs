@@ -1,4 +1,4 @@
-//! Fixtures of the log's tests: small logs, and payloads that can be told apart.
+//! Fixtures of the log's tests: small logs, and distinct payloads.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -52,10 +52,10 @@ pub fn check(log: &Log, group: u64, indexes: std::ops::RangeInclusive<u64>, len:
     assert_eq!(entries(log, group), expected, "group {group}");
 }
 
-/// The segments in the folder, oldest first.
+/// The segments in the directory, oldest first.
 pub fn segments(dir: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> = std::fs::read_dir(dir)
-        .expect("a folder")
+        .expect("a directory")
         .map(|entry| entry.expect("an entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "seg"))
         .collect();
@@ -66,8 +66,8 @@ pub fn segments(dir: &Path) -> Vec<PathBuf> {
 /// Copies the files of a log that may be open, as a crash would leave them. The newest first: the
 /// log may be freeing old segments, and a crash never leaves an older one without a newer.
 pub fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a folder");
-    let entries = std::fs::read_dir(from).expect("a folder");
+    std::fs::create_dir_all(to).expect("a directory");
+    let entries = std::fs::read_dir(from).expect("a directory");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
     paths.sort();
 
