@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use bytes::{Buf, Bytes};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated = "RENAME Torn DecodeError"]
 pub enum Torn {
     #[error("it ends too early")]
     Short,

@@ -77,6 +77,7 @@ pub struct Proposal {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Committed CommittedEntry"]
 pub struct Committed {
     pub id: EntryId,
     pub content: Content,

@@ -13,7 +13,7 @@ pub type MemberId = u64;
 /// Largest proposal, in bytes. An entry travels in one message, and a message has at most 64 MiB.
 pub const PROPOSAL_BYTES_MAX: usize = 32 << 20;
 
-/// Why a stored entry or position cannot be read.
+/// Why a stored entry or position cannot be read or written.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]

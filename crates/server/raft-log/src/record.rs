@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::codec::{Decode, Reader, Torn};
 use crate::{Committed, Content, EntryId, Error, Membership, Proposal};
 
-/// Set in the kind of every record. The other bits say what the record contains.
+/// Set in the kind of every record. The other bits identify its content.
 pub const RECORD_KIND: u8 = 0x80;
 
 const FORMAT: u8 = 1;
@@ -81,8 +81,7 @@ fn open(record: store::Entry) -> Result<(EntryId, u8, u8, Bytes), Torn> {
     reader.version(FORMAT)?;
     let content = u8::decode_from(&mut reader)?;
     let kind = u8::decode_from(&mut reader)?;
-    u8::decode_from(&mut reader)?;
-
+    let _padding = u8::decode_from(&mut reader)?;
     let term = u64::decode_from(&mut reader)?;
     Ok((EntryId { term, index: record.index }, content, kind, reader.rest()))
 }
