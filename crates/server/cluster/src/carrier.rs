@@ -40,9 +40,9 @@ pub mod kind {
     pub const READ_INDEX: u32 = 18;
     /// Waits until a member has caught up with the control group.
     pub const SETTLE: u32 = 19;
-    /// A member asks to join the cluster, or is told to ask.
+    /// A member asks to join the cluster, or is invited to.
     pub const JOIN: u32 = 20;
-    /// Asks what a member knows of tasks, endpoints, shards and itself.
+    /// Requests a member's view of tasks, endpoints, shards and itself.
     pub const GATHER: u32 = 21;
     /// An order to the leader of a group, such as to hand leadership over.
     pub const ORDER: u32 = 22;
@@ -76,11 +76,11 @@ pub mod kind {
     pub const BACKFILLING: u32 = 36;
     /// Renewals of received alerts.
     pub const RENEW: u32 = 37;
-    /// Has the leaders of shards forget groups.
+    /// Makes the leaders of shards forget groups.
     pub const FORGET: u32 = 38;
     /// Asks for the side effects that a trial has withheld.
     pub const WITHHELD: u32 = 39;
-    /// Has a member drop its InfluxDB subscriptions.
+    /// Makes a member drop its InfluxDB subscriptions.
     pub const UNSUBSCRIBE: u32 = 40;
     /// Asks which alerts still have a group.
     pub const LIVE: u32 = 41;
@@ -117,7 +117,7 @@ pub type Frames = BoxStream<'static, Result<Bytes, CarryError>>;
 
 /// Sends to other members.
 pub trait Carrier: Send + Sync + 'static {
-    /// Sends a request and waits for the answer, no longer than `limit`.
+    /// Sends a request and waits for the response, no longer than `limit`.
     fn call(
         &self,
         to: MemberId,
@@ -135,8 +135,8 @@ pub trait Carrier: Send + Sync + 'static {
         sent: BoxStream<'static, Bytes>,
     ) -> BoxFuture<'static, Result<Frames, CarryError>>;
 
-    /// Sends many frames and waits for one answer. Frames are at most 1 MiB. It uses a connection of
-    /// its own, so that a large upload does not hold up anything else.
+    /// Sends many frames and waits for one response. Frames are at most 1 MiB. It uses a dedicated connection, so
+    /// that a large upload does not hold up anything else.
     fn upload(
         &self,
         to: MemberId,
@@ -145,7 +145,7 @@ pub trait Carrier: Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<Bytes, CarryError>>;
 }
 
-/// Answers requests of other members. An error goes back as [`CarryError::Refused`].
+/// Handles requests from other members. An error goes back as [`CarryError::Refused`].
 pub trait Receiver: Send + Sync + 'static {
     fn call(&self, from: MemberId, topic: Topic, body: Bytes) -> BoxFuture<'static, Result<Bytes, String>>;
 

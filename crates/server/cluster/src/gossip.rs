@@ -3,11 +3,11 @@
 //!
 //! ```text
 //!            socket ──► seal (key) ──► packet (cluster, clock, sender) ──► Swim ──► foca
-//!   peers ──► hello ──► names ──► socket                  └──► Table (who is who) ──► Gossip::seen
+//!   peers ──► hello ──► names ──► socket                  └──► Table (members) ──► Gossip::seen
 //! ```
 //!
 //! One thread owns all of it (`task`), and shares no runtime with the data path. If it is delayed, foca's
-//! timers run late, and the others take this member for dead.
+//! timers run late, and the others declare this member dead.
 
 mod about;
 mod address;
@@ -53,17 +53,17 @@ enum Command {
 }
 
 /// State that the thread publishes to the handles.
-struct Shown {
+struct SharedState {
     seen: RwLock<Vec<Seen>>,
     changes: watch::Sender<u64>,
     counters: stats::Counters,
 }
 
-/// A handle to the running gossip. When the last clone is dropped, gossip stops without a farewell, as if the
+/// A handle to the running gossip. When the last clone is dropped, gossip stops without a leave message, as if the
 /// process had died (see [`Gossip::leave`]).
 #[derive(Clone)]
 pub struct Gossip {
-    shown: Arc<Shown>,
+    shared: Arc<SharedState>,
     commands: mpsc::UnboundedSender<Command>,
     local: SocketAddr,
 }
@@ -78,22 +78,22 @@ impl Gossip {
     /// Opens the socket and starts to look for the others. Needs no runtime.
     ///
     /// # Errors
-    /// [`Error`]: an option makes no sense, or the socket cannot be opened.
+    /// [`Error`]: an option is invalid, or the socket cannot be opened.
     pub fn start(options: Options, about: About) -> Result<Self, Error> {
         let checked = options::check(options, about)?;
         let socket = address::bind(&checked.bind)?;
         let local =
             socket.local_addr().map_err(|source| Error::Bind { address: checked.bind.clone(), source })?;
 
-        let shown = Arc::new(Shown {
+        let shared = Arc::new(SharedState {
             seen: RwLock::new(Vec::new()),
             changes: watch::Sender::new(0),
             counters: stats::Counters::default(),
         });
 
         let (commands, inbox) = mpsc::unbounded_channel();
-        task::spawn(checked, socket, shown.clone(), inbox)?;
-        Ok(Self { shown, commands, local })
+        task::spawn(checked, socket, shared.clone(), inbox)?;
+        Ok(Self { shared, commands, local })
     }
 
     /// The bound address, with the actual port if 0 was configured.
@@ -102,19 +102,19 @@ impl Gossip {
         self.local
     }
 
-    /// Returns all other members that this process has heard of, ordered by id.
+    /// Returns all other members that this process has discovered, ordered by id.
     #[must_use]
     pub fn seen(&self) -> Vec<Seen> {
-        self.shown.seen.read().clone()
+        self.shared.seen.read().clone()
     }
 
-    /// A number that grows whenever [`Gossip::seen`] gives something else.
+    /// A counter that is incremented whenever the result of [`Gossip::seen`] changes.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {
-        self.shown.changes.subscribe()
+        self.shared.changes.subscribe()
     }
 
-    /// Tells the others which cluster this member belongs to from now on. Members of other clusters are then
+    /// Announces which cluster this member belongs to from now on. Members of other clusters are then
     /// ignored.
     ///
     /// # Errors
@@ -142,7 +142,7 @@ impl Gossip {
         self.send(Command::Remember(id));
     }
 
-    /// Says farewell, so that the others see this member as left at once, and stops.
+    /// Sends a leave message, so that the other members need not wait for a timeout, and stops.
     pub async fn leave(&self) {
         let (done, wait) = oneshot::channel();
         self.send(Command::Leave(done));
@@ -158,12 +158,12 @@ impl Gossip {
 
     #[must_use]
     pub fn stats(&self) -> Stats {
-        let seen = self.shown.seen.read();
+        let seen = self.shared.seen.read();
         let alive = seen.iter().filter(|member| member.alive).count() as u64;
-        self.shown.counters.read(alive, seen.len() as u64 - alive)
+        self.shared.counters.read(alive, seen.len() as u64 - alive)
     }
 
-    /// After [`Gossip::leave`] nobody listens, which is no error.
+    /// After [`Gossip::leave`] the thread has stopped, and commands are ignored.
     fn send(&self, command: Command) {
         let _stopped = self.commands.send(command);
     }

@@ -25,7 +25,7 @@ pub trait Network: Send + Sync + fmt::Debug {
     /// Sends to the members whose addresses are set.
     fn carrier(&self) -> Arc<dyn Carrier>;
 
-    /// Calls whichever member is at `host:port`. Only requests to join are answered this way.
+    /// Calls whichever member is at `host:port`. Only requests to join are accepted this way.
     fn call_address(
         &self,
         address: &str,
@@ -40,13 +40,13 @@ pub trait Network: Send + Sync + fmt::Debug {
     /// Forgets failed attempts to reach a member that is back.
     fn retry_now(&self, member: MemberId);
 
-    /// Returns all other members that were heard of, ordered by id.
+    /// Returns all other members that gossip has discovered, ordered by id.
     fn seen(&self) -> Vec<Seen>;
 
-    /// A number that grows whenever [`Network::seen`] returns something else.
+    /// A counter that is incremented whenever the result of [`Network::seen`] changes.
     fn changes(&self) -> watch::Receiver<u64>;
 
-    /// Tells the others which cluster this member belongs to.
+    /// Announces which cluster this member belongs to.
     fn set_cluster(&self, id: &str) -> Result<(), gossip::Error>;
 
     /// Sets the gossip addresses of the cluster's members, which are greeted like the configured peers.
@@ -55,7 +55,7 @@ pub trait Network: Send + Sync + fmt::Debug {
     /// Removes a member from the list until its process restarts.
     fn forget(&self, member: MemberId);
 
-    /// Says farewell to the others.
+    /// Notifies the other members that this one is leaving.
     fn leave(&self) -> BoxFuture<'_, ()>;
 
     /// Reads the certificates again.

@@ -37,7 +37,8 @@ pub struct Candidate {
 /// such placements, the result is one that moves little. If no member is alive, nothing changes,
 /// and a shard without a place gets no replicas.
 pub fn place(shards: u32, replication: usize, members: &[Candidate], current: &[Place]) -> Vec<Place> {
-    let (witnesses, workers): (Vec<Candidate>, Vec<Candidate>) = members.iter().partition(|one| one.witness);
+    let (witnesses, workers): (Vec<Candidate>, Vec<Candidate>) =
+        members.iter().partition(|member| member.witness);
     let members = eligible(&workers);
     if members.is_empty() {
         return (0..shards as usize).map(|shard| current.get(shard).cloned().unwrap_or_default()).collect();
@@ -92,7 +93,7 @@ fn eligible(members: &[Candidate]) -> Vec<(MemberId, u32)> {
     living.into_iter().filter(|(_, weight)| *weight > 0).collect()
 }
 
-/// Rendezvous hashing: each `thing` has its own order of the members.
-fn rank(thing: &[u8], member: MemberId) -> u64 {
-    xxhash_rust::xxh3::xxh3_64_with_seed(thing, member)
+/// Rendezvous hashing: each `key` has its own order of the members.
+fn rank(key: &[u8], member: MemberId) -> u64 {
+    xxhash_rust::xxh3::xxh3_64_with_seed(key, member)
 }

@@ -89,16 +89,18 @@ impl Relay {
     pub async fn explore(&self, to: MemberId, relays: &[MemberId]) -> Path {
         let ping = |via| self.call_via(via, to, Topic::PING, Bytes::new(), PING_TIMEOUT);
         let (direct, relayed) = tokio::join!(ping(None), join_all(relays.iter().map(|via| ping(Some(*via)))));
+
         // A relay must not get around a member's refusal of this one's secret or certificate.
         if !direct.is_err_and(|error| error.is_silence()) {
             return Path::Direct;
         }
+
         let mut working = relays.iter().zip(relayed).filter(|(_, response)| response.is_ok());
         working.next().map_or(Path::None, |(via, _)| Path::Via(*via))
     }
 
-    /// Wraps a receiver, so that it forwards relayed requests and unwraps those for this member. `admits` says whose
-    /// requests are relayed; `receiver` checks the origin as it does for direct requests.
+    /// Wraps a receiver, so that it forwards relayed requests and unwraps those for this member. `admits`
+    /// decides whose requests are relayed; `receiver` checks the origin as it does for direct requests.
     pub fn serve(
         &self,
         receiver: Arc<dyn Receiver>,
@@ -137,6 +139,7 @@ impl Relay {
                 why: "its route has changed".to_owned(),
             }
         };
+
         let Some(via) = via else { return ((to, topic, sent), rerouted.boxed()) };
         let envelope = Envelope { from: self.me, to, kind: topic.kind, millis: 0 };
         ((via, Topic { kind: kind::RELAY, ..topic }, enveloped(envelope, sent)), rerouted.boxed())
@@ -210,7 +213,9 @@ impl Service {
         if !(self.admits)(hop) {
             return Err("you are not a member of this cluster".to_owned());
         }
-        if envelope.kind == kind::RELAY || envelope.to != self.me && envelope.from != hop {
+
+        let needs_second_relay = envelope.to != self.me && envelope.from != hop;
+        if envelope.kind == kind::RELAY || needs_second_relay {
             return Err("a request is relayed only once".to_owned());
         }
         Ok((envelope, body))

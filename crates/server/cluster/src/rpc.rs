@@ -2,7 +2,7 @@
 //! [`Server`] accepts connections and passes requests to a [`Receiver`](crate::Receiver).
 //!
 //! A connection begins with a handshake of our own (`handshake`), before any HTTP/2. Both sides exchange the
-//! protocol version and their identity, and prove that they know the shared secret. The proof answers a
+//! protocol version and their identity, and prove that they know the shared secret. The proof covers a
 //! challenge that is new for each connection, so a recorded one is worthless and clocks do not matter. The
 //! secret itself is never sent. With TLS, the handshake runs inside the TLS connection. Both sides must then
 //! show certificates of the configured authority, with the names of the members they speak for.

@@ -37,9 +37,9 @@ impl Net {
         self.names.lock().insert(name.to_owned(), addresses.to_vec());
     }
 
-    fn separate(&self, one: &[&str], other: &[&str]) {
+    fn separate(&self, side: &[&str], other: &[&str]) {
         let mut cut = self.cut.lock();
-        for (a, b) in one.iter().flat_map(|a| other.iter().map(move |b| (a, b))) {
+        for (a, b) in side.iter().flat_map(|a| other.iter().map(move |b| (a, b))) {
             cut.insert((a.to_string(), b.to_string()));
             cut.insert((b.to_string(), a.to_string()));
         }
@@ -59,7 +59,7 @@ fn timing() -> Timing {
     }
 }
 
-/// Starts member `id`, called `n{id}`, on an address of its own.
+/// Starts member `id`, called `n{id}`, on its own address.
 fn start(net: &Arc<Net>, id: u64, peers: &[&str], change: impl FnOnce(&mut Options, &mut About)) -> Gossip {
     let name = format!("n{id}");
     let nowhere = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -113,21 +113,21 @@ async fn until_all_see_all(members: &[(u64, &Gossip)]) {
 #[tokio::test]
 async fn three_find_each_other_through_one_seed() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    let mut changes = one.changes();
-    let two = start(&net, 2, &["n1"], plain);
-    let three = start(&net, 3, &["n1", "nobody"], plain);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
+    let n1 = start(&net, 1, &[], plain);
+    let mut changes = n1.changes();
+    let n2 = start(&net, 2, &["n1"], plain);
+    let n3 = start(&net, 3, &["n1", "nobody"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
 
-    let seen = member(&one, 3).unwrap();
+    let seen = member(&n1, 3).unwrap();
     assert_eq!(seen.about.api, "http://n3:9092");
     assert_eq!(seen.about.gossip, "n3:9090");
     assert!(seen.about.started > 0 && seen.since >= seen.about.started && !seen.left);
     assert_eq!(seen.cluster, "");
     assert!(*changes.borrow_and_update() > 0);
 
-    until("the unknown name is counted", || three.stats().resolve_failures > 0).await;
-    let stats = one.stats();
+    until("the unknown name is counted", || n3.stats().resolve_failures > 0).await;
+    let stats = n1.stats();
     assert!(stats.packets_in > 0 && stats.packets_out > 0 && stats.bytes_in > stats.packets_in);
     assert_eq!((stats.members_alive, stats.members_down, stats.rejected_wrong_key), (2, 0, 0));
 }
@@ -135,10 +135,10 @@ async fn three_find_each_other_through_one_seed() {
 #[tokio::test]
 async fn members_that_have_no_peers_are_greeted() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    let two = start(&net, 2, &[], plain);
-    one.set_members(vec!["n2:9090".to_owned()]);
-    until_all_see_all(&[(1, &one), (2, &two)]).await;
+    let n1 = start(&net, 1, &[], plain);
+    let n2 = start(&net, 2, &[], plain);
+    n1.set_members(vec!["n2:9090".to_owned()]);
+    until_all_see_all(&[(1, &n1), (2, &n2)]).await;
 }
 
 #[tokio::test]
@@ -148,30 +148,30 @@ async fn one_name_for_all_of_them_is_enough() {
     let members = [1, 2, 3, 4].map(|id| start(&net, id, &peers, plain));
     let addresses: Vec<_> = members.iter().map(Gossip::local_addr).collect();
     net.name("all", &addresses);
-    let [one, two, three, four] = &members;
-    until_all_see_all(&[(1, one), (2, two), (3, three), (4, four)]).await;
+    let [n1, n2, n3, n4] = &members;
+    until_all_see_all(&[(1, n1), (2, n2), (3, n3), (4, n4)]).await;
     assert!(members.iter().all(|gossip| gossip.stats().rejected_twin == 0));
 }
 
 #[tokio::test]
-async fn who_listens_on_all_addresses_is_reached_at_each() {
+async fn a_member_that_listens_on_all_addresses_is_reached_at_each() {
     let net = Arc::new(Net::default());
     let all = |options: &mut Options, _: &mut About| options.bind = ":0".to_owned();
-    let one = start(&net, 1, &[], all);
-    net.name("n1", &[SocketAddr::from(([127, 0, 0, 1], one.local_addr().port()))]);
-    let two = start(&net, 2, &["n1"], all);
-    net.name("n2", &[SocketAddr::from(([127, 0, 0, 2], two.local_addr().port()))]);
-    let three = start(&net, 3, &["n2"], plain);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
+    let n1 = start(&net, 1, &[], all);
+    net.name("n1", &[SocketAddr::from(([127, 0, 0, 1], n1.local_addr().port()))]);
+    let n2 = start(&net, 2, &["n1"], all);
+    net.name("n2", &[SocketAddr::from(([127, 0, 0, 2], n2.local_addr().port()))]);
+    let n3 = start(&net, 3, &["n2"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
 }
 
 #[tokio::test]
-async fn another_secret_is_not_heard() {
+async fn another_secret_is_rejected() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &["n2"], plain);
-    let two = start(&net, 2, &["n1"], |options, _| options.secret = "other".to_owned());
-    until("both refuse", || one.stats().rejected_wrong_key > 2 && two.stats().rejected_wrong_key > 2).await;
-    assert!(one.seen().is_empty() && two.seen().is_empty());
+    let n1 = start(&net, 1, &["n2"], plain);
+    let n2 = start(&net, 2, &["n1"], |options, _| options.secret = "other".to_owned());
+    until("both refuse", || n1.stats().rejected_wrong_key > 2 && n2.stats().rejected_wrong_key > 2).await;
+    assert!(n1.seen().is_empty() && n2.seen().is_empty());
 }
 
 #[tokio::test]
@@ -181,152 +181,150 @@ async fn two_clusters_do_not_mix_and_one_without_keeps_to_the_first() {
         let id = id.to_owned();
         move |options: &mut Options, _: &mut About| options.cluster = id
     };
-    let one = start(&net, 1, &["n2"], cluster("x"));
-    let two = start(&net, 2, &["n1"], cluster("y"));
-    until("both refuse", || one.stats().rejected_wrong_cluster > 1 && two.stats().rejected_wrong_cluster > 1)
+    let n1 = start(&net, 1, &["n2"], cluster("x"));
+    let n2 = start(&net, 2, &["n1"], cluster("y"));
+    until("both refuse", || n1.stats().rejected_wrong_cluster > 1 && n2.stats().rejected_wrong_cluster > 1)
         .await;
-    assert!(one.seen().is_empty() && two.seen().is_empty());
+    assert!(n1.seen().is_empty() && n2.seen().is_empty());
 
-    let three = start(&net, 3, &["n1"], plain);
-    until_all_see_all(&[(1, &one), (3, &three)]).await;
-    assert_eq!(member(&three, 1).unwrap().cluster, "x");
-    assert_eq!(member(&one, 3).unwrap().cluster, "", "it keeps company, and does not belong");
-    three.set_cluster("x").unwrap();
-    until("the cluster is told", || member(&one, 3).is_some_and(|seen| seen.cluster == "x")).await;
-    assert!(three.set_cluster(&"x".repeat(65)).is_err());
-    assert!(one.seen().len() == 1 && two.seen().is_empty());
+    let n3 = start(&net, 3, &["n1"], plain);
+    until_all_see_all(&[(1, &n1), (3, &n3)]).await;
+    assert_eq!(member(&n3, 1).unwrap().cluster, "x");
+    assert_eq!(member(&n1, 3).unwrap().cluster, "", "it follows the cluster without belonging to it");
+    n3.set_cluster("x").unwrap();
+    until("the cluster to be announced", || member(&n1, 3).is_some_and(|seen| seen.cluster == "x")).await;
+    assert!(n3.set_cluster(&"x".repeat(65)).is_err());
+    assert!(n1.seen().len() == 1 && n2.seen().is_empty());
 }
 
 #[tokio::test]
-async fn a_founded_cluster_is_told_to_all() {
+async fn a_bootstrapped_cluster_is_announced_to_all() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    let two = start(&net, 2, &["n1"], plain);
-    let three = start(&net, 3, &["n1"], plain);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
-    two.set_cluster("founded").unwrap();
+    let n1 = start(&net, 1, &[], plain);
+    let n2 = start(&net, 2, &["n1"], plain);
+    let n3 = start(&net, 3, &["n1"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
+    n2.set_cluster("new").unwrap();
 
-    for gossip in [&one, &three] {
-        until("told", || member(gossip, 2).is_some_and(|seen| seen.cluster == "founded")).await;
+    for gossip in [&n1, &n3] {
+        until("the announcement", || member(gossip, 2).is_some_and(|seen| seen.cluster == "new")).await;
         assert_eq!(alive(gossip).len(), 2);
     }
 }
 
 #[tokio::test]
-async fn who_leaves_is_seen_as_left_at_once() {
+async fn a_leaving_member_is_seen_as_left_immediately() {
     let net = Arc::new(Net::default());
     let slow = |options: &mut Options, _: &mut About| options.timing.suspicion = LIMIT * 2;
-    let one = start(&net, 1, &[], slow);
-    let two = start(&net, 2, &["n1"], slow);
-    let three = start(&net, 3, &["n1"], slow);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
-    three.leave().await;
-    assert!(!three.is_running());
+    let n1 = start(&net, 1, &[], slow);
+    let n2 = start(&net, 2, &["n1"], slow);
+    let n3 = start(&net, 3, &["n1"], slow);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
+    n3.leave().await;
+    assert!(!n3.is_running());
 
-    for gossip in [&one, &two] {
+    for gossip in [&n1, &n2] {
         until("left", || member(gossip, 3).is_some_and(|seen| seen.left && !seen.alive)).await;
     }
 
     let back = start(&net, 3, &["n2"], slow);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &back)]).await;
-    assert!(!member(&one, 3).unwrap().left);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &back)]).await;
+    assert!(!member(&n1, 3).unwrap().left);
 
-    three.leave().await;
-    one.leave().await;
+    n3.leave().await;
+    n1.leave().await;
 }
 
 #[tokio::test]
-async fn who_is_killed_is_seen_as_down_and_found_again_under_another_address() {
+async fn a_killed_member_is_seen_as_down_and_found_again_at_another_address() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    let two = start(&net, 2, &["n1"], plain);
-    let three = start(&net, 3, &["n1"], plain);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
-    drop(three);
-    for gossip in [&one, &two] {
+    let n1 = start(&net, 1, &[], plain);
+    let n2 = start(&net, 2, &["n1"], plain);
+    let n3 = start(&net, 3, &["n1"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
+    drop(n3);
+    for gossip in [&n1, &n2] {
         until("down", || member(gossip, 3).is_some_and(|seen| !seen.alive && !seen.left)).await;
         assert_eq!(gossip.stats().members_down, 1);
     }
-    assert!(one.stats().probes_failed + two.stats().probes_failed > 0);
+    assert!(n1.stats().probes_failed + n2.stats().probes_failed > 0);
 
     // It is back under the same name at another address, without peers. The others find it.
     let back = start(&net, 3, &[], |options, about| {
         options.bind = "127.0.1.3:0".to_owned();
         about.version = "2".to_owned();
     });
-    until_all_see_all(&[(1, &one), (2, &two), (3, &back)]).await;
-    until("its new card", || member(&one, 3).is_some_and(|seen| seen.about.version == "2")).await;
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &back)]).await;
+    until("its new card", || member(&n1, 3).is_some_and(|seen| seen.about.version == "2")).await;
 }
 
 #[tokio::test]
 async fn a_clock_that_went_back_between_two_starts_keeps_nobody_out() {
     let net = Arc::new(Net::default());
     let future = i64::MAX / 4;
-    let one = start(&net, 1, &[], plain);
-    let two = start(&net, 2, &["n1"], |_, about| about.started = future);
-    until_all_see_all(&[(1, &one), (2, &two)]).await;
-    drop(two);
+    let n1 = start(&net, 1, &[], plain);
+    let n2 = start(&net, 2, &["n1"], |_, about| about.started = future);
+    until_all_see_all(&[(1, &n1), (2, &n2)]).await;
+    drop(n2);
 
-    let two = start(&net, 2, &["n1"], plain);
-    until("its new card", || member(&one, 2).is_some_and(|seen| seen.alive && seen.about.started < future))
+    let n2 = start(&net, 2, &["n1"], plain);
+    until("its new card", || member(&n1, 2).is_some_and(|seen| seen.alive && seen.about.started < future))
         .await;
-    until_all_see_all(&[(1, &one), (2, &two)]).await;
-    assert!(two.stats().rejoins > 0);
+    until_all_see_all(&[(1, &n1), (2, &n2)]).await;
+    assert!(n2.stats().rejoins > 0);
 }
 
 #[tokio::test]
 async fn a_partition_heals_by_itself() {
     let net = Arc::new(Net::default());
     let members = [1, 2, 3, 4].map(|id| start(&net, id, &["n1"], plain));
-    let [one, two, three, four] = &members;
-    let all = [(1, one), (2, two), (3, three), (4, four)];
+    let [n1, n2, n3, n4] = &members;
+    let all = [(1, n1), (2, n2), (3, n3), (4, n4)];
     until_all_see_all(&all).await;
     net.separate(&["n1", "n2"], &["n3", "n4"]);
-    until("two halves", || {
-        alive(one) == [2] && alive(two) == [1] && alive(three) == [4] && alive(four) == [3]
-    })
-    .await;
+    until("two halves", || alive(n1) == [2] && alive(n2) == [1] && alive(n3) == [4] && alive(n4) == [3])
+        .await;
     net.cut.lock().clear();
     until_all_see_all(&all).await;
 }
 
 #[tokio::test]
-async fn who_cannot_be_reached_directly_is_known_through_others() {
+async fn an_unreachable_member_is_discovered_through_others() {
     let net = Arc::new(Net::default());
     net.separate(&["n1"], &["n3"]);
-    let one = start(&net, 1, &["n2"], plain);
-    let two = start(&net, 2, &[], plain);
-    let three = start(&net, 3, &["n2"], plain);
-    until_all_see_all(&[(1, &one), (2, &two), (3, &three)]).await;
-    assert_eq!(member(&one, 3).unwrap().about.rpc, "n3:9091");
+    let n1 = start(&net, 1, &["n2"], plain);
+    let n2 = start(&net, 2, &[], plain);
+    let n3 = start(&net, 3, &["n2"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2), (3, &n3)]).await;
+    assert_eq!(member(&n1, 3).unwrap().about.rpc, "n3:9091");
 }
 
 #[tokio::test]
-async fn who_is_forgotten_is_not_listed_until_it_is_another_process() {
+async fn a_forgotten_member_is_not_listed_until_it_restarts() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    let two = start(&net, 2, &["n1"], plain);
-    until_all_see_all(&[(1, &one), (2, &two)]).await;
-    one.forget(2);
-    until("forgotten", || one.seen().is_empty()).await;
-    one.remember(2);
-    until("remembered", || alive(&one) == [2]).await;
-    one.forget(2);
-    until("forgotten", || one.seen().is_empty()).await;
-    drop(two);
+    let n1 = start(&net, 1, &[], plain);
+    let n2 = start(&net, 2, &["n1"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2)]).await;
+    n1.forget(2);
+    until("forgotten", || n1.seen().is_empty()).await;
+    n1.remember(2);
+    until("remembered", || alive(&n1) == [2]).await;
+    n1.forget(2);
+    until("forgotten", || n1.seen().is_empty()).await;
+    drop(n2);
 
-    let two = start(&net, 2, &["n1"], plain);
-    until_all_see_all(&[(1, &one), (2, &two)]).await;
+    let n2 = start(&net, 2, &["n1"], plain);
+    until_all_see_all(&[(1, &n1), (2, &n2)]).await;
 }
 
 #[tokio::test]
 async fn the_same_address_twice_is_refused_and_counted() {
     let net = Arc::new(Net::default());
-    let one = start(&net, 1, &[], plain);
-    net.name("first", &[one.local_addr()]);
+    let n1 = start(&net, 1, &[], plain);
+    net.name("first", &[n1.local_addr()]);
     let twin = start(&net, 2, &["first"], |options, _| options.advertise = "n1:9090".to_owned());
-    until("refused", || one.stats().rejected_twin > 0).await;
-    assert!(one.seen().is_empty() && twin.seen().is_empty());
+    until("refused", || n1.stats().rejected_twin > 0).await;
+    assert!(n1.seen().is_empty() && twin.seen().is_empty());
 }
 
 #[test]

@@ -23,14 +23,14 @@ use tempfile::TempDir;
 const ME: MemberId = 5;
 
 /// A carrier that reaches no other member.
-struct Nobody;
+struct IsolatedCarrier;
 
 fn nobody<T: Send + 'static>(to: MemberId) -> BoxFuture<'static, Result<T, CarryError>> {
     let error = CarryError::Unreachable { member: to.to_string(), why: "there is nobody".to_owned() };
     Box::pin(async { Err(error) })
 }
 
-impl Carrier for Nobody {
+impl Carrier for IsolatedCarrier {
     fn call(
         &self,
         to: MemberId,
@@ -115,9 +115,9 @@ impl Machine for Notes {
             if self.broken.load(Ordering::Relaxed) {
                 return Err(io::Error::other("the machine is out of order"));
             }
-            let answers = entries.iter().map(|entry| Bytes::from(entry.id.index.to_string())).collect();
+            let responses = entries.iter().map(|entry| Bytes::from(entry.id.index.to_string())).collect();
             self.applied.lock().extend(entries);
-            Ok(answers)
+            Ok(responses)
         })
     }
 
@@ -158,10 +158,10 @@ impl Home {
         let options = Options { me: ME, group, timing, sync: group == 0, spool, joins: false };
         let log = Arc::clone(&self.log);
         let state = Arc::clone(&self.state);
-        Group::start(options, log, state, Arc::new(Nobody), notes.clone()).await
+        Group::start(options, log, state, Arc::new(IsolatedCarrier), notes.clone()).await
     }
 
-    async fn founded(&self, group: u64, notes: &Notes) -> Group {
+    async fn bootstrapped(&self, group: u64, notes: &Notes) -> Group {
         let group = self.start(group, notes).await.unwrap();
         group.found(BTreeSet::from([ME])).await.unwrap();
         until(&group, Status::leads).await;
@@ -189,17 +189,17 @@ fn proposal(text: &str) -> Proposal {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_group_of_one_takes_proposals_in_order_and_again_after_a_restart() {
+async fn a_group_of_one_accepts_proposals_in_order_also_after_a_restart() {
     let home = home();
     let notes = Notes::default();
-    let group = home.founded(0, &notes).await;
-    let answers: Vec<_> = (0..500).map(|number| group.propose(proposal(&format!("p{number}")))).collect();
-    let answers = futures::future::join_all(answers).await;
-    let ids: Vec<EntryId> = answers
+    let group = home.bootstrapped(0, &notes).await;
+    let responses: Vec<_> = (0..500).map(|number| group.propose(proposal(&format!("p{number}")))).collect();
+    let responses = futures::future::join_all(responses).await;
+    let ids: Vec<EntryId> = responses
         .into_iter()
-        .map(|answer| {
-            let (id, answer) = answer.unwrap();
-            assert_eq!(answer, id.index.to_string());
+        .map(|response| {
+            let (id, response) = response.unwrap();
+            assert_eq!(response, id.index.to_string());
             id
         })
         .collect();
@@ -220,8 +220,8 @@ async fn a_group_of_one_takes_proposals_in_order_and_again_after_a_restart() {
         home.log.first_index(0).unwrap()
     });
     assert_eq!(purged.await.unwrap(), saved.index - 127);
-    let (_, answer) = group.propose(proposal("after")).await.unwrap();
-    assert!(!answer.is_empty());
+    let (_, response) = group.propose(proposal("after")).await.unwrap();
+    assert!(!response.is_empty());
     group.stop().await;
     assert_eq!(group.status().role, Role::Stopped);
     assert_eq!(group.propose(proposal("late")).await, Err(ProposeError::Stopped));
@@ -231,14 +231,14 @@ async fn a_group_of_one_takes_proposals_in_order_and_again_after_a_restart() {
     let group = home.start(0, &notes).await.unwrap();
     let status = until(&group, Status::leads).await;
     assert!(status.term >= 2 && status.voters == BTreeSet::from([ME]) && status.leader == Some(ME));
-    let (_, answer) = group.propose(proposal("again")).await.unwrap();
-    assert!(!answer.is_empty());
+    let (_, response) = group.propose(proposal("again")).await.unwrap();
+    assert!(!response.is_empty());
     assert_eq!(notes.proposals(), [Bytes::from("after"), Bytes::from("again")]);
     group.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_from_before_raft_goes_on_as_a_group_of_one() {
+async fn a_log_from_before_raft_continues_as_a_group_of_one() {
     let home = home();
     let notes = Notes::default();
     for index in 10..50 {
@@ -273,8 +273,8 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
     let home = home();
     let notes = Notes::default();
     let other_notes = Notes::default();
-    let group = home.founded(1, &notes).await;
-    let other = home.founded(2, &other_notes).await;
+    let group = home.bootstrapped(1, &notes).await;
+    let other = home.bootstrapped(2, &other_notes).await;
     let mut changes = group.changes();
 
     notes.broken.store(true, Ordering::Relaxed);
@@ -282,7 +282,7 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
     assert!(matches!(failed, Err(ProposeError::Unknown(why)) if why.contains("out of order")));
 
     let ended = tokio::time::timeout(LIMIT, async { while changes.next().await.is_some() {} });
-    ended.await.expect("nobody is told that the group has ended");
+    ended.await.expect("the end of the group is reported");
     let status = group.status();
     assert_eq!(status.role, Role::Stopped);
     assert!(status.fatal.is_some_and(|why| why.contains("the machine is out of order")));
@@ -294,7 +294,7 @@ async fn a_machine_that_fails_stops_its_group_visibly_and_no_other_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_makes_no_sense_is_refused() {
+async fn invalid_requests_are_refused() {
     let home = home();
     let notes = Notes::default();
     let group = home.start(4, &notes).await.unwrap();
@@ -330,10 +330,10 @@ async fn what_makes_no_sense_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_power_failure_takes_entries_but_not_the_members_of_a_group_without_sync() {
+async fn a_power_failure_without_sync_loses_entries_but_not_the_membership() {
     let home = home();
     let notes = Notes::default();
-    let group = home.founded(8, &notes).await;
+    let group = home.bootstrapped(8, &notes).await;
     group.propose(proposal("points")).await.unwrap();
     home.log.power_off();
     group.stop().await;
@@ -353,7 +353,7 @@ async fn a_power_failure_takes_entries_but_not_the_members_of_a_group_without_sy
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the_group() {
+async fn only_the_leader_confirms_that_a_member_was_removed() {
     let home = home();
     let notes = Notes::default();
     let group = home.start(6, &notes).await.unwrap();
@@ -364,7 +364,7 @@ async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the
     assert_eq!(group.has_let_go(ME).await, Ok(false));
     assert_eq!(group.has_let_go(77).await, Ok(true));
 
-    // Nobody answers there, but the group counts on it as soon as the change is committed.
+    // That member is unreachable, but the group counts on it as soon as the change is committed.
     let added = async {
         while !group.status().learners.contains(&77) {
             group.add_learner(77, Duration::from_millis(50)).await.unwrap_err();
@@ -381,7 +381,7 @@ async fn only_who_leads_lets_members_go_and_only_those_that_do_not_belong_to_the
 }
 
 #[tokio::test]
-async fn what_is_for_no_group_here_is_refused_with_a_reason() {
+async fn misdirected_messages_are_refused_with_a_reason() {
     let groups = Groups::new();
     let topic = Topic { kind: cluster::carrier::kind::VOTE, group: 12 };
     assert!(Groups::handles(topic.kind) && !Groups::handles(cluster::carrier::kind::INGEST));
@@ -414,7 +414,7 @@ async fn what_is_for_no_group_here_is_refused_with_a_reason() {
 async fn a_machine_that_waits_is_dropped_when_its_group_stops() {
     let home = home();
     let notes = Notes::default();
-    let group = home.founded(1, &notes).await;
+    let group = home.bootstrapped(1, &notes).await;
     group.propose(proposal("applied")).await.unwrap();
 
     let _closed = notes.gate.lock().await;

@@ -1,9 +1,9 @@
-//! What a member says about itself.
+//! The metadata that a member advertises.
 
 use crate::carrier::MemberId;
 use serde::{Deserialize, Serialize};
 
-/// Longest text in an [`About`], in bytes: a DNS name and a port.
+/// Longest string in an [`About`], in bytes: a DNS name and a port.
 const TEXT_BYTES_MAX: usize = 263;
 
 /// The description of itself that a member sends to the others.
@@ -26,12 +26,12 @@ pub struct About {
 }
 
 impl About {
-    fn texts(&self) -> [&str; 6] {
+    fn strings(&self) -> [&str; 6] {
         [&self.name, &self.gossip, &self.rpc, &self.api, &self.uuid, &self.version]
     }
 
-    /// True if no text is longer than allowed.
+    /// True if no string is longer than allowed.
     pub(super) fn is_bounded(&self) -> bool {
-        self.texts().iter().all(|text| text.len() <= TEXT_BYTES_MAX)
+        self.strings().iter().all(|text| text.len() <= TEXT_BYTES_MAX)
     }
 }

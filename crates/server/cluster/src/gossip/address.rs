@@ -35,24 +35,24 @@ fn split(text: &str) -> Option<(&str, &str)> {
 impl Target {
     /// Parses the value of `option`. `port` is the default.
     pub fn parse(option: &'static str, text: &str, port: u16) -> Result<Self, Error> {
-        let wrong = |why| Error::Address { option, given: text.to_owned(), why };
-        let (host, written) = split(text.trim()).ok_or_else(|| wrong("expected host:port"))?;
+        let invalid = |why| Error::Address { option, given: text.to_owned(), why };
+        let (host, port_text) = split(text.trim()).ok_or_else(|| invalid("expected host:port"))?;
         if host.is_empty() {
-            return Err(wrong("the host is missing"));
+            return Err(invalid("the host is missing"));
         }
         if host.len() > HOST_BYTES_MAX {
-            return Err(wrong("the host is longer than 255 bytes"));
+            return Err(invalid("the host is longer than 255 bytes"));
         }
         if host.chars().any(|c| c.is_whitespace() || c.is_control() || c == '/') {
-            return Err(wrong("a host must not contain spaces or slashes"));
+            return Err(invalid("a host must not contain spaces or slashes"));
         }
         if host.contains(':') && host.parse::<Ipv6Addr>().is_err() {
-            return Err(wrong("expected host:port"));
+            return Err(invalid("expected host:port"));
         }
 
-        let port = match written {
+        let port = match port_text {
             "" => port,
-            digits => digits.parse().map_err(|_| wrong("the port is not a number up to 65535"))?,
+            digits => digits.parse().map_err(|_| invalid("the port is not a number up to 65535"))?,
         };
         Ok(Self { host: host.to_owned(), port })
     }
@@ -75,13 +75,13 @@ impl fmt::Display for Target {
 }
 
 pub(super) fn port_of(bind: &str) -> Result<u16, Error> {
-    let wrong = |why| Error::Address { option: "bind-address", given: bind.to_owned(), why };
-    let (_, port) = bind.rsplit_once(':').ok_or_else(|| wrong("expected host:port or :port"))?;
-    port.parse().map_err(|_| wrong("the port is not a number up to 65535"))
+    let invalid = |why| Error::Address { option: "bind-address", given: bind.to_owned(), why };
+    let (_, port) = bind.rsplit_once(':').ok_or_else(|| invalid("expected host:port or :port"))?;
+    port.parse().map_err(|_| invalid("the port is not a number up to 65535"))
 }
 
 /// Opens the socket. Without a host it listens on all addresses, including IPv6 if one socket can
-/// take both.
+/// serve both families.
 pub(super) fn bind(address: &str) -> Result<UdpSocket, Error> {
     let failed = |source| Error::Bind { address: address.to_owned(), source };
     let socket = match address.strip_prefix(':') {
@@ -94,9 +94,9 @@ pub(super) fn bind(address: &str) -> Result<UdpSocket, Error> {
 }
 
 fn bind_all(port: u16) -> std::io::Result<UdpSocket> {
-    let takes_both =
+    let is_dual_stack =
         std::fs::read_to_string("/proc/sys/net/ipv6/bindv6only").is_ok_and(|text| text.trim() == "0");
-    if takes_both && let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port)) {
+    if is_dual_stack && let Ok(socket) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port)) {
         return Ok(socket);
     }
     UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port))
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_for_both_writes_ipv4_mapped() {
+    fn a_dual_stack_socket_uses_ipv4_mapped_addresses() {
         let address = |text: &str| text.parse::<SocketAddr>().unwrap();
         let cases = [
             ("0.0.0.0:1", "10.0.0.1:2", Some("10.0.0.1:2")),

@@ -1,7 +1,7 @@
 //! Detects replayed datagrams by the time at which they were sent.
 //!
 //! Clocks may be wrong, so a sender whose clock seems to be behind gets a challenge, a number that only this
-//! member knows. Its answer shows how far its clock is behind, which is tolerated from then on. So a wrong
+//! member knows. Its response shows how far its clock is behind, which is tolerated from then on. So a wrong
 //! clock is noticed, but shuts a member out for no longer than one challenge takes.
 
 use crate::carrier::MemberId;
@@ -22,13 +22,13 @@ pub(super) struct Freshness {
     rotated: Instant,
     /// Milliseconds by which a sender's clock is behind ours; missing if it is not.
     behind: HashMap<MemberId, i64>,
-    asked: HashMap<MemberId, Instant>,
+    challenged: HashMap<MemberId, Instant>,
 }
 
 impl Freshness {
     pub fn new(now: Instant) -> Self {
         let challenges = [rand::random(), rand::random()];
-        Self { challenges, rotated: now, behind: HashMap::new(), asked: HashMap::new() }
+        Self { challenges, rotated: now, behind: HashMap::new(), challenged: HashMap::new() }
     }
 
     /// Returns the number for a hello.
@@ -55,9 +55,9 @@ impl Freshness {
         true
     }
 
-    /// True if the answer is to a challenge of ours. Then it is fresh, and shows how far the sender's clock
+    /// True if the response is to a challenge of ours. Then it is fresh, and shows how far the sender's clock
     /// is behind.
-    pub fn is_answer(&mut self, from: MemberId, sent: i64, wall: i64, challenge: u64) -> bool {
+    pub fn accept_response(&mut self, from: MemberId, sent: i64, wall: i64, challenge: u64) -> bool {
         if !self.challenges.contains(&challenge) {
             return false;
         }
@@ -66,21 +66,21 @@ impl Freshness {
     }
 
     /// True if a sender that seems to be behind may be challenged now.
-    pub fn may_ask(&mut self, id: MemberId, now: Instant) -> bool {
-        if self.asked.len() >= SENDERS_MAX {
-            self.asked.retain(|_, asked| now.saturating_duration_since(*asked) < CHALLENGE_INTERVAL_MIN);
+    pub fn may_challenge(&mut self, id: MemberId, now: Instant) -> bool {
+        if self.challenged.len() >= SENDERS_MAX {
+            self.challenged
+                .retain(|_, challenged| now.saturating_duration_since(*challenged) < CHALLENGE_INTERVAL_MIN);
         }
 
         let recent = self
-            .asked
+            .challenged
             .get(&id)
-            .is_some_and(|asked| now.saturating_duration_since(*asked) < CHALLENGE_INTERVAL_MIN);
-
-        if recent || self.asked.len() >= SENDERS_MAX {
+            .is_some_and(|challenged| now.saturating_duration_since(*challenged) < CHALLENGE_INTERVAL_MIN);
+        if recent || self.challenged.len() >= SENDERS_MAX {
             return false;
         }
 
-        self.asked.insert(id, now);
+        self.challenged.insert(id, now);
         true
     }
 
@@ -111,41 +111,41 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_jumps_back_is_heard_again_after_one_answer() {
+    fn a_sender_whose_clock_jumps_back_is_accepted_after_one_challenge() {
         let now = Instant::now();
         let mut freshness = Freshness::new(now);
         let challenge = freshness.challenge(now);
         assert!(!freshness.is_fresh(1, WALL - HOUR, WALL));
-        assert!(!freshness.is_answer(1, WALL - HOUR, WALL, challenge.wrapping_add(1)));
-        assert!(freshness.is_answer(1, WALL - HOUR, WALL, challenge));
+        assert!(!freshness.accept_response(1, WALL - HOUR, WALL, challenge.wrapping_add(1)));
+        assert!(freshness.accept_response(1, WALL - HOUR, WALL, challenge));
         assert!(freshness.is_fresh(1, WALL - HOUR, WALL));
-        assert!(!freshness.is_fresh(2, WALL - HOUR, WALL), "what is allowed one is not allowed another");
-        assert!(!freshness.is_fresh(1, WALL - 2 * HOUR, WALL), "nor is what was sent earlier still");
+        assert!(!freshness.is_fresh(2, WALL - HOUR, WALL), "the tolerance is per sender");
+        assert!(!freshness.is_fresh(1, WALL - 2 * HOUR, WALL), "the tolerance covers only the measured skew");
 
         assert!(freshness.is_fresh(1, WALL, WALL), "the clock is right again");
         assert!(!freshness.is_fresh(1, WALL - HOUR, WALL), "and nothing is allowed any more");
     }
 
     #[test]
-    fn a_challenge_is_taken_for_two_rounds() {
+    fn a_challenge_is_valid_for_two_rounds() {
         let start = Instant::now();
         let mut freshness = Freshness::new(start);
         let first = freshness.challenge(start);
         let second = freshness.challenge(start + CHALLENGE_LIFETIME);
         assert_ne!(first, second);
-        assert!(freshness.is_answer(1, WALL, WALL, first));
+        assert!(freshness.accept_response(1, WALL, WALL, first));
         freshness.challenge(start + CHALLENGE_LIFETIME * 2);
-        assert!(!freshness.is_answer(1, WALL, WALL, first));
-        assert!(freshness.is_answer(1, WALL, WALL, second));
+        assert!(!freshness.accept_response(1, WALL, WALL, first));
+        assert!(freshness.accept_response(1, WALL, WALL, second));
     }
 
     #[test]
-    fn a_sender_is_asked_at_a_bounded_rate() {
+    fn challenges_are_rate_limited() {
         let start = Instant::now();
         let mut freshness = Freshness::new(start);
-        assert!(freshness.may_ask(1, start));
-        assert!(!freshness.may_ask(1, start));
-        assert!(freshness.may_ask(2, start));
-        assert!(freshness.may_ask(1, start + CHALLENGE_INTERVAL_MIN));
+        assert!(freshness.may_challenge(1, start));
+        assert!(!freshness.may_challenge(1, start));
+        assert!(freshness.may_challenge(2, start));
+        assert!(freshness.may_challenge(1, start + CHALLENGE_INTERVAL_MIN));
     }
 }

@@ -10,36 +10,36 @@ use tokio::time::Instant;
 const RECENT_MS: i64 = 60_000;
 /// Members that have been down for longer are greeted in every nth round.
 const ROUNDS_PER_GREETING: u64 = 5;
-const ANSWERED_MAX: usize = 4096;
+const RESPONDERS_MAX: usize = 4096;
 
 pub(super) struct Greeter {
-    again: Duration,
-    answered: HashMap<SocketAddr, Instant>,
+    interval: Duration,
+    responded: HashMap<SocketAddr, Instant>,
     rounds: u64,
 }
 
 impl Greeter {
-    /// Peers that have answered are left alone for the time `again`.
-    pub fn new(again: Duration) -> Self {
-        Self { again, answered: HashMap::new(), rounds: 0 }
+    /// A peer that has responded is not greeted again for `interval`.
+    pub fn new(interval: Duration) -> Self {
+        Self { interval, responded: HashMap::new(), rounds: 0 }
     }
 
     /// Starts a new round of greetings.
     pub fn round(&mut self, now: Instant) {
         self.rounds = self.rounds.wrapping_add(1);
-        let again = self.again;
-        self.answered.retain(|_, at| now.saturating_duration_since(*at) < again);
+        let interval = self.interval;
+        self.responded.retain(|_, at| now.saturating_duration_since(*at) < interval);
     }
 
-    /// Notes that somebody answers at this address. It may be this very member.
-    pub fn answered(&mut self, at: SocketAddr, now: Instant) {
-        if self.answered.len() < ANSWERED_MAX {
-            self.answered.insert(at, now);
+    /// Records a response from this address, which may be this member's own.
+    pub fn responded(&mut self, at: SocketAddr, now: Instant) {
+        if self.responded.len() < RESPONDERS_MAX {
+            self.responded.insert(at, now);
         }
     }
 
     pub fn greets(&self, at: SocketAddr, now: Instant) -> bool {
-        self.answered.get(&at).is_none_or(|last| now.saturating_duration_since(*last) >= self.again)
+        self.responded.get(&at).is_none_or(|last| now.saturating_duration_since(*last) >= self.interval)
     }
 
     /// True if a member that has been down for so long is greeted in this round.
@@ -53,23 +53,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_has_answered_is_left_alone_for_a_while() {
+    fn a_peer_that_has_responded_is_not_greeted_for_a_while() {
         let start = Instant::now();
-        let again = Duration::from_secs(10);
-        let mut greeter = Greeter::new(again);
+        let interval = Duration::from_secs(10);
+        let mut greeter = Greeter::new(interval);
         let at = "10.0.0.1:1".parse().unwrap();
         assert!(greeter.greets(at, start));
 
-        greeter.answered(at, start);
-        assert!(!greeter.greets(at, start + again / 2));
-        assert!(greeter.greets(at, start + again));
+        greeter.responded(at, start);
+        assert!(!greeter.greets(at, start + interval / 2));
+        assert!(greeter.greets(at, start + interval));
 
-        greeter.round(start + again);
-        assert!(greeter.answered.is_empty());
+        greeter.round(start + interval);
+        assert!(greeter.responded.is_empty());
     }
 
     #[test]
-    fn who_has_long_been_gone_is_greeted_seldom() {
+    fn a_member_that_has_long_been_down_is_greeted_less_often() {
         let mut greeter = Greeter::new(Duration::from_secs(10));
         let mut greeted = 0;
         for _ in 0..10 {

@@ -1,11 +1,11 @@
-//! The identity by which foca tells members apart. Each datagram repeats it several times, so it is
+//! The identity by which foca distinguishes members. Each datagram repeats it several times, so it is
 //! small. Everything else about a member is in its card (see `packet`).
 
 use crate::carrier::MemberId;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Longest address taken from a datagram, in bytes.
+/// Longest address accepted in a datagram, in bytes.
 const ADDRESS_BYTES_MAX: usize = 263;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -14,7 +14,7 @@ const ADDRESSES_MAX: usize = 64;
 /// Limits the datagrams that wait while a name is looked up for the first time.
 const HELD_MAX: usize = 8;
 const NAMES_MAX: usize = 4096;
-/// A name that nobody asked for in this time is dropped when there are too many.
+/// When the cache is full, names that were unused for this long are evicted.
 const UNUSED_MAX: Duration = Duration::from_secs(60);
 
 pub trait Resolve: Send + Sync + 'static {
@@ -22,7 +22,7 @@ pub trait Resolve: Send + Sync + 'static {
     fn resolve(&self, host: &str, port: u16) -> std::io::Result<Vec<SocketAddr>>;
 }
 
-/// Asks the system, so `/etc/hosts`, Docker's DNS and the like.
+/// The system resolver, which covers `/etc/hosts` and Docker's DNS.
 pub struct SystemResolver;
 
 impl Resolve for SystemResolver {
@@ -31,7 +31,7 @@ impl Resolve for SystemResolver {
     }
 }
 
-pub(super) struct Resolved {
+pub(super) struct LookupResult {
     name: String,
     found: std::io::Result<Vec<SocketAddr>>,
 }
@@ -41,13 +41,13 @@ struct Name {
     /// When they were looked up last.
     at: Option<Instant>,
     used: Instant,
-    asking: bool,
+    is_resolving: bool,
     /// The address that the member last sent from.
-    heard: Option<SocketAddr>,
+    last_source: Option<SocketAddr>,
     held: Vec<Vec<u8>>,
 }
 
-pub(super) struct Found {
+pub(super) struct Resolution {
     pub name: String,
     /// Datagrams that waited for the address.
     pub held: Vec<Vec<u8>>,
@@ -60,12 +60,12 @@ pub(super) struct Names {
     resolver: Arc<dyn Resolve>,
     ttl: Duration,
     names: HashMap<String, Name>,
-    done: mpsc::UnboundedSender<Resolved>,
+    done: mpsc::UnboundedSender<LookupResult>,
 }
 
 impl Names {
     /// The caller must pass what comes out of the receiver to [`Names::resolved`].
-    pub fn new(resolver: Arc<dyn Resolve>, ttl: Duration) -> (Self, mpsc::UnboundedReceiver<Resolved>) {
+    pub fn new(resolver: Arc<dyn Resolve>, ttl: Duration) -> (Self, mpsc::UnboundedReceiver<LookupResult>) {
         let (done, results) = mpsc::unbounded_channel();
         (Self { resolver, ttl, names: HashMap::new(), done }, results)
     }
@@ -78,14 +78,14 @@ impl Names {
             addresses: Vec::new(),
             at: None,
             used: now,
-            asking: false,
-            heard: None,
+            is_resolving: false,
+            last_source: None,
             held: Vec::new(),
         });
         entry.used = now;
 
         let stale = entry.at.is_none_or(|at| now.saturating_duration_since(at) >= self.ttl);
-        if stale && !entry.asking {
+        if stale && !entry.is_resolving {
             match Target::parse("peers", name, 0) {
                 Ok(target) => match target.numeric() {
                     Some(address) => {
@@ -93,8 +93,8 @@ impl Names {
                         entry.at = Some(now);
                     }
                     None => {
-                        entry.asking = true;
-                        ask(self.resolver.clone(), self.done.clone(), name.to_owned(), target);
+                        entry.is_resolving = true;
+                        spawn_lookup(self.resolver.clone(), self.done.clone(), name.to_owned(), target);
                     }
                 },
                 // Only another member can have sent such a name. There is nothing to look up.
@@ -109,20 +109,20 @@ impl Names {
     pub fn pick(&mut self, name: &str, now: Instant) -> Option<SocketAddr> {
         let first = self.find(name, now).first().copied();
         let entry = self.names.get(name)?;
-        entry.heard.filter(|heard| entry.addresses.contains(heard)).or(first)
+        entry.last_source.filter(|last_source| entry.addresses.contains(last_source)).or(first)
     }
 
-    /// Notes that the member at `host:port` has sent from this address.
-    pub fn heard(&mut self, name: &str, from: SocketAddr) {
+    /// Records that the member at `host:port` has sent from this address.
+    pub fn record_source(&mut self, name: &str, from: SocketAddr) {
         if let Some(entry) = self.names.get_mut(name) {
-            entry.heard = Some(from);
+            entry.last_source = Some(from);
         }
     }
 
     /// Keeps a datagram until the name is resolved. Returns false if it cannot be kept.
     pub fn hold(&mut self, name: &str, datagram: Vec<u8>) -> bool {
         match self.names.get_mut(name) {
-            Some(entry) if entry.asking && entry.held.len() < HELD_MAX => {
+            Some(entry) if entry.is_resolving && entry.held.len() < HELD_MAX => {
                 entry.held.push(datagram);
                 true
             }
@@ -137,10 +137,10 @@ impl Names {
         }
     }
 
-    /// Takes the outcome of a look-up. Addresses from before stay if it failed.
-    pub fn resolved(&mut self, resolved: Resolved, now: Instant) -> Option<Found> {
+    /// Records the result of a lookup. The previous addresses are kept if it failed.
+    pub fn resolved(&mut self, resolved: LookupResult, now: Instant) -> Option<Resolution> {
         let entry = self.names.get_mut(&resolved.name)?;
-        entry.asking = false;
+        entry.is_resolving = false;
         entry.at = Some(now);
 
         let held = std::mem::take(&mut entry.held);
@@ -154,7 +154,7 @@ impl Names {
             Ok(_) => (false, Some(std::io::Error::other("no addresses"))),
             Err(error) => (false, Some(error)),
         };
-        Some(Found { name: resolved.name, held, first, error })
+        Some(Resolution { name: resolved.name, held, first, error })
     }
 
     fn bound(&mut self, now: Instant) {
@@ -167,11 +167,16 @@ impl Names {
     }
 }
 
-/// Looks up a name on a thread that may block. The result is dropped if nobody waits for it any more.
-fn ask(resolver: Arc<dyn Resolve>, done: mpsc::UnboundedSender<Resolved>, name: String, target: Target) {
+/// Looks up a name on a thread that may block. The result is dropped if gossip has stopped.
+fn spawn_lookup(
+    resolver: Arc<dyn Resolve>,
+    done: mpsc::UnboundedSender<LookupResult>,
+    name: String,
+    target: Target,
+) {
     tokio::task::spawn_blocking(move || {
         let found = resolver.resolve(&target.host, target.port);
-        let _stopped = done.send(Resolved { name, found });
+        let _stopped = done.send(LookupResult { name, found });
     });
 }
 
@@ -206,14 +211,14 @@ mod tests {
         assert_eq!((found.name.as_str(), found.held), ("a:1", vec![vec![1]]));
         assert!(!names.hold("a:1", vec![1]));
         assert_eq!(names.pick("a:1", start), Some(address("10.0.0.1:1")));
-        names.heard("a:1", address("10.0.0.2:1"));
+        names.record_source("a:1", address("10.0.0.2:1"));
         assert_eq!(names.pick("a:1", start), Some(address("10.0.0.2:1")));
 
         *resolver.0.lock() = vec![address("10.0.0.3:1")];
         let later = start + Duration::from_secs(3);
         assert_eq!(names.pick("a:1", later), Some(address("10.0.0.2:1")));
         assert!(!names.resolved(results.recv().await.unwrap(), later).unwrap().first);
-        assert_eq!(names.pick("a:1", later), Some(address("10.0.0.3:1")), "where it was heard is no more");
+        assert_eq!(names.pick("a:1", later), Some(address("10.0.0.3:1")), "the last source is stale");
 
         resolver.0.lock().clear();
         names.expire("a:1");

@@ -14,15 +14,15 @@ use std::time::Duration;
 pub struct Timing {
     /// Interval between two probes. Each goes to one other member.
     pub probe_period: Duration,
-    /// Time for the answer to a probe before others are asked to probe too; less than half a period.
+    /// Time for the response to a probe before others are asked to probe too; less than half a period.
     pub probe_rtt: Duration,
-    /// Time for a suspected member to object before it counts as down.
+    /// Time for a suspected member to refute the suspicion before it counts as down.
     pub suspicion: Duration,
-    /// Interval at which news is passed on while there is any.
+    /// Interval at which pending updates are disseminated.
     pub spread: Duration,
-    /// Interval of greetings to peers that have not answered, and to members that are down.
+    /// Interval of greetings to peers that have not responded, and to members that are down.
     pub hello: Duration,
-    /// Interval of greetings to peers that have answered.
+    /// Interval of greetings to peers that have responded.
     pub hello_again: Duration,
     /// Time that the address of a name is used before it is looked up again.
     pub resolve_ttl: Duration,
@@ -53,7 +53,7 @@ pub struct Options {
     pub peers: Vec<String>,
     /// Must be the same on all members of the cluster.
     pub secret: String,
-    /// Id of this member's cluster; empty until it has been founded or joined.
+    /// Id of this member's cluster; empty until it has been bootstrapped or joined.
     pub cluster: String,
     pub timing: Timing,
     pub resolver: Arc<dyn Resolve>,
@@ -88,7 +88,7 @@ impl std::fmt::Debug for Options {
 }
 
 /// Options that passed [`check`].
-pub(super) struct Checked {
+pub(super) struct ValidOptions {
     pub bind: String,
     pub peers: Vec<Target>,
     pub secret: String,
@@ -99,7 +99,7 @@ pub(super) struct Checked {
     pub about: About,
 }
 
-pub(super) fn check(options: Options, mut about: About) -> Result<Checked, Error> {
+pub(super) fn check(options: Options, mut about: About) -> Result<ValidOptions, Error> {
     if options.secret.is_empty() {
         return Err(Error::NoSecret);
     }
@@ -122,7 +122,7 @@ pub(super) fn check(options: Options, mut about: About) -> Result<Checked, Error
         return Err(Error::AboutTooLong);
     }
 
-    Ok(Checked {
+    Ok(ValidOptions {
         bind: options.bind,
         peers,
         secret: options.secret,
@@ -140,7 +140,7 @@ pub(super) fn check_cluster(id: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Foca needs time for a probe's answer within the period, and with a zero some loops would never end.
+/// Foca needs time for a probe's response within the period, and with a zero some loops would never end.
 fn check_timing(timing: &Timing) -> Result<(), Error> {
     let all = [
         timing.probe_period,
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_with_the_name_of_the_key() {
+    fn errors_name_the_invalid_option() {
         assert!(refused(|options, _| options.secret.clear()).contains("KAPACITOR_CLUSTER_SHARED_SECRET"));
         assert!(refused(|options, _| options.advertise.clear()).contains("advertise-address"));
         assert!(refused(|options, _| options.peers.push("a:b".to_owned())).contains("[cluster] peers"));

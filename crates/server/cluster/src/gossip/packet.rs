@@ -34,14 +34,14 @@ pub(super) struct Envelope<'a> {
 pub(super) enum Body<'a> {
     /// A message of foca.
     Swim(&'a [u8]),
-    /// Asks who is at an address. Needed where only the address is known.
+    /// Asks the member at an address to identify itself. Needed where only the address is known.
     Hello {
         /// The sender's.
         card: Card,
         /// Any number. A member that sends it back has read this very datagram.
         challenge: u64,
     },
-    /// The answer to a hello.
+    /// The response to a hello.
     Answer {
         /// The sender's.
         card: Card,
@@ -73,7 +73,7 @@ impl Envelope<'_> {
         postcard::to_allocvec(self).ok()
     }
 
-    /// Returns `None` for bytes that cannot be read and for texts that are too long.
+    /// Returns `None` for bytes that cannot be read and for strings that are too long.
     pub fn decode(plain: &[u8]) -> Option<Envelope<'_>> {
         let (envelope, _newer): (Envelope<'_>, _) = postcard::take_from_bytes(plain).ok()?;
         let bounded =
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_and_what_follows_is_skipped() {
+    fn envelopes_round_trip_and_trailing_bytes_are_ignored() {
         for body in bodies() {
             let wanted = envelope(body);
             let mut bytes = wanted.encode().unwrap();
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_have_a_largest_length() {
+    fn overlong_strings_are_rejected() {
         let mut long = card();
         long.cluster = "c".repeat(65);
         let bytes = envelope(Body::Tell { card: long }).encode().unwrap();
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_foca_sends_fits_into_any_envelope() {
+    fn the_largest_swim_message_fits_into_any_envelope() {
         let cluster = "c".repeat(CLUSTER_BYTES_MAX);
         let address = "a".repeat(263);
         let body = Body::Swim(&[0; SWIM_BYTES_MAX]);

@@ -12,21 +12,21 @@ use test_support::blocking::until;
 
 const HOUR_MS: i64 = 3_600_000;
 
-/// A member that sends only what the test says.
-struct Scripted {
+/// A fake member that the test controls.
+struct FakePeer {
     socket: UdpSocket,
     seal: Seal,
     address: String,
     /// Milliseconds by which its clock is wrong.
-    off: i64,
+    skew_ms: i64,
 }
 
-impl Scripted {
-    fn new(off: i64) -> Self {
+impl FakePeer {
+    fn new(skew_ms: i64) -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
         let address = socket.local_addr().unwrap().to_string();
-        Self { socket, seal: Seal::new("secret").unwrap(), address, off }
+        Self { socket, seal: Seal::new("secret").unwrap(), address, skew_ms }
     }
 
     fn card(&self) -> Card {
@@ -34,23 +34,23 @@ impl Scripted {
         Card { generation: 5, cluster: String::new(), about }
     }
 
-    fn say(&self, to: &Gossip, body: Body<'_>) {
-        let sent = unix_ms() + self.off;
+    fn send(&self, to: &Gossip, body: Body<'_>) {
+        let sent = unix_ms() + self.skew_ms;
         let address = self.address.as_str();
         let envelope = Envelope { cluster: "", belongs: false, sent, address, id: 2, body };
-        self.say_plain(to, &envelope.encode().unwrap());
+        self.send_plain(to, &envelope.encode().unwrap());
     }
 
-    fn say_plain(&self, to: &Gossip, plain: &[u8]) {
+    fn send_plain(&self, to: &Gossip, plain: &[u8]) {
         let datagram = self.seal.seal(plain).unwrap();
         self.socket.send_to(&datagram, to.local_addr()).unwrap();
     }
 
     /// Waits for a message that `pick` accepts.
-    fn hear<T>(&self, mut pick: impl FnMut(Body<'_>) -> Option<T>) -> T {
+    fn receive<T>(&self, mut pick: impl FnMut(Body<'_>) -> Option<T>) -> T {
         let mut buffer = [0; DATAGRAM_BYTES_MAX];
         loop {
-            let length = self.socket.recv(&mut buffer).expect("an answer");
+            let length = self.socket.recv(&mut buffer).expect("a response");
             let plain = self.seal.open(&mut buffer[..length]).unwrap();
             if let Some(found) = pick(Envelope::decode(plain).unwrap().body) {
                 return found;
@@ -70,43 +70,43 @@ fn member() -> Gossip {
 }
 
 #[test]
-fn a_clock_an_hour_behind_is_refused_until_it_answers() {
+fn a_sender_an_hour_behind_is_refused_until_it_passes_a_challenge() {
     let gossip = member();
-    let scripted = Scripted::new(-HOUR_MS);
-    scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 1 });
-    let challenge = scripted.hear(|body| match body {
+    let peer = FakePeer::new(-HOUR_MS);
+    peer.send(&gossip, Body::Hello { card: peer.card(), challenge: 1 });
+    let challenge = peer.receive(|body| match body {
         Body::Hello { challenge, .. } => Some(challenge),
         _ => None,
     });
     assert_eq!(gossip.stats().rejected_too_old, 1);
     assert!(gossip.seen().is_empty());
 
-    // An answer without the right challenge is as old as any other datagram.
+    // A response without the right challenge is as old as any other datagram.
     let wrong = challenge.wrapping_add(1);
-    scripted.say(&gossip, Body::Answer { card: scripted.card(), challenge: wrong, newest: 0 });
+    peer.send(&gossip, Body::Answer { card: peer.card(), challenge: wrong, newest: 0 });
     until("the rejection", || gossip.stats().rejected_too_old == 2);
-    scripted.say(&gossip, Body::Answer { card: scripted.card(), challenge, newest: 0 });
+    peer.send(&gossip, Body::Answer { card: peer.card(), challenge, newest: 0 });
     until("the member to be seen", || gossip.seen().len() == 1);
-    scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 7 });
-    scripted.hear(|body| matches!(body, Body::Answer { challenge: 7, .. }).then_some(()));
+    peer.send(&gossip, Body::Hello { card: peer.card(), challenge: 7 });
+    peer.receive(|body| matches!(body, Body::Answer { challenge: 7, .. }).then_some(()));
     assert_eq!(gossip.stats().rejected_too_old, 2);
 }
 
 #[test]
-fn a_clock_an_hour_ahead_is_heard() {
+fn a_sender_an_hour_ahead_is_accepted() {
     let gossip = member();
-    let scripted = Scripted::new(HOUR_MS);
-    scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 7 });
-    scripted.hear(|body| matches!(body, Body::Answer { challenge: 7, .. }).then_some(()));
+    let peer = FakePeer::new(HOUR_MS);
+    peer.send(&gossip, Body::Hello { card: peer.card(), challenge: 7 });
+    peer.receive(|body| matches!(body, Body::Answer { challenge: 7, .. }).then_some(()));
 }
 
 #[test]
-fn a_card_of_somebody_else_is_no_introduction() {
+fn a_hello_with_the_card_of_another_member_is_rejected() {
     let gossip = member();
-    let scripted = Scripted::new(0);
-    let mut card = scripted.card();
+    let peer = FakePeer::new(0);
+    let mut card = peer.card();
     card.about.id = 3;
-    scripted.say(&gossip, Body::Hello { card, challenge: 1 });
+    peer.send(&gossip, Body::Hello { card, challenge: 1 });
     until("the rejection", || gossip.stats().rejected_malformed == 1);
     assert!(gossip.seen().is_empty());
 }
@@ -120,7 +120,7 @@ fn swim(to: &Identity, message: foca::Message<Identity>) -> Vec<u8> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
-    /// The member must still answer after each round of garbage.
+    /// The member must still respond after each round of garbage.
     #[test]
     fn sealed_rubbish_does_no_harm(
         noise in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 1..8),
@@ -128,25 +128,25 @@ proptest! {
         to: u8,
     ) {
         let gossip = member();
-        let scripted = Scripted::new(0);
-        scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 7 });
-        let own = scripted.hear(|body| match body {
+        let peer = FakePeer::new(0);
+        peer.send(&gossip, Body::Hello { card: peer.card(), challenge: 7 });
+        let own = peer.receive(|body| match body {
             Body::Answer { card, challenge: 7, .. } => Some(card),
             _ => None,
         });
         let own = Identity { address: own.about.gossip, id: 1, generation: own.generation };
         for bytes in &noise {
-            scripted.say_plain(&gossip, bytes);
-            scripted.say(&gossip, Body::Swim(bytes));
-            let mut word = swim(&own, foca::Message::Gossip);
-            word.extend_from_slice(bytes);
-            scripted.say(&gossip, Body::Swim(&word));
-            let length = word.len();
-            word[at % length] = to;
-            scripted.say(&gossip, Body::Swim(&word));
+            peer.send_plain(&gossip, bytes);
+            peer.send(&gossip, Body::Swim(bytes));
+            let mut message = swim(&own, foca::Message::Gossip);
+            message.extend_from_slice(bytes);
+            peer.send(&gossip, Body::Swim(&message));
+            let length = message.len();
+            message[at % length] = to;
+            peer.send(&gossip, Body::Swim(&message));
         }
-        scripted.say(&gossip, Body::Hello { card: scripted.card(), challenge: 8 });
-        scripted.hear(|body| matches!(body, Body::Answer { challenge: 8, .. }).then_some(()));
+        peer.send(&gossip, Body::Hello { card: peer.card(), challenge: 8 });
+        peer.receive(|body| matches!(body, Body::Answer { challenge: 8, .. }).then_some(()));
         prop_assert!(gossip.is_running());
     }
 }

@@ -1,6 +1,6 @@
-//! Decides which cluster's members are listened to. A member without a cluster may listen to any, but not to
-//! two at once, because foca would tell the members of one about the other. So it sticks to the first that it
-//! hears of, until it joins a cluster or that one falls silent.
+//! Decides which cluster's datagrams are accepted. A member without a cluster may follow any cluster, but only
+//! one at a time, because foca would merge their member lists. It follows the first that it receives a datagram
+//! from, until it joins a cluster or that one falls silent.
 
 use std::time::Duration;
 use tokio::time::Instant;
@@ -10,12 +10,12 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct Side {
     own: String,
-    company: Option<(String, Instant)>,
+    followed: Option<(String, Instant)>,
 }
 
 impl Side {
     pub fn new(own: String) -> Self {
-        Self { own, company: None }
+        Self { own, followed: None }
     }
 
     /// The cluster this member belongs to, empty if to none.
@@ -25,12 +25,12 @@ impl Side {
 
     pub fn set(&mut self, own: String) {
         self.own = own;
-        self.company = None;
+        self.followed = None;
     }
 
     /// Returns the cluster for envelopes, and true if this member belongs to it.
-    pub fn shown(&self) -> (&str, bool) {
-        match &self.company {
+    pub fn advertised(&self) -> (&str, bool) {
+        match &self.followed {
             _ if !self.own.is_empty() => (&self.own, true),
             Some((cluster, _)) => (cluster, false),
             None => ("", false),
@@ -38,28 +38,28 @@ impl Side {
     }
 
     /// True if datagrams that name this cluster are accepted.
-    pub fn hears(&self, cluster: &str) -> bool {
-        let (side, _) = self.shown();
+    pub fn accepts(&self, cluster: &str) -> bool {
+        let (side, _) = self.advertised();
         side.is_empty() || cluster.is_empty() || side == cluster
     }
 
-    /// Notes a datagram from a member of a cluster that is listened to.
-    pub fn spoken(&mut self, cluster: &str, now: Instant) {
+    /// Records a datagram from a member of a cluster that is listened to.
+    pub fn record_datagram(&mut self, cluster: &str, now: Instant) {
         if !self.own.is_empty() || cluster.is_empty() {
             return;
         }
-        match &mut self.company {
-            Some((company, last)) if company == cluster => *last = now,
+        match &mut self.followed {
+            Some((followed, last)) if followed == cluster => *last = now,
             Some(_) => {}
-            None => self.company = Some((cluster.to_owned(), now)),
+            None => self.followed = Some((cluster.to_owned(), now)),
         }
     }
 
     /// Drops a cluster that has fallen silent.
     pub fn tick(&mut self, now: Instant) {
-        if self.company.as_ref().is_some_and(|(_, last)| now.saturating_duration_since(*last) >= SILENCE_MAX)
+        if self.followed.as_ref().is_some_and(|(_, last)| now.saturating_duration_since(*last) >= SILENCE_MAX)
         {
-            self.company = None;
+            self.followed = None;
         }
     }
 }
@@ -71,31 +71,31 @@ mod tests {
     #[test]
     fn two_clusters_never_mix() {
         let side = Side::new("x".to_owned());
-        assert!(side.hears("x") && side.hears("") && !side.hears("y"));
-        assert_eq!(side.shown(), ("x", true));
+        assert!(side.accepts("x") && side.accepts("") && !side.accepts("y"));
+        assert_eq!(side.advertised(), ("x", true));
     }
 
     #[test]
-    fn without_a_cluster_it_keeps_company_with_the_first() {
+    fn a_member_without_a_cluster_follows_the_first() {
         let start = Instant::now();
         let mut side = Side::new(String::new());
-        assert!(side.hears("x") && side.hears("y"));
-        side.spoken("", start);
-        assert_eq!(side.shown(), ("", false));
-        side.spoken("x", start);
-        assert_eq!(side.shown(), ("x", false));
-        assert!(side.hears("x") && side.hears("") && !side.hears("y"));
+        assert!(side.accepts("x") && side.accepts("y"));
+        side.record_datagram("", start);
+        assert_eq!(side.advertised(), ("", false));
+        side.record_datagram("x", start);
+        assert_eq!(side.advertised(), ("x", false));
+        assert!(side.accepts("x") && side.accepts("") && !side.accepts("y"));
 
         side.tick(start + SILENCE_MAX / 2);
-        side.spoken("x", start + SILENCE_MAX / 2);
+        side.record_datagram("x", start + SILENCE_MAX / 2);
         side.tick(start + SILENCE_MAX);
-        assert!(!side.hears("y"), "x was heard in between");
+        assert!(!side.accepts("y"), "x has sent a datagram meanwhile");
         side.tick(start + SILENCE_MAX * 2);
-        assert!(side.hears("y"));
+        assert!(side.accepts("y"));
 
-        side.spoken("y", start + SILENCE_MAX * 2);
+        side.record_datagram("y", start + SILENCE_MAX * 2);
         side.set("x".to_owned());
-        assert_eq!(side.shown(), ("x", true));
-        assert!(!side.hears("y"));
+        assert_eq!(side.advertised(), ("x", true));
+        assert!(!side.accepts("y"));
     }
 }

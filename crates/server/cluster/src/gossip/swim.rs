@@ -20,9 +20,9 @@ const REMOVE_DOWN_AFTER: Duration = Duration::from_secs(24 * 3600);
 pub(super) struct Swim {
     foca: Foca<Identity, PostcardCodec, StdRng, NoCustomBroadcast>,
     runtime: AccumulatingRuntime<Identity>,
-    timers: BinaryHeap<Reverse<Due>>,
+    timers: BinaryHeap<Reverse<ScheduledTimer>>,
     scheduled: u64,
-    /// Foca probes and spreads news only while it is connected.
+    /// Foca probes and disseminates updates only while it is connected.
     connected: bool,
     outcome: Outcome,
 }
@@ -42,18 +42,18 @@ pub(super) struct Outcome {
 
 /// A datagram foca cannot read.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Malformed;
+pub(super) struct MalformedMessage;
 
 /// A timer, ordered by when it is due. Foca must get them in order: a probe's second stage before
 /// its end, however late both are.
 #[derive(PartialEq, Eq)]
-struct Due {
+struct ScheduledTimer {
     at: Instant,
     timer: Timer<Identity>,
     number: u64,
 }
 
-impl Ord for Due {
+impl Ord for ScheduledTimer {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.at
             .cmp(&other.at)
@@ -62,7 +62,7 @@ impl Ord for Due {
     }
 }
 
-impl PartialOrd for Due {
+impl PartialOrd for ScheduledTimer {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
@@ -109,16 +109,16 @@ impl Swim {
     }
 
     /// Handles a message of another member's foca.
-    pub fn data(&mut self, data: &[u8], now: Instant) -> Result<(), Malformed> {
+    pub fn data(&mut self, data: &[u8], now: Instant) -> Result<(), MalformedMessage> {
         let result = self.foca.handle_data(data, &mut self.runtime);
         self.drain(now);
         match result {
             Err(foca::Error::Decode(_) | foca::Error::MalformedPacket | foca::Error::DataTooBig) => {
-                Err(Malformed)
+                Err(MalformedMessage)
             }
-            Err(foca::Error::CustomBroadcast(_)) => Err(Malformed),
+            Err(foca::Error::CustomBroadcast(_)) => Err(MalformedMessage),
             other => {
-                note(other);
+                log_error(other);
                 Ok(())
             }
         }
@@ -135,14 +135,14 @@ impl Swim {
                 self.timers.push(Reverse(due));
                 return;
             }
-            note(self.foca.handle_timer(due.timer, &mut self.runtime));
+            log_error(self.foca.handle_timer(due.timer, &mut self.runtime));
             self.drain(now);
         }
     }
 
     /// Asks a member to let this one join.
     pub fn announce(&mut self, to: Identity, now: Instant) {
-        note(self.foca.announce(to, &mut self.runtime));
+        log_error(self.foca.announce(to, &mut self.runtime));
         self.drain(now);
     }
 
@@ -158,11 +158,11 @@ impl Swim {
         }
     }
 
-    /// Marks a member as down after its farewell.
+    /// Marks a member as down after its leave message.
     pub fn down(&mut self, identity: Identity, now: Instant) {
         // If this were about us, foca would renew our identity. Only foca's own messages may cause that.
         if identity.address != self.own().address {
-            note(self.foca.apply_many(std::iter::once(Member::down(identity)), true, &mut self.runtime));
+            log_error(self.foca.apply_many(std::iter::once(Member::down(identity)), true, &mut self.runtime));
             self.drain(now);
         }
     }
@@ -177,7 +177,7 @@ impl Swim {
             .collect();
 
         for identity in down {
-            note(self.foca.handle_timer(Timer::RemoveDown(identity), &mut self.runtime));
+            log_error(self.foca.handle_timer(Timer::RemoveDown(identity), &mut self.runtime));
             self.drain(now);
         }
     }
@@ -190,16 +190,16 @@ impl Swim {
         }
 
         let next = self.own().after(generation);
-        note(self.foca.change_identity(next, &mut self.runtime));
+        log_error(self.foca.change_identity(next, &mut self.runtime));
         self.drain(now);
         self.connected = false;
         self.outcome.rejoins += 1;
         self.reconnect(now);
     }
 
-    /// Tells some of the others that this member leaves. The `Swim` is of no use after that.
+    /// Notifies some members that this one is leaving. The `Swim` is unusable afterwards.
     pub fn leave(&mut self, now: Instant) {
-        note(self.foca.leave_cluster(&mut self.runtime));
+        log_error(self.foca.leave_cluster(&mut self.runtime));
         self.drain(now);
     }
 
@@ -236,7 +236,7 @@ impl Swim {
                 self.outcome.suspected.push(member_id.address.clone());
             }
             self.scheduled += 1;
-            self.timers.push(Reverse(Due { at: now + after, timer, number: self.scheduled }));
+            self.timers.push(Reverse(ScheduledTimer { at: now + after, timer, number: self.scheduled }));
         }
 
         while let Some(notification) = self.runtime.to_notify() {
@@ -256,8 +256,8 @@ impl Swim {
     }
 }
 
-/// The other errors of foca concern only itself. It goes on after each of them.
-fn note(result: Result<(), foca::Error>) {
+/// The other errors of foca are internal, and it recovers from them by itself.
+fn log_error(result: Result<(), foca::Error>) {
     if let Err(error) = result {
         tracing::debug!(%error, "foca");
     }
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_suspected_first_and_down_afterwards_and_a_word_brings_back() {
+    fn a_silent_member_is_suspected_then_declared_down_and_can_return() {
         let start = Instant::now();
         let mut members = [swim(1), swim(2)];
         members[0].announce(identity(2, 1), start);
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_farewell_is_believed_and_what_is_forgotten_is_gone() {
+    fn a_member_that_has_left_is_down_and_can_be_removed() {
         let now = Instant::now();
         let mut members = [swim(1), swim(2)];
         members[0].announce(identity(2, 1), now);
@@ -362,7 +362,7 @@ mod tests {
         assert_eq!(members[0].active().count(), 0);
 
         members[0].down(identity(1, 1), now);
-        assert_eq!(members[0].own().generation, 1, "a farewell in our own name is none");
+        assert_eq!(members[0].own().generation, 1, "a leave message in our name is ignored");
 
         members[0].remove(2, now);
         assert_eq!(members[0].newest("m2:1"), 0);

@@ -11,18 +11,19 @@ pub(super) const MEMBERS_MAX: usize = 1024;
 
 /// Another member, as seen from here.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Seen DiscoveredMember"]
 pub struct Seen {
     pub about: About,
     /// The cluster it belongs to, empty if to none yet.
     pub cluster: String,
     pub alive: bool,
-    /// True if it said farewell before it fell silent.
+    /// True if it sent a leave message before it fell silent.
     pub left: bool,
     /// When `alive` last changed, in Unix milliseconds by this member's clock.
     pub since: i64,
 }
 
-struct Known {
+struct TableEntry {
     card: Card,
     alive: bool,
     left: bool,
@@ -31,53 +32,53 @@ struct Known {
 
 #[derive(Default)]
 pub(super) struct Table {
-    known: BTreeMap<MemberId, Known>,
+    known: BTreeMap<MemberId, TableEntry>,
     /// Start times of the processes of forgotten members.
     forgotten: HashMap<MemberId, i64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Learned {
-    Nothing,
-    News,
+pub(super) enum TableUpdate {
+    Unchanged,
+    Changed,
     /// There are too many members.
     Full,
 }
 
 impl Table {
     /// `direct` means that the card comes from the member itself.
-    pub fn learn(&mut self, card: Card, direct: bool, wall: i64) -> Learned {
+    pub fn learn(&mut self, card: Card, direct: bool, wall: i64) -> TableUpdate {
         let id = card.about.id;
         if self.forgotten.get(&id) == Some(&card.about.started) {
-            return Learned::Nothing;
+            return TableUpdate::Unchanged;
         }
 
         let full = self.known.len() >= MEMBERS_MAX;
         match self.known.get_mut(&id) {
-            Some(known) if !supersedes(&card, &known.card, direct) => return Learned::Nothing,
+            Some(known) if !supersedes(&card, &known.card, direct) => return TableUpdate::Unchanged,
             Some(known) => known.card = card,
-            None if full => return Learned::Full,
+            None if full => return TableUpdate::Full,
             None => {
-                self.known.insert(id, Known { card, alive: false, left: false, since: wall });
+                self.known.insert(id, TableEntry { card, alive: false, left: false, since: wall });
             }
         }
 
         self.forgotten.remove(&id);
-        Learned::News
+        TableUpdate::Changed
     }
 
-    /// Notes the cluster that a member names outside of its card.
-    pub fn belongs(&mut self, id: MemberId, cluster: &str) -> Learned {
+    /// Records the cluster that a member names outside of its card.
+    pub fn belongs(&mut self, id: MemberId, cluster: &str) -> TableUpdate {
         match self.known.get_mut(&id) {
             Some(known) if known.card.cluster != cluster => {
                 cluster.clone_into(&mut known.card.cluster);
-                Learned::News
+                TableUpdate::Changed
             }
-            _ => Learned::Nothing,
+            _ => TableUpdate::Unchanged,
         }
     }
 
-    /// Notes a member's farewell.
+    /// Records a member's leave message.
     pub fn left(&mut self, id: MemberId) {
         if let Some(known) = self.known.get_mut(&id) {
             known.left = true;
@@ -129,7 +130,7 @@ impl Table {
         self.known
             .values()
             .filter(|known| !known.alive)
-            .filter(move |Known { card, .. }| {
+            .filter(move |TableEntry { card, .. }| {
                 cluster.is_empty() || card.cluster.is_empty() || card.cluster == cluster
             })
             .map(|known| (known.card.about.gossip.as_str(), known.since))
@@ -175,13 +176,13 @@ mod tests {
     fn newer_cards_replace_older_ones() {
         let mut table = Table::default();
         let cases = [
-            (card(1, 5, ""), false, Learned::News),
-            (card(1, 5, ""), true, Learned::Nothing),
-            (card(1, 5, "c"), false, Learned::News),
-            (card(1, 5, ""), false, Learned::Nothing),
-            (card(1, 4, ""), false, Learned::Nothing),
-            (card(1, 6, "c"), false, Learned::News),
-            (card(1, 2, "c"), true, Learned::News),
+            (card(1, 5, ""), false, TableUpdate::Changed),
+            (card(1, 5, ""), true, TableUpdate::Unchanged),
+            (card(1, 5, "c"), false, TableUpdate::Changed),
+            (card(1, 5, ""), false, TableUpdate::Unchanged),
+            (card(1, 4, ""), false, TableUpdate::Unchanged),
+            (card(1, 6, "c"), false, TableUpdate::Changed),
+            (card(1, 2, "c"), true, TableUpdate::Changed),
         ];
 
         for (number, (card, direct, wanted)) in cases.into_iter().enumerate() {
@@ -189,13 +190,13 @@ mod tests {
         }
 
         assert_eq!(table.card(1).map(|card| card.generation), Some(2));
-        assert_eq!(table.belongs(1, "d"), Learned::News);
-        assert_eq!(table.belongs(1, "d"), Learned::Nothing);
-        assert_eq!(table.belongs(2, "d"), Learned::Nothing);
+        assert_eq!(table.belongs(1, "d"), TableUpdate::Changed);
+        assert_eq!(table.belongs(1, "d"), TableUpdate::Unchanged);
+        assert_eq!(table.belongs(2, "d"), TableUpdate::Unchanged);
     }
 
     #[test]
-    fn alive_is_what_foca_says_and_since_when() {
+    fn liveness_follows_foca_and_records_the_time_of_the_change() {
         let mut table = Table::default();
         table.learn(card(1, 5, ""), true, 10);
         assert!(table.refresh([identity(1), identity(2)].iter(), 11));
@@ -223,22 +224,22 @@ mod tests {
         table.forget(1);
         table.forget(2);
         assert!(table.seen().is_empty() && table.is_forgotten(1) && !table.is_forgotten(2));
-        assert_eq!(table.learn(card(1, 5, ""), true, 0), Learned::Nothing);
-        assert_eq!(table.learn(card(1, 6, ""), true, 0), Learned::News);
+        assert_eq!(table.learn(card(1, 5, ""), true, 0), TableUpdate::Unchanged);
+        assert_eq!(table.learn(card(1, 6, ""), true, 0), TableUpdate::Changed);
         assert!(!table.is_forgotten(1));
 
         table.forget(1);
         table.remember(1);
-        assert_eq!(table.learn(card(1, 6, ""), true, 0), Learned::News);
+        assert_eq!(table.learn(card(1, 6, ""), true, 0), TableUpdate::Changed);
     }
 
     #[test]
     fn the_table_is_bounded() {
         let mut table = Table::default();
         for id in 0..MEMBERS_MAX as u64 {
-            assert_eq!(table.learn(card(id, 1, ""), false, 0), Learned::News);
+            assert_eq!(table.learn(card(id, 1, ""), false, 0), TableUpdate::Changed);
         }
-        assert_eq!(table.learn(card(u64::MAX, 1, ""), false, 0), Learned::Full);
-        assert_eq!(table.learn(card(3, 2, ""), false, 0), Learned::News);
+        assert_eq!(table.learn(card(u64::MAX, 1, ""), false, 0), TableUpdate::Full);
+        assert_eq!(table.learn(card(3, 2, ""), false, 0), TableUpdate::Changed);
     }
 }

@@ -6,16 +6,16 @@ use super::error::Error;
 use super::freshness::Freshness;
 use super::greeter::Greeter;
 use super::identity::{Identity, unix_ms};
-use super::names::{Names, Resolved};
+use super::names::{LookupResult, Names};
 use super::notice::Notice;
-use super::options::{Checked, Timing};
+use super::options::{Timing, ValidOptions};
 use super::packet::{Body, Card, Envelope};
 use super::seal::Seal;
 use super::side::Side;
 use super::stats::{Counters, Reject, add, count};
 use super::swim::Swim;
-use super::table::{Learned, MEMBERS_MAX, Table};
-use super::{Command, Shown, address};
+use super::table::{MEMBERS_MAX, Table, TableUpdate};
+use super::{Command, SharedState, address};
 use crate::carrier::MemberId;
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -33,11 +33,11 @@ mod send;
 /// Size of the read buffer. Longer datagrams are refused, so one byte more than the longest would do.
 const READ_BYTES: usize = 2048;
 /// Datagrams that are handled before timers get their turn.
-const DATAGRAMS_AT_ONCE: usize = 64;
+const DATAGRAMS_PER_TURN: usize = 64;
 /// Pause after an error of the socket, so that the thread does not spin.
-const TROUBLE_PAUSE: Duration = Duration::from_millis(10);
-/// Time between the two farewells. There are two because a datagram may be lost.
-const FAREWELL_PAUSE: Duration = Duration::from_millis(20);
+const SOCKET_ERROR_PAUSE: Duration = Duration::from_millis(10);
+/// Time between the two leave messages. There are two because a datagram may be lost.
+const LEAVE_REPEAT_DELAY: Duration = Duration::from_millis(20);
 /// Concurrent name look-ups, which may hang.
 const LOOKUPS_MAX: usize = 16;
 
@@ -59,26 +59,26 @@ struct Task {
     notice: Notice,
     /// When each member without a card was last asked for it.
     introduced: HashMap<MemberId, Instant>,
-    shown: Arc<Shown>,
+    shared: Arc<SharedState>,
     /// Set if the published list of members is out of date.
     dirty: bool,
 }
 
 /// Starts the thread, and waits until it is ready.
 pub(super) fn spawn(
-    checked: Checked,
+    checked: ValidOptions,
     socket: std::net::UdpSocket,
-    shown: Arc<Shown>,
+    shared: Arc<SharedState>,
     inbox: mpsc::UnboundedReceiver<Command>,
 ) -> Result<(), Error> {
     let seal = Seal::new(&checked.secret)?;
     let (ready, wait) = std::sync::mpsc::sync_channel(1);
-    let body = move || match prepare(checked, seal, socket, shown) {
+    let body = move || match prepare(checked, seal, socket, shared) {
         Ok((runtime, task, results)) => {
-            // Nobody waits only if the caller's thread has been killed.
+            // Sending fails only if the caller's thread has been killed.
             let _gone = ready.send(Ok(()));
             let waiting = runtime.block_on(task.run(inbox, results));
-            // A look-up that hangs must not hold up the end.
+            // A look-up that hangs must not delay the shutdown.
             runtime.shutdown_background();
             // The socket is closed only now. The caller may have stopped waiting.
             if let Some(waiting) = waiting {
@@ -89,39 +89,43 @@ pub(super) fn spawn(
             let _gone = ready.send(Err(error));
         }
     };
+
     std::thread::Builder::new().name("gossip".to_owned()).spawn(body).map_err(Error::Thread)?;
-    wait.recv().unwrap_or_else(|_| Err(std::io::Error::other("it ended at once"))).map_err(Error::Thread)
+    wait.recv()
+        .unwrap_or_else(|_| Err(std::io::Error::other("it exited during startup")))
+        .map_err(Error::Thread)
 }
 
 /// Must run on the thread itself: a runtime must not be dropped on a thread of another one.
 fn prepare(
-    checked: Checked,
+    checked: ValidOptions,
     seal: Seal,
     socket: std::net::UdpSocket,
-    shown: Arc<Shown>,
-) -> std::io::Result<(Runtime, Task, mpsc::UnboundedReceiver<Resolved>)> {
+    shared: Arc<SharedState>,
+) -> std::io::Result<(Runtime, Task, mpsc::UnboundedReceiver<LookupResult>)> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(LOOKUPS_MAX)
         .thread_name("gossip-names")
         .build()?;
+
     let inside = runtime.enter();
     let socket = UdpSocket::from_std(socket)?;
     let local = socket.local_addr()?;
-    let (task, results) = Task::new(checked, seal, socket, local, shown);
+    let (task, results) = Task::new(checked, seal, socket, local, shared);
     drop(inside);
     Ok((runtime, task, results))
 }
 
 impl Task {
     fn new(
-        checked: Checked,
+        checked: ValidOptions,
         seal: Seal,
         socket: UdpSocket,
         local: SocketAddr,
-        shown: Arc<Shown>,
-    ) -> (Self, mpsc::UnboundedReceiver<Resolved>) {
-        let Checked { mut about, timing, .. } = checked;
+        shared: Arc<SharedState>,
+    ) -> (Self, mpsc::UnboundedReceiver<LookupResult>) {
+        let ValidOptions { mut about, timing, .. } = checked;
         if about.started <= 0 {
             about.started = unix_ms();
         }
@@ -145,18 +149,18 @@ impl Task {
             notice: Notice::default(),
             introduced: HashMap::new(),
             timing,
-            shown,
+            shared,
             dirty: false,
         };
         (task, results)
     }
 
-    /// Runs until told to leave, or until all handles are gone. Returns the sender for the caller that waits
-    /// for the end.
+    /// Runs until [`Command::Leave`], or until all handles are dropped. Returns the channel that confirms the
+    /// leave.
     async fn run(
         mut self,
         mut inbox: mpsc::UnboundedReceiver<Command>,
-        mut results: mpsc::UnboundedReceiver<Resolved>,
+        mut results: mpsc::UnboundedReceiver<LookupResult>,
     ) -> Option<oneshot::Sender<()>> {
         // The socket sends nothing until the reactor has seen it once.
         self.socket.writable().await.ok()?;
@@ -164,9 +168,9 @@ impl Task {
         let mut next_round = Instant::now();
         loop {
             // Received datagrams come before the timers. After a pause of this process, they are the very
-            // answers that the timers would report missing.
+            // responses that the timers would report missing.
             if !self.drain(&mut buffer) {
-                tokio::time::sleep(TROUBLE_PAUSE).await;
+                tokio::time::sleep(SOCKET_ERROR_PAUSE).await;
             }
 
             let now = Instant::now();
@@ -186,7 +190,7 @@ impl Task {
                         self.leave().await;
                         return Some(done);
                     }
-                    Some(command) => self.obey(command, Instant::now()),
+                    Some(command) => self.handle_command(command, Instant::now()),
                 },
                 Some(resolved) = results.recv() => self.resolved(resolved, Instant::now()),
                 ready = self.socket.readable() => if ready.is_err() {
@@ -199,12 +203,12 @@ impl Task {
     }
 
     fn counters(&self) -> &Counters {
-        &self.shown.counters
+        &self.shared.counters
     }
 
     /// Handles received datagrams, up to a limit. Returns false after an error of the socket.
     fn drain(&mut self, buffer: &mut [u8]) -> bool {
-        for _ in 0..DATAGRAMS_AT_ONCE {
+        for _ in 0..DATAGRAMS_PER_TURN {
             match self.socket.try_recv_from(buffer) {
                 Ok((length, from)) => {
                     count(&self.counters().packets_in);
@@ -216,7 +220,7 @@ impl Task {
                     self.settle(now);
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => return true,
-                // An earlier datagram could not be delivered, for instance. That says nothing about the next.
+                // An earlier datagram could not be delivered, for instance. The next read may succeed.
                 Err(error) => {
                     tracing::debug!(%error, "gossip socket");
                     return false;
@@ -254,12 +258,12 @@ impl Task {
 
         if self.table.refresh(self.swim.active(), unix_ms()) || self.dirty {
             self.dirty = false;
-            *self.shown.seen.write() = self.table.seen();
-            self.shown.changes.send_modify(|version| *version = version.wrapping_add(1));
+            *self.shared.seen.write() = self.table.seen();
+            self.shared.changes.send_modify(|version| *version = version.wrapping_add(1));
         }
     }
 
-    fn resolved(&mut self, resolved: Resolved, now: Instant) {
+    fn resolved(&mut self, resolved: LookupResult, now: Instant) {
         let Some(found) = self.names.resolved(resolved, now) else { return };
         if let Some(error) = found.error {
             count(&self.counters().resolve_failures);
@@ -277,7 +281,7 @@ impl Task {
         }
     }
 
-    fn obey(&mut self, command: Command, now: Instant) {
+    fn handle_command(&mut self, command: Command, now: Instant) {
         match command {
             Command::SetCluster(id) => {
                 self.side.set(id);
@@ -304,7 +308,7 @@ impl Task {
         }
     }
 
-    /// Says farewell to all who are alive.
+    /// Sends a leave message to all live members.
     async fn leave(&mut self) {
         let generation = self.swim.own().generation;
         let addresses: Vec<String> = self.swim.active().map(|member| member.address.clone()).collect();
@@ -315,7 +319,7 @@ impl Task {
 
         self.swim.leave(now);
         self.settle(now);
-        tokio::time::sleep(FAREWELL_PAUSE).await;
+        tokio::time::sleep(LEAVE_REPEAT_DELAY).await;
         for address in &addresses {
             self.send_to(address, Body::Bye { generation }, Instant::now());
         }
@@ -333,9 +337,9 @@ impl Task {
 
     fn learn(&mut self, card: Card, direct: bool, now: Instant) {
         match self.table.learn(card, direct, unix_ms()) {
-            Learned::News => self.dirty = true,
-            Learned::Full => self.notice.full(MEMBERS_MAX, now),
-            Learned::Nothing => {}
+            TableUpdate::Changed => self.dirty = true,
+            TableUpdate::Full => self.notice.full(MEMBERS_MAX, now),
+            TableUpdate::Unchanged => {}
         }
     }
 }

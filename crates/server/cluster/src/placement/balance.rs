@@ -50,9 +50,9 @@ impl Load {
     }
 
     /// Compares the loads of two members relative to their weights, after adding `more` to each.
-    pub fn compare(&self, one: usize, other: usize, more: u64) -> Ordering {
+    pub fn compare(&self, left: usize, right: usize, more: u64) -> Ordering {
         let share = |a: usize, b: usize| u128::from(self.counts[a] + more) * u128::from(self.weights[b]);
-        share(one, other).cmp(&share(other, one))
+        share(left, right).cmp(&share(right, left))
     }
 
     /// True if moving one shard makes the load more even: relative to its weight, `to` then still
@@ -68,17 +68,17 @@ impl Load {
     /// an end.
     pub fn relief(&self, steps: &Steps) -> Option<Vec<Handover>> {
         let mut donors: Vec<usize> = (0..self.members()).collect();
-        donors.sort_by(|one, other| self.compare(*other, *one, 0));
-        donors.chunk_by(|one, other| self.compare(*one, *other, 0).is_eq()).find_map(|heaviest| {
+        donors.sort_by(|left, right| self.compare(*right, *left, 0));
+        donors.chunk_by(|left, right| self.compare(*left, *right, 0).is_eq()).find_map(|heaviest| {
             let chains: Vec<Chains> = heaviest.iter().map(|donor| Chains::from(*donor, steps)).collect();
             let mut best: Option<(&Chains, usize)> = None;
             for chains in &chains {
                 let reached = (0..self.members())
                     .filter(|to| chains.costs[*to].is_some() && self.evens(chains.start, *to));
                 for to in reached {
-                    let better = best.is_none_or(|(other, there)| {
-                        let lighter = self.compare(to, there, 1);
-                        lighter.then_with(|| chains.costs[to].cmp(&other.costs[there])).is_lt()
+                    let better = best.is_none_or(|(best_chains, best_to)| {
+                        let lighter = self.compare(to, best_to, 1);
+                        lighter.then_with(|| chains.costs[to].cmp(&best_chains.costs[best_to])).is_lt()
                     });
                     if better {
                         best = Some((chains, to));
@@ -116,9 +116,9 @@ impl Chains {
             done[from] = true;
             for (to, step) in steps[from].iter().enumerate() {
                 let Some(step) = step.filter(|_| !done[to]) else { continue };
-                let there = (cost + step.cost, length + 1);
-                if chains.costs[to].is_none_or(|known| there < known) {
-                    chains.costs[to] = Some(there);
+                let candidate = (cost + step.cost, length + 1);
+                if chains.costs[to].is_none_or(|known| candidate < known) {
+                    chains.costs[to] = Some(candidate);
                     chains.last[to] = Some((from, step.shard));
                 }
             }

@@ -50,12 +50,12 @@ impl Board {
         for shard in 0..self.replicas.len() {
             while self.replicas[shard].len() > wanted {
                 let keepers = self.replicas[shard].iter().copied();
-                let most = keepers.max_by(|one, other| {
+                let most = keepers.max_by(|left, right| {
                     let follower = |member: usize| self.led[shard] != Some(member);
-                    let by_load = self.load.compare(*one, *other, 0);
+                    let by_load = self.load.compare(*left, *right, 0);
                     by_load
-                        .then(follower(*one).cmp(&follower(*other)))
-                        .then(self.by_rank(shard, *other, *one))
+                        .then(follower(*left).cmp(&follower(*right)))
+                        .then(self.by_rank(shard, *right, *left))
                 });
                 let Some(most) = most else { break };
                 self.replicas[shard].retain(|member| *member != most);
@@ -69,8 +69,8 @@ impl Board {
         for shard in 0..self.replicas.len() {
             while self.replicas[shard].len() < wanted {
                 let others = (0..self.ids.len()).filter(|member| !self.replicas[shard].contains(member));
-                let least = others.min_by(|one, other| {
-                    self.load.compare(*one, *other, 1).then(self.by_rank(shard, *other, *one))
+                let least = others.min_by(|left, right| {
+                    self.load.compare(*left, *right, 1).then(self.by_rank(shard, *right, *left))
                 });
                 let Some(least) = least else { break };
                 self.replicas[shard].push(least);
@@ -102,17 +102,20 @@ impl Board {
 
         let mut leaders = Vec::with_capacity(self.replicas.len());
         for (shard, replicas) in self.replicas.iter().enumerate() {
-            leaders.push(keeps(shard).unwrap_or_else(|| {
-                let least = replicas.iter().copied().min_by(|one, other| {
-                    // A member that has the data already can lead at once.
-                    let fresh = |member: &usize| !self.before[shard].contains(member);
-                    let by_load = load.compare(*one, *other, 1);
-                    by_load.then(fresh(one).cmp(&fresh(other))).then(self.by_rank(shard, *other, *one))
-                });
-                let leader = least.unwrap_or_default();
-                load.add(leader);
-                leader
-            }));
+            if let Some(leader) = keeps(shard) {
+                leaders.push(leader);
+                continue;
+            }
+
+            let least = replicas.iter().copied().min_by(|left, right| {
+                // A member that has the data already can lead immediately.
+                let fresh = |member: &usize| !self.before[shard].contains(member);
+                let by_load = load.compare(*left, *right, 1);
+                by_load.then(fresh(left).cmp(&fresh(right))).then(self.by_rank(shard, *right, *left))
+            });
+            let leader = least.unwrap_or_default();
+            load.add(leader);
+            leaders.push(leader);
         }
 
         while let Some(handovers) = load.relief(&self.steps_of_leaders(&leaders)) {
@@ -134,12 +137,12 @@ impl Board {
         places.collect()
     }
 
-    fn by_rank(&self, shard: usize, one: usize, other: usize) -> std::cmp::Ordering {
-        (self.ranks[shard][one], one).cmp(&(self.ranks[shard][other], other))
+    fn by_rank(&self, shard: usize, left: usize, right: usize) -> std::cmp::Ordering {
+        (self.ranks[shard][left], left).cmp(&(self.ranks[shard][right], right))
     }
 
     fn steps_of_replicas(&self) -> Steps {
-        let mut best = Best::new(self.ids.len());
+        let mut best = BestSteps::new(self.ids.len());
         for (shard, replicas) in self.replicas.iter().enumerate() {
             for from in replicas {
                 let kept = self.before[shard].contains(from);
@@ -155,7 +158,7 @@ impl Board {
     }
 
     fn steps_of_leaders(&self, leaders: &[usize]) -> Steps {
-        let mut best = Best::new(self.ids.len());
+        let mut best = BestSteps::new(self.ids.len());
         for (shard, from) in leaders.iter().enumerate() {
             let kept = self.led[shard] == Some(*from);
             for to in self.replicas[shard].iter().filter(|to| *to != from) {
@@ -171,14 +174,14 @@ impl Board {
 /// Among steps of equal cost, the lowest order wins.
 type Order = (bool, bool, Reverse<u64>);
 
-struct Best {
+struct BestSteps {
     steps: Steps,
     orders: Vec<Vec<Option<Order>>>,
 }
 
-impl Best {
-    fn new(members: usize) -> Best {
-        Best { steps: vec![vec![None; members]; members], orders: vec![vec![None; members]; members] }
+impl BestSteps {
+    fn new(members: usize) -> BestSteps {
+        BestSteps { steps: vec![vec![None; members]; members], orders: vec![vec![None; members]; members] }
     }
 
     fn offer(&mut self, from: usize, to: usize, step: Step, order: Order) {

@@ -45,7 +45,7 @@ fn check(shards: u32, replication: usize, members: &[Candidate], places: &[Place
 
     for (replicas, leader) in places {
         assert_eq!(replicas.len(), wanted, "{places:?}");
-        assert!(replicas.is_sorted_by(|one, other| one < other), "{replicas:?}");
+        assert!(replicas.is_sorted_by(|left, right| left < right), "{replicas:?}");
         assert!(replicas.iter().all(|id| living.contains(id)), "{replicas:?}");
         assert!(replicas.contains(leader), "{leader} of {replicas:?}");
     }
@@ -84,7 +84,7 @@ fn a_witness_makes_up_for_a_missing_member() {
     }
 
     let current = vec![(vec![1, 9], 1)];
-    assert_eq!(place(1, 3, &[witness], &current), current, "it does not go on alone");
+    assert_eq!(place(1, 3, &[witness], &current), current, "a witness never runs a shard by itself");
 }
 
 proptest! {
@@ -103,12 +103,14 @@ proptest! {
             (replicas.iter().map(|at| *at.get(&known)).collect(), *leader.get(&known))
         }).collect();
         let mut members = candidates(ids);
-        members.iter_mut().zip(dead).skip(1).for_each(|(member, dead)| member.alive = !dead);
+        for (member, dead) in members.iter_mut().zip(dead).skip(1) {
+            member.alive = !dead;
+        }
         let places = place(shards, replication, &members, &current);
         check(shards, replication, &members, &places);
         prop_assert_eq!(&place(shards, replication, &members, &places), &places, "a good one stays");
         members.reverse();
-        prop_assert_eq!(&place(shards, replication, &members, &current), &places, "the order of members says nothing");
+        prop_assert_eq!(&place(shards, replication, &members, &current), &places, "the order of members does not matter");
     }
 
     #[test]
@@ -130,11 +132,11 @@ proptest! {
         let strangers = after.iter().zip(&before).filter(|(after, before)| {
             after.0.iter().any(|id| *id != new && !before.0.contains(id))
         });
-        prop_assert_eq!(strangers.count(), 0, "nothing moves between those who were there");
+        prop_assert_eq!(strangers.count(), 0, "nothing moves between existing members");
     }
 
     #[test]
-    fn a_member_that_goes_moves_what_it_had(ids in prop::collection::btree_set(any::<MemberId>(), 2..12), shards in 1..80u32, replication in 1..5usize, who: prop::sample::Index) {
+    fn only_the_replicas_of_a_departed_member_move(ids in prop::collection::btree_set(any::<MemberId>(), 2..12), shards in 1..80u32, replication in 1..5usize, who: prop::sample::Index) {
         let mut members = candidates(ids);
         let before = place(shards, replication, &members, &[]);
         let who = who.index(members.len());
@@ -160,7 +162,9 @@ proptest! {
         let survivors: Vec<MemberId> = (0..members).filter(|id| *id != lost).collect();
         let after = place(shards, replication, &candidates(survivors.iter().copied()), &before);
         let mut rest = before.clone();
-        rest.iter_mut().for_each(|place| place.0.retain(|id| *id != lost));
+        for (replicas, _) in &mut rest {
+            replicas.retain(|id| *id != lost);
+        }
         let had = before.iter().zip(&rest).filter(|(before, rest)| before.0.len() > rest.0.len()).count();
         let wanted = replication.min(survivors.len());
         if wanted == replication && can_keep_all(&rest, &survivors, replication) {
@@ -196,7 +200,9 @@ proptest! {
         let all: Vec<MemberId> = ids.iter().copied().collect();
         let current: BTreeSet<MemberId> = current.iter().map(|at| *at.get(&all)).collect();
         let mut members = candidates(ids);
-        members.iter_mut().zip(dead).for_each(|(member, dead)| member.alive = !dead);
+        for (member, dead) in members.iter_mut().zip(dead) {
+            member.alive = !dead;
+        }
         let living: BTreeSet<MemberId> = members.iter().filter(|member| member.alive).map(|m| m.id).collect();
         let voters = control_voters(&members, &current, max);
         if living.is_empty() {
@@ -221,7 +227,7 @@ fn leaders_stay_when_a_member_comes() {
 }
 
 #[test]
-fn nobody_is_left() {
+fn nothing_changes_without_live_members() {
     let before = vec![(vec![1, 2], 1)];
     let dead = [Candidate { alive: false, ..candidate(1) }];
     assert_eq!(place(2, 2, &dead, &before), [(vec![1, 2], 1), (vec![], 0)]);
@@ -230,7 +236,7 @@ fn nobody_is_left() {
 }
 
 #[test]
-fn a_member_of_no_weight_hands_over_and_of_none_at_all_all_count() {
+fn weight_zero_drains_a_member_unless_all_have_it() {
     let mut members = candidates(1..=3);
     let before = place(12, 2, &members, &[]);
     members[1].weight = 0;

@@ -13,7 +13,7 @@ use super::machine::{Machine, SnapshotSource};
 use super::recent::{Budget, size};
 use super::spool::Spool;
 use super::types::{
-    Answer, Entry, LogId, Payload, SnapshotMeta, StoredMembership, Types, from_log_id, membership_from,
+    Entry, LogId, Payload, Response, SnapshotMeta, StoredMembership, Types, from_log_id, membership_from,
     position_of, stored_membership, to_log_id,
 };
 use raft_log::codec::Torn;
@@ -21,9 +21,9 @@ use raft_log::{Committed, Content, EntryId, Membership, Position};
 
 pub(crate) type Raft = openraft::Raft<Types, Applier>;
 
-/// Entries given to the machine at once, in bytes.
+/// Largest batch of entries for the machine, in bytes.
 const APPLY_BYTES_MAX: usize = 4 << 20;
-/// Entries given to the machine at once.
+/// Largest batch for the machine, in entries.
 const APPLY_ENTRIES_MAX: usize = 1024;
 
 /// A snapshot of this member is a source, one from another member is a file.
@@ -82,9 +82,9 @@ impl Applier {
 
         let count = entries.len();
         let applied = self.fault.until_stopped(self.machine.apply(entries)).await?;
-        let answers = applied.map_err(|error| self.fault(&format!("apply entries up to {last}"), error))?;
-        if answers.len() != count {
-            let error = format!("the machine gave {} answers to {count} entries", answers.len());
+        let responses = applied.map_err(|error| self.fault(&format!("apply entries up to {last}"), error))?;
+        if responses.len() != count {
+            let error = format!("the machine returned {} responses to {count} entries", responses.len());
             return Err(self.fault(&format!("apply entries up to {last}"), error));
         }
 
@@ -93,9 +93,9 @@ impl Applier {
             self.membership = membership;
         }
 
-        for (responder, answer) in responders.into_iter().zip(answers) {
+        for (responder, response) in responders.into_iter().zip(responses) {
             if let Some(responder) = responder {
-                responder.send(Answer(answer));
+                responder.send(Response(response));
             }
         }
 
@@ -148,10 +148,8 @@ fn committed(entry: Entry) -> Committed {
 
 fn membership_of(position: &Position) -> Result<StoredMembership, super::Error> {
     let membership = Membership::decode(&position.membership)?;
-    stored_membership(&membership).map_err(|torn: Torn| super::Error::Torn {
-        what: "the membership of saved state",
-        why: torn.to_string(),
-    })
+    stored_membership(&membership)
+        .map_err(|torn: Torn| super::Error::torn("the membership of saved state", torn))
 }
 
 pub(crate) fn meta_of(position: &Position) -> Result<SnapshotMeta, super::Error> {
@@ -161,7 +159,7 @@ pub(crate) fn meta_of(position: &Position) -> Result<SnapshotMeta, super::Error>
 
 impl RaftStateMachine<Types> for Applier {
     type SnapshotData = SnapshotData;
-    type SnapshotBuilder = Saved;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         Ok((self.applied, self.membership.clone()))
@@ -186,20 +184,21 @@ impl RaftStateMachine<Types> for Applier {
         self.apply_batch(batch).await
     }
 
-    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Saved> {
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         let saved = self.saved();
         // openraft forces a snapshot only at start, and only if the log was purged. Then something is saved.
-        (force || !matches!(saved, Ok(None))).then_some(Saved { saved })
+        (force || !matches!(saved, Ok(None))).then_some(SnapshotBuilder { saved })
     }
 
-    async fn get_snapshot_builder(&mut self) -> Saved {
-        Saved { saved: self.saved() }
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        SnapshotBuilder { saved: self.saved() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: SnapshotData) -> io::Result<()> {
         let Some(position) = position_of(meta) else {
             return Err(self.fault("install a snapshot", "it has no position"));
         };
+
         let file = match data {
             SnapshotData::File(file) => Ok(file),
             SnapshotData::Source(source) => {
@@ -209,8 +208,10 @@ impl RaftStateMachine<Types> for Applier {
             }
         };
         let file = file.map_err(|error| self.fault("spool a snapshot", error))?;
+
         let installed = self.machine.install(position, file).await;
         installed.map_err(|error| self.fault("install a snapshot", error))?;
+
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.progress.send_replace(meta.last_log_id.map(|id| id.index()));
@@ -223,24 +224,24 @@ impl RaftStateMachine<Types> for Applier {
 }
 
 /// openraft's snapshot builder. There is nothing to build, because the machine has saved its state already.
-pub(crate) struct Saved {
+pub(crate) struct SnapshotBuilder {
     saved: io::Result<Option<Snapshot>>,
 }
 
-impl RaftSnapshotBuilder<Types> for Saved {
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let saved = std::mem::replace(&mut self.saved, Ok(None))?;
-        let nothing = || SnapshotData::Source(Arc::new(Nothing));
+        let nothing = || SnapshotData::Source(Arc::new(EmptySource));
         Ok(saved.unwrap_or_else(|| Snapshot { meta: SnapshotMeta::default(), snapshot: nothing() }))
     }
 }
 
 /// The saved state of a machine that has saved nothing. It has no position, so it is never sent.
-struct Nothing;
+struct EmptySource;
 
-impl SnapshotSource for Nothing {
+impl SnapshotSource for EmptySource {
     fn write(&self, _: &mut dyn io::Write) -> io::Result<Position> {
         Err(io::Error::other("the machine has saved nothing yet"))
     }

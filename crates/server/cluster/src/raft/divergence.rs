@@ -6,13 +6,13 @@ use raft_log::EntryId;
 
 /// The last entry that was committed here before the start.
 #[derive(Clone, Copy)]
-pub(crate) struct CommittedBefore {
+pub(crate) struct PriorCommit {
     pub id: EntryId,
     /// The term of the stored vote. Leaders of earlier terms may lack the entry, even if its own term is earlier still.
     pub vote_term: u64,
 }
 
-impl CommittedBefore {
+impl PriorCommit {
     /// Whether a leader must have the entry, and `ids` from its log prove that it does not.
     pub fn is_lost(self, leader_term: u64, ids: impl IntoIterator<Item = EntryId>) -> bool {
         // Terms never decrease within a log.
@@ -32,7 +32,7 @@ mod tests {
     #[test]
     fn entries_in_the_place_of_committed_ones() {
         let id = |(term, index)| EntryId { term, index };
-        let committed = CommittedBefore { id: id((2, 7)), vote_term: 5 };
+        let committed = PriorCommit { id: id((2, 7)), vote_term: 5 };
         for (entries, expected) in [
             (vec![], false),
             (vec![(1, 3), (2, 4), (2, 7), (3, 8)], false),

@@ -29,9 +29,9 @@ const WRITE_BYTES_MAX: usize = 16 << 20;
 const COMMITTED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Wait between two attempts to write to a full disk.
-const SPACE_PAUSE: Duration = Duration::from_millis(500);
+const DISK_FULL_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Tells all parts of a group that it is broken, or that it waits for disk space.
+/// Failure state that all parts of a group share: a fatal error, or a stall for lack of disk space.
 #[derive(Clone, Default)]
 pub(crate) struct Fault {
     broken: Arc<OnceLock<String>>,
@@ -58,7 +58,7 @@ impl Fault {
         self.broken.get().cloned()
     }
 
-    /// The error that the group waits out.
+    /// The error that stalls the group until disk space is available.
     pub(crate) fn stalled(&self) -> Option<String> {
         self.stalled.lock().clone()
     }
@@ -68,7 +68,7 @@ impl Fault {
         self.stopping.send_replace(true);
     }
 
-    /// Runs `work`, but gives it up if it still waits for something once the group stops.
+    /// Runs `work`, but cancels it if it is still pending when the group stops.
     pub(crate) async fn until_stopped<T>(&self, work: impl Future<Output = T>) -> io::Result<T> {
         let mut stopping = self.stopping.subscribe();
         tokio::select! {
@@ -78,10 +78,10 @@ impl Fault {
         }
     }
 
-    /// Repeats `attempt` while the disk is full, so that the group goes on without a restart when there is
+    /// Repeats `attempt` while the disk is full, so that the group resumes without a restart when there is
     /// space again. Meanwhile the group does nothing else, so that others take over. Any other error breaks
     /// the group.
-    pub(crate) async fn patiently<T, F>(
+    pub(crate) async fn retry_while_disk_full<T, F>(
         &self,
         group: u64,
         doing: &str,
@@ -98,12 +98,12 @@ impl Fault {
                     }
                     return Ok(done);
                 }
-                Err(Error::Store(error @ store::Error::DiskFull { .. })) => {
+                Err(Error::Log(raft_log::Error::Store(error @ store::Error::DiskFull { .. }))) => {
                     let text = format!("cannot {doing}: {error}");
                     if self.stalled.lock().replace(text.clone()).is_none() {
                         tracing::error!(group, "{text}; the group waits until there is space");
                     }
-                    if self.until_stopped(tokio::time::sleep(SPACE_PAUSE)).await.is_err() {
+                    if self.until_stopped(tokio::time::sleep(DISK_FULL_RETRY_DELAY)).await.is_err() {
                         return Err(io::Error::other(text));
                     }
                 }
@@ -119,10 +119,10 @@ type Flush = (store::Position, IOFlushed<Types>);
 /// The log of one group; clones are the same log.
 #[derive(Clone)]
 pub(crate) struct Entries {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
 }
 
-struct Shared {
+struct SharedLog {
     log: Arc<Log>,
     marks: Marks,
     group: u64,
@@ -163,15 +163,17 @@ impl Entries {
         // After a power failure the log may end before the commit mark.
         let committed = marks.committed()?.filter(|id| last.is_some_and(|last| id.index <= last.index));
         let inner = Inner { vote: marks.vote()?, purged, last, committed, ..Inner::default() };
-        let flushes = sync.then(|| {
+        let flushes = if sync {
             let (flushes, waiting) = mpsc::unbounded_channel();
             tokio::spawn(flush(Arc::clone(&log), group, fault.clone(), waiting));
-            flushes
-        });
+            Some(flushes)
+        } else {
+            None
+        };
 
         let elections = AtomicU64::new(0);
         let inner = Mutex::new(inner);
-        Ok(Entries { shared: Arc::new(Shared { log, marks, group, fault, elections, flushes, inner }) })
+        Ok(Entries { shared: Arc::new(SharedLog { log, marks, group, fault, elections, flushes, inner }) })
     }
 
     /// The number of elections in the group since the start, as far as seen here.
@@ -183,7 +185,7 @@ impl Entries {
         self.shared.inner.lock().committed
     }
 
-    /// Saves the commit mark, which may have been put off.
+    /// Saves the commit mark, which may have been deferred.
     pub(crate) fn save_committed_now(&self) -> Result<(), Error> {
         let committed = self.shared.inner.lock().committed;
         committed.map_or(Ok(()), |id| self.shared.marks.save_committed(id))
@@ -197,7 +199,7 @@ impl Entries {
     async fn blocking(
         &self,
         doing: &'static str,
-        work: impl Fn(&Shared) -> Result<(), Error> + Clone + Send + 'static,
+        work: impl Fn(&SharedLog) -> Result<(), Error> + Clone + Send + 'static,
     ) -> io::Result<()> {
         let attempt = || {
             let shared = Arc::clone(&self.shared);
@@ -208,7 +210,7 @@ impl Entries {
                 done.await.map_err(failed).flatten()
             }
         };
-        self.shared.fault.patiently(self.shared.group, doing, attempt).await
+        self.shared.fault.retry_while_disk_full(self.shared.group, doing, attempt).await
     }
 
     /// Reads entries from `start` to `end` (exclusive): at least one, and more up to `bytes_max`. Returns
@@ -249,10 +251,11 @@ impl Entries {
             let mut budget = Budget::new(WRITE_BYTES_MAX);
             let count = rest.iter().take_while(|parts| budget.admit(parts.body.len())).count();
             let (now, later) = rest.split_at(count);
+
             let attempt = || std::future::ready(self.write_call(now));
             let fault = &self.shared.fault;
             let group = self.shared.group;
-            written = Some(fault.patiently(group, "append to the log", attempt).await?);
+            written = Some(fault.retry_while_disk_full(group, "append to the log", attempt).await?);
             rest = later;
         }
 
@@ -266,7 +269,8 @@ impl Entries {
     }
 
     fn write_call(&self, parts: &[Parts]) -> Result<store::Position, Error> {
-        let pieces: Vec<[&[u8]; 2]> = parts.iter().map(|p| [p.header.as_slice(), p.body.as_ref()]).collect();
+        let pieces: Vec<[&[u8]; 2]> =
+            parts.iter().map(|entry| [entry.header.as_slice(), entry.body.as_ref()]).collect();
         let records: Vec<store::Record<'_>> = parts
             .iter()
             .zip(&pieces)
@@ -291,7 +295,7 @@ async fn flush(log: Arc<Log>, group: u64, fault: Fault, mut waiting: mpsc::Unbou
 
 /// Reads the id of the entry at `index`, which must be in the log.
 pub(crate) fn id_at(log: &Log, group: u64, index: u64) -> Result<EntryId, Error> {
-    let torn = |why: String| Error::Torn { what: "an entry of the log", why };
+    let torn = |why: String| Error::torn("an entry of the log", why);
     match log.read(group, index..index.saturating_add(1)).next() {
         Some(record) => raft_log::record::read_id(record?).map_err(|error| torn(error.to_string())),
         None => Err(torn(format!("entry {index} of group {group} is not there"))),
@@ -403,7 +407,7 @@ impl RaftLogStorage<Types> for Entries {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        // A durable vote tells openraft that everything before it is durable, too.
+        // Once a vote is durable, openraft assumes that all earlier appends are durable too.
         if self.shared.flushes.is_some() {
             let written = self.shared.inner.lock().written;
             if let Some(written) = written {
@@ -459,13 +463,17 @@ impl RaftLogStorage<Types> for Entries {
         let entries: Vec<Entry> = entries.into_iter().collect();
         let changes_members = entries.iter().any(|entry| matches!(entry.payload, Payload::Membership(_)));
         let written = self.write(entries).await?;
+
         match (&self.shared.flushes, written) {
             (Some(flushes), Some(position)) => {
                 // The task ends only with the last sender, so this cannot fail while we are here.
-                flushes.send((position, callback)).map_err(|_| self.fault("flush the log", "nobody does"))
+                flushes
+                    .send((position, callback))
+                    .map_err(|_| self.fault("flush the log", "the flush task has stopped"))
             }
             (None, Some(position)) if changes_members => {
-                // Without `sync`, too: members that were let go have deleted their copies, and nobody founds a group anew.
+                // Membership changes are flushed even without `sync`: removed members delete their replicas,
+                // and a group is never bootstrapped twice, so it could not recover from losing the change.
                 let flushed = self.shared.log.durable(position).await;
                 callback.io_completed(flushed.map_err(|error| self.fault("flush the log", error)));
                 Ok(())
@@ -494,7 +502,7 @@ impl RaftLogStorage<Types> for Entries {
             };
             std::future::ready(done.map_err(Error::from))
         };
-        let written = self.shared.fault.patiently(group, "cut the log", attempt).await?;
+        let written = self.shared.fault.retry_while_disk_full(group, "cut the log", attempt).await?;
 
         let mut inner = self.shared.inner.lock();
         inner.last = inner.last.min(last.or(purged));

@@ -7,9 +7,7 @@ use crate::carrier::MemberId;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Store(#[from] store::Error),
-    #[error("cannot read {what}: {why}; was it written by a newer version?")]
-    Torn { what: &'static str, why: String },
+    Log(#[from] raft_log::Error),
     #[error(
         "the saved state of group {group} ends at entry {saved:?}, but its log begins only at {first}: \
          restore the member from a backup, or remove it from the cluster and add it as a new one"
@@ -18,6 +16,7 @@ pub enum Error {
     #[error("this member does not lead group {group}, ask member {leader:?}")]
     NotLeader { group: u64, leader: Option<MemberId> },
     #[error("group {0} has members already and cannot be bootstrapped again")]
+    #[deprecated = "RENAME Founded AlreadyBootstrapped"]
     Founded(u64),
     #[error("{0}; try again")]
     Retry(String),
@@ -29,17 +28,20 @@ pub enum Error {
     Stopped { group: u64, why: String },
 }
 
-impl From<raft_log::Error> for Error {
-    fn from(error: raft_log::Error) -> Error {
-        match error {
-            raft_log::Error::Store(error) => Error::Store(error),
-            raft_log::Error::Torn { what, why } => Error::Torn { what, why },
-        }
+impl Error {
+    /// Stored bytes cannot be decoded.
+    pub(crate) fn torn(what: &'static str, why: impl ToString) -> Error {
+        Error::Log(raft_log::Error::Torn { what, why: why.to_string() })
     }
 }
 
-/// Why a proposal was not answered. After `NotLeader`, `Retry` and `TooLarge` it was certainly not
-/// taken.
+impl From<store::Error> for Error {
+    fn from(error: store::Error) -> Error {
+        Error::Log(raft_log::Error::Store(error))
+    }
+}
+
+/// Why a proposal failed. After `NotLeader`, `Retry` and `TooLarge` it is certainly not in the log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     #[error("this member does not lead the group, member {leader:?} does")]

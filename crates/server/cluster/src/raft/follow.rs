@@ -13,12 +13,12 @@ use tokio::sync::mpsc;
 use super::apply::{SnapshotData, meta_of};
 use super::group::Group;
 use super::types::{AppendRequest, Types, Vote, from_log_id, to_log_id};
-use super::wire::{self, Append, Appended, Offer, Piece, TransferRequest, VoteRequest};
+use super::wire::{self, Append, AppendResponse, Offer, Piece, TransferRequest, VoteRequest};
 use crate::carrier::{Frames, MemberId};
 use raft_log::EntryId;
 
-/// An error is a text that the other member logs.
-type Answer<T> = Result<T, String>;
+/// The error is a message that the requesting member logs.
+type PeerResult<T> = Result<T, String>;
 
 /// Checks the leader when its stream is dropped, whichever side has ended it.
 struct EndWatcher {
@@ -34,49 +34,51 @@ impl Drop for EndWatcher {
 }
 
 impl Group {
-    pub(crate) async fn on_vote(&self, from: MemberId, body: Bytes) -> Answer<Bytes> {
+    pub(crate) async fn on_vote(&self, from: MemberId, body: Bytes) -> PeerResult<Bytes> {
         let request = self.vote_request(from, body)?;
-        let answer = self.raft().vote(request).await.map_err(stopped)?;
-        Ok(wire::encode(&answer))
+        let response = self.raft().vote(request).await.map_err(stopped)?;
+        Ok(wire::encode(&response))
     }
 
-    pub(crate) async fn on_pre_vote(&self, from: MemberId, body: Bytes) -> Answer<Bytes> {
+    pub(crate) async fn on_pre_vote(&self, from: MemberId, body: Bytes) -> PeerResult<Bytes> {
         let request = self.vote_request(from, body)?;
-        let answer = self.raft().pre_vote(request).await.map_err(stopped)?;
-        Ok(wire::encode(&answer))
+        let response = self.raft().pre_vote(request).await.map_err(stopped)?;
+        Ok(wire::encode(&response))
     }
 
-    fn vote_request(&self, from: MemberId, body: Bytes) -> Answer<VoteRequest> {
+    fn vote_request(&self, from: MemberId, body: Bytes) -> PeerResult<VoteRequest> {
         let request: VoteRequest = wire::decode(body).map_err(unreadable)?;
-        speaks_for(from, &request.vote)?;
-        // Its short log would let somebody win who lacks committed entries.
+        check_sender(from, &request.vote)?;
+        // A replica that is still catching up must not vote: with its short log, it could elect a candidate
+        // that lacks committed entries.
         if self.joining().is_done(self.applied()) {
             Ok(request)
         } else {
-            Err("it has just come to the group".to_owned())
+            Err("it is still catching up with the group".to_owned())
         }
     }
 
     /// Handles a transfer of leadership, to this member or to another one.
-    pub(crate) async fn on_transfer(&self, from: MemberId, body: Bytes) -> Answer<Bytes> {
+    pub(crate) async fn on_transfer(&self, from: MemberId, body: Bytes) -> PeerResult<Bytes> {
         let request: TransferRequest = wire::decode(body).map_err(unreadable)?;
-        speaks_for(from, request.from_leader())?;
-        let answer = self.raft().handle_transfer_leader(request).await.map_err(stopped)?;
-        Ok(wire::encode(&answer))
+        check_sender(from, request.from_leader())?;
+        let response = self.raft().handle_transfer_leader(request).await.map_err(stopped)?;
+        Ok(wire::encode(&response))
     }
 
-    /// Handles a leader's stream of entries. The answers end at the first request that cannot be read, and
-    /// after the first answer that is not a success.
+    /// Handles a leader's stream of entries. The responses end at the first request that cannot be read, and
+    /// after the first response that is not a success.
     pub(crate) fn on_append(&self, from: MemberId, received: Frames) -> BoxStream<'static, Bytes> {
         let group = self.number();
         let (numbers, mut numbered) = mpsc::unbounded_channel();
-        let heard = self.clone();
+        let replica = self.clone();
         let read = move |frame: Result<Bytes, crate::CarryError>| {
             let append = wire::decode::<Append>(frame.ok()?).map_err(unreadable);
-            match append.and_then(|append| heard.check_append(from, &append.request).map(|()| append)) {
+            match append.and_then(|append| replica.check_append(from, &append.request).map(|()| append)) {
                 Ok(Append { number, request }) => {
-                    heard.hear_leader(&request);
-                    numbers.send(number).ok().map(|()| request)
+                    replica.record_leader_contact(&request);
+                    numbers.send(number).ok()?;
+                    Some(request)
                 }
                 Err(why) => {
                     tracing::warn!(group, from, why, "rejected an append request from a member");
@@ -90,15 +92,17 @@ impl Group {
             let _ = &watcher;
             read(frame)
         });
+
         let results = self.raft().stream_append(requests);
-        let answers = tokio_stream::StreamExt::map_while(results, move |result| {
-            let answer = numbered.try_recv().ok().zip(result.ok());
-            answer.map(|(number, result)| wire::encode(&Appended { number, result }))
+        let responses = tokio_stream::StreamExt::map_while(results, move |result| {
+            let number = numbered.try_recv().ok()?;
+            let result = result.ok()?;
+            Some(wire::encode(&AppendResponse { number, result }))
         });
-        answers.boxed()
+        responses.boxed()
     }
 
-    fn check_append(&self, from: MemberId, request: &AppendRequest) -> Answer<()> {
+    fn check_append(&self, from: MemberId, request: &AppendRequest) -> PeerResult<()> {
         let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
         self.check_leader(from, &request.vote, ids.map(from_log_id))
     }
@@ -108,8 +112,8 @@ impl Group {
         from: MemberId,
         vote: &Vote,
         ids: impl IntoIterator<Item = EntryId>,
-    ) -> Answer<()> {
-        speaks_for(from, vote)?;
+    ) -> PeerResult<()> {
+        check_sender(from, vote)?;
         if self.committed_before().is_some_and(|before| before.is_lost(vote.leader_id.term, ids)) {
             self.diverge();
             return Err(
@@ -119,19 +123,21 @@ impl Group {
         Ok(())
     }
 
-    fn hear_leader(&self, request: &AppendRequest) {
-        *self.heard().lock() = Instant::now();
-        self.joining().hear(request.leader_commit.map(|id| id.index()));
+    fn record_leader_contact(&self, request: &AppendRequest) {
+        *self.last_leader_contact().lock() = Instant::now();
+        self.joining().record_leader_commit(request.leader_commit.map(|id| id.index()));
     }
 
     /// Installs a snapshot of the leader, whose log does not reach back far enough.
-    pub(crate) async fn on_snapshot(&self, from: MemberId, mut received: Frames) -> Answer<Bytes> {
+    pub(crate) async fn on_snapshot(&self, from: MemberId, mut received: Frames) -> PeerResult<Bytes> {
         let first = received.next().await.ok_or("a snapshot without content")?;
         let offer: Offer = wire::decode(first.map_err(broken)?).map_err(unreadable)?;
         self.check_leader(from, &offer.vote, [offer.position.id])?;
+
         let file = self.receive(received).await?;
         let meta = meta_of(&offer.position).map_err(|error| error.to_string())?;
         let snapshot = openraft::alias::SnapshotOf::<Types, _> { meta, snapshot: SnapshotData::File(file) };
+
         self.truncate_later_terms(&offer).await?;
         let installed = self.raft().install_full_snapshot(offer.vote, snapshot).await;
         Ok(wire::encode(&installed.map_err(stopped)?.vote))
@@ -139,7 +145,7 @@ impl Group {
 
     /// Removes uncommitted entries that precede the end of a snapshot but have a later term, which the leader therefore
     /// lacks. openraft expects that there are none, but removes them only if the log reaches the snapshot's index.
-    async fn truncate_later_terms(&self, offer: &Offer) -> Answer<()> {
+    async fn truncate_later_terms(&self, offer: &Offer) -> PeerResult<()> {
         let snapshot = offer.position.id;
         let first = self.raft().with_raft_state(move |state| {
             let uncommitted = state.local_committed().map_or(0, |id| id.index() + 1);
@@ -155,11 +161,12 @@ impl Group {
         self.raft().append_entries(request).await.map(drop).map_err(stopped)
     }
 
-    async fn receive(&self, mut received: Frames) -> Answer<std::fs::File> {
+    async fn receive(&self, mut received: Frames) -> PeerResult<std::fs::File> {
         let spool = self.spool().clone();
         let file = tokio::task::spawn_blocking(move || spool.file()).await;
         let file = file.map_err(spooling)?.map_err(spooling)?;
         let mut file = tokio::fs::File::from_std(file);
+
         let mut bytes = 0u64;
         while let Some(frame) = received.next().await {
             match wire::decode_piece(frame.map_err(broken)?).map_err(unreadable)? {
@@ -184,7 +191,7 @@ impl Group {
 }
 
 /// Refuses requests that a member makes in another member's name.
-fn speaks_for(from: MemberId, vote: &Vote) -> Answer<()> {
+fn check_sender(from: MemberId, vote: &Vote) -> PeerResult<()> {
     let speaker = vote.leader_id.voted_for;
     if speaker == from { Ok(()) } else { Err(format!("member {from} speaks for member {speaker}")) }
 }

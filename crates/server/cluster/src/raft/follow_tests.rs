@@ -12,7 +12,7 @@ use store::{Log, State};
 use tempfile::TempDir;
 use test_support::LIMIT;
 
-use super::storage_tests::{Place, folder, open};
+use super::storage_tests::{Place, open, temporary_dir};
 use super::types::{AppendRequest, Payload, Vote, entry, from_log_id, to_log_id};
 use super::wire::{self, Offer};
 use super::{EntryId, Group, Membership, Options, Position, Timing};
@@ -20,11 +20,11 @@ use crate::{Carrier, CarryError, Frames, MemberId, Topic};
 
 const LEADER: MemberId = 1;
 
-struct Silent;
+struct SilentCarrier;
 
 type Response<T> = BoxFuture<'static, Result<T, CarryError>>;
 
-impl Carrier for Silent {
+impl Carrier for SilentCarrier {
     fn call(&self, _: MemberId, _: Topic, _: Bytes, _: Duration) -> Response<Bytes> {
         Box::pin(pending())
     }
@@ -42,7 +42,7 @@ async fn start(dir: &TempDir, (log, state): (Arc<Log>, Arc<State>)) -> Group {
     let timing = Timing { heartbeat: LIMIT / 10, election: LIMIT..LIMIT * 2, patience: Duration::ZERO };
     let spool = dir.path().join("spool");
     let options = Options { me: 2, group: 1, timing, sync: false, spool, joins: false };
-    Group::start(options, log, state, Arc::new(Silent), Place::default()).await.unwrap()
+    Group::start(options, log, state, Arc::new(SilentCarrier), Place::default()).await.unwrap()
 }
 
 /// Appends an entry for each of `terms`.
@@ -72,7 +72,7 @@ async fn send_snapshot(group: &Group, leader_term: u64, id: EntryId) -> Result<B
 
 #[tokio::test]
 async fn a_snapshot_replaces_a_shorter_log_that_has_later_terms() {
-    let dir = folder();
+    let dir = temporary_dir();
     let group = start(&dir, open(&dir)).await;
     let last = async || {
         group.raft().with_raft_state(|state| state.log_ids.last().copied().map(from_log_id)).await.unwrap()
@@ -98,7 +98,7 @@ async fn only_a_current_leader_that_lacks_a_committed_entry_resets_the_replica()
     for (leader_term, (term, index), diverges) in
         [(3, (1, 5), false), (3, (3, 2), false), (5, (2, 2), false), (5, (1, 5), true), (5, (5, 2), true)]
     {
-        let dir = folder();
+        let dir = temporary_dir();
         let stores = open(&dir);
         let group = start(&dir, stores.clone()).await;
         append(&group, None, &[1, 1, 2, 2, 4], EntryId { term: 2, index: 3 }).await;

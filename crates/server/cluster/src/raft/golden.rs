@@ -3,7 +3,7 @@
 use super::marks::{self, Marks};
 use super::record;
 use super::types::{AppendRequest, Entry, Payload, Vote, entry, membership_to, to_log_id};
-use super::wire::{self, Append, Appended, Offer, Piece};
+use super::wire::{self, Append, AppendResponse, Offer, Piece};
 use super::wire::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use bytes::Bytes;
 use openraft::raft::{StreamAppendError, TransferLeaderError};
@@ -114,7 +114,7 @@ fn messages(samples: &mut Samples) {
         ("append conflict", Err(StreamAppendError::Conflict(last))),
         ("append higher vote", Err(StreamAppendError::HigherVote(candidate))),
     ] {
-        message(samples, name, Appended { number: 7, result });
+        message(samples, name, AppendResponse { number: 7, result });
     }
 
     let mut request = VoteRequest::new(candidate, Some(last));

@@ -22,10 +22,10 @@ use tokio::sync::watch;
 
 use super::apply::Applier;
 use super::apply::Raft;
-use super::divergence::CommittedBefore;
+use super::divergence::PriorCommit;
 use super::entries::{Entries, Fault};
 use super::error::{Error, ProposeError};
-use super::joining::Joining;
+use super::joining::JoinProgress;
 use super::machine::Machine;
 use super::marks::Marks;
 use super::network::Network;
@@ -35,7 +35,7 @@ use super::types::{Types, from_log_id};
 use crate::carrier::{Carrier, MemberId};
 use raft_log::{EntryId, PROPOSAL_BYTES_MAX, Proposal};
 
-/// Proposals that wait for openraft to take them.
+/// Capacity of openraft's queue of proposals.
 const QUEUE_MAX: u64 = 4096;
 
 const MESSAGE_ENTRIES_MAX: u64 = 256;
@@ -44,11 +44,12 @@ const MESSAGE_ENTRIES_MAX: u64 = 256;
 pub struct Timing {
     /// Interval at which a leader sends heartbeats to the followers that have not just responded.
     pub heartbeat: Duration,
-    /// Election time-out: a follower that hears nothing from the leader for a random time in this range
+    /// Election time-out: a follower that receives nothing from the leader for a random time in this range
     /// stands for election.
     pub election: Range<Duration>,
-    /// Longest delay of the news of a commit, so that it can go along with the next entries. Zero tells
-    /// followers at once, with a message of its own.
+    /// How long a new commit index may wait to be piggybacked on the next entries. With zero, it is sent to the
+    /// followers immediately, in a separate message.
+    #[deprecated = "RENAME patience commit_notice_delay"]
     pub patience: Duration,
 }
 
@@ -70,10 +71,10 @@ pub struct Options {
     /// If set, entries count only when they are durable. Otherwise they count when the kernel has them, and
     /// the log's own policy decides when they are flushed. Changes of the members are durable in any case.
     pub sync: bool,
-    /// Folder for snapshots that are being sent or received. Groups may share it.
+    /// Directory for snapshots that are being sent or received. Groups may share it.
     pub spool: PathBuf,
-    /// The group has voters already. If this member gave the log up before, it takes part in elections when it has
-    /// caught up.
+    /// The group has voters already. If this member has deleted its replica before, it takes part in elections
+    /// when it has caught up.
     pub joins: bool,
 }
 
@@ -92,22 +93,22 @@ struct Inner {
     applied: watch::Receiver<Option<u64>>,
     spool: Spool,
     fault: Fault,
-    /// When a leader was heard last; the start of the group if none was.
-    heard: Arc<Mutex<Instant>>,
-    joining: Joining,
+    /// When the last message from a leader arrived; the start of the group if none has.
+    last_leader_contact: Arc<Mutex<Instant>>,
+    joining: JoinProgress,
     stopped: AtomicBool,
-    committed_before: Option<CommittedBefore>,
+    committed_before: Option<PriorCommit>,
     diverged: AtomicBool,
 }
 
 impl Group {
     /// Reconciles the log, its marks and the saved state, applies again what is known to be committed, and
-    /// joins the group. It answers other members only once it is added to [`super::Groups`].
+    /// joins the group. It responds to other members only once it is added to [`super::Groups`].
     ///
     /// # Errors
-    /// [`Error::Behind`] when the log no longer reaches back to the saved state, [`Error::Torn`] for
-    /// bytes of another version, [`Error::Store`] from the disk, [`Error::Refused`] for times that make
-    /// no sense, [`Error::Stopped`] when the machine fails.
+    /// [`Error::Behind`] when the log no longer reaches back to the saved state, [`Error::Log`] for disk errors
+    /// and bytes of another version, [`Error::Refused`] for invalid timing, [`Error::Stopped`] when the machine
+    /// fails.
     pub async fn start(
         mut options: Options,
         log: Arc<Log>,
@@ -132,25 +133,22 @@ impl Group {
 
         let entries = Entries::open(log, marks.clone(), group, options.sync, fault.clone())?;
         let vote_term = marks.vote()?.map_or(0, |vote| vote.leader_id.term);
-        let committed_before = entries.committed().max(position).map(|id| CommittedBefore { id, vote_term });
+        let committed_before = entries.committed().max(position).map(|id| PriorCommit { id, vote_term });
         let network = Network {
             carrier: carrier.clone(),
             me: options.me,
             group,
             spool: spool.clone(),
             silence: options.timing.election.end * 4,
-            patience: options.timing.patience,
+            commit_notice_delay: options.timing.patience,
             pause_max: options.timing.election.end.min(Duration::from_secs(1)),
         };
 
         let applied = applier.progress();
         let raft = Raft::new(options.me, config, network, entries.clone(), applier);
         let raft = raft.await.map_err(|error| Error::Stopped { group, why: error.to_string() })?;
-        let stopped = AtomicBool::new(false);
-        let diverged = AtomicBool::new(false);
-        let heard = Arc::new(Mutex::new(Instant::now()));
-        let joining = Joining::new(options.joins);
 
+        let joining = JoinProgress::new(options.joins);
         let inner = Inner {
             options,
             raft,
@@ -159,46 +157,51 @@ impl Group {
             applied,
             spool,
             fault,
-            heard,
+            last_leader_contact: Arc::new(Mutex::new(Instant::now())),
             joining,
-            stopped,
+            stopped: AtomicBool::new(false),
             committed_before,
-            diverged,
+            diverged: AtomicBool::new(false),
         };
         let group = Group { inner: Arc::new(inner) };
         tokio::spawn(group.clone().pulse());
 
         if group.inner.options.joins {
-            let number = group.number();
-            let raft = group.raft().clone();
-            let done = group.joining().done(group.inner.applied.clone());
-            tokio::spawn(async move {
-                if done.await {
-                    raft.runtime_config().elect(true);
-                    let saved = tokio::task::spawn_blocking(move || marks.save_caught_up()).await;
-                    if !matches!(saved, Ok(Ok(()))) {
-                        tracing::warn!(
-                            group = number,
-                            "cannot record that this member has caught up with the group"
-                        );
-                    }
-                }
-            });
+            group.enable_elections_when_caught_up(marks);
         } else {
-            group.elect_when_alone().await?;
+            group.elect_if_only_voter().await?;
         }
         Ok(group)
     }
 
-    /// Starts an election at once if nobody else can lead.
-    async fn elect_when_alone(&self) -> Result<(), Error> {
+    /// Waits in the background until a joining replica has caught up, and then lets it stand for election.
+    fn enable_elections_when_caught_up(&self, marks: Marks) {
+        let group = self.number();
+        let raft = self.raft().clone();
+        let caught_up = self.joining().done(self.inner.applied.clone());
+
+        tokio::spawn(async move {
+            if !caught_up.await {
+                return;
+            }
+            raft.runtime_config().elect(true);
+
+            let saved = tokio::task::spawn_blocking(move || marks.save_caught_up()).await;
+            if !matches!(saved, Ok(Ok(()))) {
+                tracing::warn!(group, "cannot record that this member has caught up with the group");
+            }
+        });
+    }
+
+    /// Starts an election immediately if this member is the only voter.
+    async fn elect_if_only_voter(&self) -> Result<(), Error> {
         let me = self.me();
-        let alone = move |state: &openraft::RaftState<Types>| {
+        let is_only_voter = move |state: &openraft::RaftState<Types>| {
             let membership = state.membership_state.effective();
             membership.voter_ids().eq([me])
         };
 
-        if self.raft().with_raft_state(alone).await.map_err(|fatal| self.stopped_by(fatal))? {
+        if self.raft().with_raft_state(is_only_voter).await.map_err(|fatal| self.stopped_by(fatal))? {
             let elected = self.raft().trigger().elect(false).await;
             elected.map_err(|fatal| self.stopped_by(fatal))?;
         }
@@ -209,8 +212,9 @@ impl Group {
     /// learn of it from that one.
     ///
     /// # Errors
-    /// [`Error::Founded`] when the group has members already, [`Error::Refused`] when this member is not
-    /// among the voters, [`Error::Stopped`].
+    /// [`Error::AlreadyBootstrapped`] when the group has members already, [`Error::Refused`] when this member
+    /// is not among the voters, [`Error::Stopped`].
+    #[deprecated = "RENAME found bootstrap"]
     pub async fn found(&self, voters: BTreeSet<MemberId>) -> Result<(), Error> {
         match self.raft().initialize(voters).await {
             Ok(()) => Ok(()),
@@ -221,7 +225,7 @@ impl Group {
     }
 
     /// Proposes an entry. The call itself queues it, so entries of consecutive calls in one task keep their
-    /// order in the log, even if the answers are awaited later. The answer is that of the machine, once it
+    /// order in the log, even if the responses are awaited later. The response is that of the machine, once it
     /// has applied the entry on this member.
     pub fn propose(
         &self,
@@ -281,7 +285,7 @@ impl Group {
             sending = sending.with_leader(term);
         }
 
-        // Polled once, and not subject to the task's budget: either the queue has room, or the proposal is
+        // Polled once, and not subject to the task's budget: either the queue has capacity, or the proposal is
         // dropped with the future.
         match tokio::task::unconstrained(sending.into_future()).now_or_never() {
             Some(Ok(())) => Ok(outcome),
@@ -296,10 +300,10 @@ impl Group {
     /// # Errors
     /// [`ProposeError::NotLeader`], [`ProposeError::Retry`] or [`ProposeError::Stopped`].
     pub async fn read_index(&self) -> Result<u64, ProposeError> {
-        // A leader that is cut off would wait until it hears from the others again.
+        // Without a timeout, an isolated leader would wait until the partition ends.
         let limit = self.timing().election.end * 2;
-        let asked = self.raft().get_read_linearizer(ReadPolicy::ReadIndex);
-        match tokio::time::timeout(limit, asked).await {
+        let request = self.raft().get_read_linearizer(ReadPolicy::ReadIndex);
+        match tokio::time::timeout(limit, request).await {
             Ok(Ok(linearizer)) => Ok(linearizer.read_log_id().log_id().index()),
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)))) => {
                 Err(forwarded(&forward))
@@ -311,7 +315,7 @@ impl Group {
     }
 
     /// Returns the last entry of this member's log. Any entry in a leader's log may still be committed, even
-    /// if its proposer got no answer. A leader that must know everything that counts waits for this entry
+    /// if its proposer got no response. A leader that must know everything that counts waits for this entry
     /// with [`Group::wait_applied`]. The entry's term is the one in which the leader leads.
     ///
     /// # Errors
@@ -403,20 +407,20 @@ impl Group {
         self.inner.fault.stalled()
     }
 
-    pub(crate) fn heard(&self) -> &Arc<Mutex<Instant>> {
-        &self.inner.heard
+    pub(crate) fn last_leader_contact(&self) -> &Arc<Mutex<Instant>> {
+        &self.inner.last_leader_contact
     }
 
-    pub(crate) fn joining(&self) -> &Joining {
+    pub(crate) fn joining(&self) -> &JoinProgress {
         &self.inner.joining
     }
 
-    pub(crate) fn committed_before(&self) -> Option<CommittedBefore> {
+    pub(crate) fn committed_before(&self) -> Option<PriorCommit> {
         self.inner.committed_before
     }
 
     /// A majority has lost what was committed here, in a power failure of all members, and has other entries in its place.
-    /// This member must give the group up with [`super::forget`] and begin anew.
+    /// This member must delete its replica with [`super::forget`] and start from scratch.
     pub fn has_diverged(&self) -> bool {
         self.inner.diverged.load(Ordering::Relaxed)
     }
@@ -463,10 +467,10 @@ fn config(options: &Options) -> Result<Config, Error> {
         api_channel_size: Some(QUEUE_MAX),
         enable_elect: !options.joins,
         enable_pre_vote: Some(true),
-        // A leader whose log lost its end in a power failure must not go on in the same term.
+        // A leader whose log lost its end in a power failure must not continue in the same term.
         enable_leader_restore: Some(false),
-        // A follower gets again what it had: the end of its log after a power failure, all of it if it gave up the shard
-        // and came back.
+        // A follower's log can shrink: it loses its tail in a power failure, and everything if it leaves the
+        // shard and returns. The leader must then send those entries again.
         allow_log_reversion: Some(true),
         ..Config::default()
     };

@@ -22,12 +22,12 @@ impl Groups {
         Groups::default()
     }
 
-    /// Lets the group answer other members from now on. Replaces a group of the same number.
+    /// Lets the group respond to other members from now on. Replaces a group of the same number.
     pub fn add(&self, group: &Group) {
         self.groups.write().insert(group.number(), group.clone());
     }
 
-    /// Removes a group, which then no longer answers other members.
+    /// Removes a group, which then no longer responds to other members.
     pub fn remove(&self, number: u64) -> Option<Group> {
         self.groups.write().remove(&number)
     }
@@ -48,14 +48,14 @@ impl Groups {
         matches!(kind, kind::APPEND | kind::VOTE | kind::PRE_VOTE | kind::SNAPSHOT | kind::TRANSFER)
     }
 
-    fn wanted(&self, topic: Topic) -> Result<Group, String> {
+    fn group_for(&self, topic: Topic) -> Result<Group, String> {
         self.get(topic.group).ok_or_else(|| format!("this member is not in Raft group {}", topic.group))
     }
 }
 
 impl Receiver for Groups {
     fn call(&self, from: MemberId, topic: Topic, body: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
-        let group = self.wanted(topic);
+        let group = self.group_for(topic);
         Box::pin(async move {
             let group = group?;
             match topic.kind {
@@ -73,7 +73,7 @@ impl Receiver for Groups {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<BoxStream<'static, Bytes>, String>> {
-        let group = self.wanted(topic);
+        let group = self.group_for(topic);
         Box::pin(async move {
             match topic.kind {
                 kind::APPEND => Ok(group?.on_append(from, received)),
@@ -88,7 +88,7 @@ impl Receiver for Groups {
         topic: Topic,
         received: Frames,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
-        let group = self.wanted(topic);
+        let group = self.group_for(topic);
         Box::pin(async move {
             match topic.kind {
                 kind::SNAPSHOT => group?.on_snapshot(from, received).await,

@@ -1,41 +1,42 @@
-//! Keeps a replica out of elections until it knows who belongs to the group.
+//! Keeps a replica out of elections until it knows the group's current membership.
 //!
-//! A replica that comes to a group gets the log from its beginning, and with it the first configurations. If this member
-//! was in the group before, it may be the only voter in one of them, elect itself, and commit what others never see.
+//! A replica that joins a group gets the log from its beginning, and with it the first configurations. If this
+//! member was in the group before, it may be the only voter in one of them, elect itself, and commit what
+//! others never see.
 
 use tokio::sync::watch;
 
-pub(crate) struct Joining {
+pub(crate) struct JoinProgress {
     joins: bool,
-    /// All that was committed when the first leader was heard is in the log up to this index. The leader proposed the
+    /// The first commit index received from a leader. The leader proposed the
     /// configuration with this member only after the one without it was committed.
     goal: watch::Sender<Option<u64>>,
 }
 
-impl Joining {
-    pub(crate) fn new(joins: bool) -> Joining {
-        Joining { joins, goal: watch::Sender::new(None) }
+impl JoinProgress {
+    pub(crate) fn new(joins: bool) -> JoinProgress {
+        JoinProgress { joins, goal: watch::Sender::new(None) }
     }
 
-    /// Returns true if the replica takes part in elections, having applied so much.
+    /// Returns true if the replica takes part in elections, given its applied index.
     pub(crate) fn is_done(&self, applied: Option<u64>) -> bool {
         !self.joins || self.has_caught_up(applied)
     }
 
-    /// Returns true if the replica has applied what was committed when it first heard a leader.
+    /// Returns true if the replica has applied the first commit index that it received from a leader.
     pub(crate) fn has_caught_up(&self, applied: Option<u64>) -> bool {
         self.goal.borrow().is_some_and(|goal| applied >= Some(goal))
     }
 
-    /// Notes what a leader has committed.
-    pub(crate) fn hear(&self, committed: Option<u64>) {
+    /// Records a leader's commit index. Only the first one counts.
+    pub(crate) fn record_leader_commit(&self, committed: Option<u64>) {
         if committed.is_some() && self.goal.borrow().is_none() {
             self.goal.send_replace(committed);
         }
     }
 
-    /// Resolves when the replica takes part in elections: also if no leader is heard any more, for then the others may
-    /// need its vote. Returns false if the group ends before.
+    /// Resolves when the replica may take part in elections, even if the leader has since failed: the others
+    /// may then need its vote. Returns false if the group stops first.
     pub(crate) fn done(
         &self,
         mut applied: watch::Receiver<Option<u64>>,
@@ -57,8 +58,8 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn a_replica_catches_up_with_what_was_committed_when_it_came() {
-        let joining = Joining::new(true);
+    fn a_replica_catches_up_with_the_first_commit_index_that_it_receives() {
+        let joining = JoinProgress::new(true);
         let applied = watch::Sender::new(None);
         let mut done = Box::pin(joining.done(applied.subscribe()));
         for (committed, now, is_done) in [
@@ -67,7 +68,7 @@ mod tests {
             (Some(7), Some(3), false),
             (Some(90), Some(6), false),
         ] {
-            joining.hear(committed);
+            joining.record_leader_commit(committed);
             applied.send_replace(now);
             assert_eq!(joining.is_done(now), is_done, "{committed:?} {now:?}");
             assert_eq!((&mut done).now_or_never(), None);
@@ -77,6 +78,6 @@ mod tests {
         applied.send_replace(Some(7));
         assert!(joining.is_done(Some(7)));
         assert_eq!(done.now_or_never(), Some(true));
-        assert!(Joining::new(false).is_done(None));
+        assert!(JoinProgress::new(false).is_done(None));
     }
 }

@@ -12,16 +12,16 @@ use tokio::task::JoinHandle;
 
 use crate::carrier::{Carrier, CarryError, Frames, MemberId, Topic};
 
-/// Frames that wait to be sent.
-const WAITING_MAX: usize = 16;
-/// The stream is given up when abandoned sessions have left more unanswered requests than this.
+/// Capacity of the send queue, in frames.
+const SEND_QUEUE_MAX: usize = 16;
+/// The stream is closed when abandoned sessions have left more outstanding requests than this.
 const STALE_MAX: u64 = 16;
 
 pub(crate) struct Link {
     pub sent: mpsc::Sender<Bytes>,
     /// Never locked. The mutex only makes the stream `Sync`.
     pub received: Mutex<Frames>,
-    pub unanswered: u64,
+    pub outstanding: u64,
 }
 
 /// Opens and keeps the stream to one member.
@@ -29,16 +29,15 @@ pub(crate) struct Dialer {
     carrier: Arc<dyn Carrier>,
     to: MemberId,
     topic: Topic,
-    dialing: Option<Dialing>,
+    dialing: Option<PendingDial>,
     open: Option<Link>,
     next: u64,
 }
 
-/// A stream that is being opened. That goes on while nobody waits for it, and ends when this is
-/// dropped.
-struct Dialing(JoinHandle<Result<Link, CarryError>>);
+/// A stream that is being opened. The attempt continues in the background, and is aborted when this is dropped.
+struct PendingDial(JoinHandle<Result<Link, CarryError>>);
 
-impl Drop for Dialing {
+impl Drop for PendingDial {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -57,7 +56,7 @@ impl Dialer {
 
     /// Returns the stream, and opens one if there is none.
     pub(crate) async fn link(&mut self) -> Result<&mut Link, CarryError> {
-        if self.open.as_ref().is_some_and(|link| link.unanswered > STALE_MAX || link.sent.is_closed()) {
+        if self.open.as_ref().is_some_and(|link| link.outstanding > STALE_MAX || link.sent.is_closed()) {
             self.open = None;
         }
         if self.open.is_none() {
@@ -81,12 +80,12 @@ impl Dialer {
         let to = self.to;
         let topic = self.topic;
         let dialing = self.dialing.get_or_insert_with(|| {
-            let (sent, waiting) = mpsc::channel(WAITING_MAX);
+            let (sent, waiting) = mpsc::channel(SEND_QUEUE_MAX);
             let frames = tokio_stream::wrappers::ReceiverStream::new(waiting).boxed();
             let stream = carrier.stream(to, topic, frames);
-            Dialing(tokio::spawn(async move {
+            PendingDial(tokio::spawn(async move {
                 let received = Mutex::new(stream.await?);
-                Ok(Link { sent, received, unanswered: 0 })
+                Ok(Link { sent, received, outstanding: 0 })
             }))
         });
         let dialed = (&mut dialing.0).await;

@@ -1,5 +1,5 @@
 //! Logs of groups whose only voter is this member, written without running Raft. The records are those that a leader
-//! of the first term writes, so Raft can go on with such a log when the member founds a cluster.
+//! of the first term writes, so Raft can continue with such a log when the member bootstraps a cluster.
 
 use std::collections::BTreeSet;
 
@@ -46,12 +46,12 @@ pub fn append_local(log: &Log, entries: &[LocalEntry<'_>]) -> store::Result<stor
 pub fn local_position(me: MemberId, index: u64) -> Position {
     Position {
         id: EntryId { term: LOCAL_TERM, index },
-        membership: alone(me, EntryId { term: LOCAL_TERM, index: 0 }).encode(),
+        membership: single_voter(me, EntryId { term: LOCAL_TERM, index: 0 }).encode(),
     }
 }
 
 /// The only voter is `me`, from the entry `id` on.
-pub(super) fn alone(me: MemberId, id: EntryId) -> Membership {
+pub(super) fn single_voter(me: MemberId, id: EntryId) -> Membership {
     Membership { id: Some(id), voters: vec![BTreeSet::from([me])], learners: BTreeSet::new() }
 }
 
@@ -78,7 +78,7 @@ pub(super) fn append_voter_at(
     me: MemberId,
 ) -> store::Result<store::Position> {
     let mut body = Vec::new();
-    alone(me, id).put(&mut body);
+    single_voter(me, id).put(&mut body);
     let header = record::header(record::MEMBERSHIP, 0, id.term);
     let kind = record::RECORD_KIND | record::MEMBERSHIP;
     log.append(&[Record { group, index: id.index, kind, parts: &[&header, &body] }])

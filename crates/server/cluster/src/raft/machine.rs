@@ -17,7 +17,7 @@ pub trait Machine: Send + Sync + 'static {
     fn position(&self) -> Option<Position>;
 
     /// Applies committed entries, in order, starting after [`Machine::position`], each once in the life of
-    /// the process. Returns one answer for each entry, which may be empty. A proposal's answer goes to its
+    /// the process. Returns one response for each entry, which may be empty. A proposal's response goes to its
     /// proposer. The future is dropped if it is pending when the group stops.
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>>;
 

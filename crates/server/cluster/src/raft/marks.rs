@@ -19,7 +19,7 @@ enum Mark {
     Vote = b'v' as isize,
     Purged = b'p' as isize,
     Committed = b'c' as isize,
-    /// This member gave the log up, and has not caught up with the group since.
+    /// This member has deleted its replica, and has not caught up with the group since.
     Left = b'l' as isize,
 }
 
@@ -57,12 +57,12 @@ impl Marks {
         Ok(put(&self.state, self.group, Mark::Purged, &to_log_id(id), true)?)
     }
 
-    /// This member gave the log up, and has not caught up with the group since.
+    /// This member has deleted its replica, and has not caught up with the group since.
     pub(crate) fn has_left(&self) -> Result<bool, Error> {
         Ok(self.state.get(Family::Raft, &key(self.group, Mark::Left))?.is_some())
     }
 
-    /// Notes that this member has caught up with the group. Blocks until that is durable.
+    /// Records that this member has caught up with the group. Blocks until that is durable.
     pub(crate) fn save_caught_up(&self) -> Result<(), Error> {
         Ok(self.state.delete_prefix(Family::Raft, &key(self.group, Mark::Left), true)?)
     }
@@ -84,7 +84,7 @@ fn get<T: FromWire>(state: &State, group: u64, mark: Mark, what: &'static str) -
         reader.end()?;
         Ok(value)
     };
-    read().map(Some).map_err(|torn| Error::Torn { what, why: torn.to_string() })
+    read().map(Some).map_err(|torn| Error::torn(what, torn))
 }
 
 /// Blocks until the vote is durable.
@@ -96,7 +96,7 @@ pub(crate) fn vote(state: &State, group: u64) -> Result<Option<Vote>, Error> {
     get(state, group, Mark::Vote, "a vote")
 }
 
-/// Notes that this member gives the log up. Blocks until that is durable.
+/// Records that this member is deleting its replica. Blocks until that is durable.
 pub(crate) fn save_left(state: &State, group: u64) -> Result<(), Error> {
     let mut batch = Batch::new();
     batch.put(Family::Raft, key(group, Mark::Left), vec![FORMAT]);

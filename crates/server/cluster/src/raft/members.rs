@@ -14,7 +14,7 @@ use super::group::Group;
 use super::types::Types;
 use crate::carrier::MemberId;
 
-/// Entries that a follower may lack when leadership is handed to it. With so few, nobody notices the pause.
+/// Entries that a follower may lack when leadership is handed to it. With so few, the pause is negligible.
 const HANDOVER_LAG_MAX: u64 = 64;
 
 impl Group {
@@ -23,13 +23,15 @@ impl Group {
     ///
     /// # Errors
     /// [`Error::NotLeader`], [`Error::Retry`] while another change is under way, [`Error::Timeout`] (it
-    /// is a learner then and goes on catching up), [`Error::Stopped`].
+    /// is a learner then and continues to catch up), [`Error::Stopped`].
     pub async fn add_learner(&self, id: MemberId, limit: Duration) -> Result<(), Error> {
-        let end = Instant::now() + limit;
-        let late = || Error::Timeout { what: format!("for member {id} to catch up"), limit };
+        let deadline = Instant::now() + limit;
+        let timed_out = || Error::Timeout { what: format!("for member {id} to catch up"), limit };
         if !self.belongs(id) {
-            let added = timeout_at(end, self.raft().add_learner(id, (), false)).await.map_err(|_| late())?;
-            added.map_err(|error| self.not_changed(error))?;
+            let added = timeout_at(deadline, self.raft().add_learner(id, (), false))
+                .await
+                .map_err(|_| timed_out())?;
+            added.map_err(|error| self.change_error(error))?;
         }
 
         let mut watch = self.raft().metrics();
@@ -38,7 +40,7 @@ impl Group {
             {
                 let metrics = watch.borrow_and_update();
                 let Some(followers) = &metrics.replication else {
-                    return Err(self.elsewhere());
+                    return Err(self.not_leader_error());
                 };
                 let matched = followers.get(&id).copied().flatten();
                 if id == self.me() || matched.map(|matched| matched.index()) >= wanted {
@@ -46,8 +48,8 @@ impl Group {
                 }
             }
 
-            let changed = timeout_at(end, watch.changed()).await.map_err(|_| late())?;
-            changed.map_err(|_| self.ended())?;
+            let changed = timeout_at(deadline, watch.changed()).await.map_err(|_| timed_out())?;
+            changed.map_err(|_| self.stopped_error())?;
         }
     }
 
@@ -57,7 +59,7 @@ impl Group {
     /// # Errors
     /// [`Error::NotLeader`], [`Error::Retry`] while another change is under way or when leadership was
     /// lost (the change may then be half or wholly made: look at the status and call again),
-    /// [`Error::Refused`] for a set that is empty or names strangers, [`Error::Stopped`].
+    /// [`Error::Refused`] for a set that is empty or names unknown members, [`Error::Stopped`].
     pub async fn set_voters(&self, voters: BTreeSet<MemberId>) -> Result<(), Error> {
         self.change(ChangeMembers::ReplaceAllVoters(voters)).await
     }
@@ -81,13 +83,14 @@ impl Group {
     ///
     /// # Errors
     /// As [`Group::read_index`].
+    #[deprecated = "RENAME has_let_go has_removed"]
     pub async fn has_let_go(&self, id: MemberId) -> Result<bool, ProposeError> {
         self.read_index().await?;
         let belongs = move |state: &openraft::RaftState<Types>| {
             let members = &state.membership_state;
             [members.committed(), members.effective()]
                 .iter()
-                .any(|of| of.membership().get_node(&id).is_some())
+                .any(|config| config.membership().get_node(&id).is_some())
         };
         let belongs = self.raft().with_raft_state(belongs).await;
         belongs.map(|belongs| !belongs).map_err(|_| ProposeError::Stopped)
@@ -96,11 +99,11 @@ impl Group {
     async fn change(&self, change: ChangeMembers<MemberId, ()>) -> Result<(), Error> {
         match self.raft().change_membership(change, false).await {
             Ok(_) => Ok(()),
-            Err(error) => Err(self.not_changed(error)),
+            Err(error) => Err(self.change_error(error)),
         }
     }
 
-    fn not_changed(&self, error: RaftError<Types, ClientWriteError<Types>>) -> Error {
+    fn change_error(&self, error: RaftError<Types, ClientWriteError<Types>>) -> Error {
         match error {
             RaftError::Fatal(fatal) => self.stopped_by(fatal),
             RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => match forward.reason {
@@ -124,13 +127,13 @@ impl Group {
     ///
     /// # Errors
     /// [`Error::NotLeader`] when this member does not lead, [`Error::Refused`] for one that is no voter,
-    /// [`Error::Timeout`] (somebody may lead later), [`Error::Stopped`].
+    /// [`Error::Timeout`] (the transfer may still complete), [`Error::Stopped`].
     pub async fn hand_over(&self, to: MemberId, limit: Duration) -> Result<(), Error> {
-        let end = Instant::now() + limit;
-        let late = || Error::Timeout { what: format!("for member {to} to lead"), limit };
+        let deadline = Instant::now() + limit;
+        let timed_out = || Error::Timeout { what: format!("for member {to} to lead"), limit };
         let status = self.status();
         if !status.leads() {
-            return Err(self.elsewhere());
+            return Err(self.not_leader_error());
         }
         if to == self.me() {
             return Ok(());
@@ -139,44 +142,44 @@ impl Group {
             return Err(Error::Refused(format!("member {to} is not a voter of group {}", self.number())));
         }
 
-        timeout_at(end, self.follows_closely(to)).await.map_err(|_| late())??;
-        let asked = self.raft().trigger().transfer_leader(to).await;
-        asked.map_err(|fatal| self.stopped_by(fatal))?;
+        timeout_at(deadline, self.wait_until_caught_up(to)).await.map_err(|_| timed_out())??;
+        let triggered = self.raft().trigger().transfer_leader(to).await;
+        triggered.map_err(|fatal| self.stopped_by(fatal))?;
 
         let mut watch = self.raft().server_metrics();
         loop {
             match watch.borrow_and_update().current_leader {
                 Some(leader) if leader == to => return Ok(()),
                 // Another member was faster. The error names it.
-                Some(leader) if leader != self.me() => return Err(self.elsewhere()),
+                Some(leader) if leader != self.me() => return Err(self.not_leader_error()),
                 _ => {}
             }
-            let changed = timeout_at(end, watch.changed()).await.map_err(|_| late())?;
-            changed.map_err(|_| self.ended())?;
+            let changed = timeout_at(deadline, watch.changed()).await.map_err(|_| timed_out())?;
+            changed.map_err(|_| self.stopped_error())?;
         }
     }
 
-    /// Waits until a follower has answered lately and lacks little of the log.
-    async fn follows_closely(&self, to: MemberId) -> Result<(), Error> {
-        let patience = self.timing().election.start;
+    /// Waits until a follower has responded recently and lacks little of the log.
+    async fn wait_until_caught_up(&self, to: MemberId) -> Result<(), Error> {
+        let silence_max = self.timing().election.start;
         let mut watch = self.raft().metrics();
         loop {
             {
                 let metrics = watch.borrow_and_update();
-                let (Some(followers), Some(heard)) = (&metrics.replication, &metrics.heartbeat) else {
-                    return Err(self.elsewhere());
+                let (Some(followers), Some(heartbeats)) = (&metrics.replication, &metrics.heartbeat) else {
+                    return Err(self.not_leader_error());
                 };
 
                 let matched = followers.get(&to).copied().flatten().map_or(0, |id| id.index() + 1);
                 let last = metrics.last_log_index.map_or(0, |index| index + 1);
-                let heard = heard.get(&to).copied().flatten();
-                let recent = heard.is_some_and(|heard| heard.elapsed() < patience);
+                let last_response = heartbeats.get(&to).copied().flatten();
+                let recent = last_response.is_some_and(|last_response| last_response.elapsed() < silence_max);
                 if recent && last.saturating_sub(matched) <= HANDOVER_LAG_MAX {
                     return Ok(());
                 }
             }
 
-            watch.changed().await.map_err(|_| self.ended())?;
+            watch.changed().await.map_err(|_| self.stopped_error())?;
         }
     }
 
@@ -186,12 +189,12 @@ impl Group {
         metrics.membership_config.membership().get_node(&id).is_some()
     }
 
-    fn elsewhere(&self) -> Error {
+    fn not_leader_error(&self) -> Error {
         Error::NotLeader { group: self.number(), leader: self.leader() }
     }
 
-    fn ended(&self) -> Error {
-        let why = self.fault().unwrap_or_else(|| "it was told to".to_owned());
+    fn stopped_error(&self) -> Error {
+        let why = self.fault().unwrap_or_else(|| "it was shut down".to_owned());
         Error::Stopped { group: self.number(), why }
     }
 }

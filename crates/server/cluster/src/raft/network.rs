@@ -40,12 +40,12 @@ pub(crate) struct Network {
     pub me: MemberId,
     pub group: u64,
     pub spool: Spool,
-    /// Longest wait for an answer.
+    /// Longest wait for a response.
     pub silence: Duration,
     /// The longest pause before a member is tried again.
     pub pause_max: Duration,
-    /// See `Timing::patience`.
-    pub patience: Duration,
+    /// See `Timing::commit_notice_delay`.
+    pub commit_notice_delay: Duration,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -54,12 +54,12 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, target: MemberId, _: &()) -> Peer {
         let topic = Topic { kind: kind::APPEND, group: self.group };
         let dialer = Dialer::new(Arc::clone(&self.carrier), target, topic);
-        Peer { network: self.clone(), to: target, dialer, patience: self.patience }
+        Peer { network: self.clone(), to: target, dialer, commit_notice_delay: self.commit_notice_delay }
     }
 
     async fn new_heartbeat_client(&mut self, target: MemberId, node: &()) -> Peer {
         // A heartbeat has no entries, and must not wait for any.
-        Peer { patience: Duration::ZERO, ..self.new_client(target, node).await }
+        Peer { commit_notice_delay: Duration::ZERO, ..self.new_client(target, node).await }
     }
 }
 
@@ -68,13 +68,18 @@ pub(crate) struct Peer {
     network: Network,
     to: MemberId,
     dialer: Dialer,
-    /// See `Timing::patience`; zero for heartbeats.
-    patience: Duration,
+    /// See `Timing::commit_notice_delay`; zero for heartbeats.
+    commit_notice_delay: Duration,
 }
 
 impl Peer {
     fn route(&self) -> Route {
-        Route { me: self.network.me, to: self.to, silence: self.network.silence, patience: self.patience }
+        Route {
+            me: self.network.me,
+            to: self.to,
+            silence: self.network.silence,
+            commit_notice_delay: self.commit_notice_delay,
+        }
     }
 
     fn topic(&self, kind: u32) -> Topic {
@@ -91,7 +96,7 @@ impl Peer {
         let topic = self.topic(kind);
         let call = self.network.carrier.call(self.to, topic, wire::encode(request), limit);
         match call.await {
-            Ok(answer) => wire::decode(answer).map_err(|torn| unreachable(&torn)),
+            Ok(response) => wire::decode(response).map_err(|torn| unreachable(&torn)),
             Err(CarryError::Timeout { .. }) => Err(RpcError::Timeout(self.route().timeout(action, limit))),
             Err(error) => Err(unreachable(&error)),
         }
@@ -114,8 +119,8 @@ impl Peer {
 
         let offer = wire::encode(&Offer { vote, position });
         let frames = stream::once(async { offer }).chain(frames(file)).boxed();
-        let answer = self.network.carrier.upload(self.to, self.topic(kind::SNAPSHOT), frames).await?;
-        Ok(wire::decode(answer)?)
+        let response = self.network.carrier.upload(self.to, self.topic(kind::SNAPSHOT), frames).await?;
+        Ok(wire::decode(response)?)
     }
 }
 
@@ -197,7 +202,7 @@ impl NetTransferLeader<Types> for Peer {
         request: TransferRequest,
         option: RPCOption,
     ) -> Result<TransferResponse, RpcError> {
-        // The receiver waits until its log is durable before it answers.
+        // The receiver waits until its log is durable before it responds.
         self.call(kind::TRANSFER, RPCTypes::TransferLeader, &request, option.hard_ttl()).await
     }
 }

@@ -20,9 +20,10 @@ impl Group {
                 let metrics = metrics.borrow_watched();
                 (metrics.state == ServerState::Leader, metrics.current_leader.is_some())
             };
-            let follows = has_leader && self.heard().lock().elapsed() < timing.election.start;
-            if ticks == (leads || follows) {
-                ticks = !ticks;
+            let follows = has_leader && self.last_leader_contact().lock().elapsed() < timing.election.start;
+            let needs_ticks = !leads && !follows;
+            if ticks != needs_ticks {
+                ticks = needs_ticks;
                 self.raft().runtime_config().tick(ticks);
             }
 

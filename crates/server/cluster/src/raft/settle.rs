@@ -7,7 +7,7 @@ use store::{Log, State};
 
 use super::entries::id_at;
 use super::error::Error;
-use super::local::{alone, append_voter_at};
+use super::local::{append_voter_at, single_voter};
 use super::marks::{self, Marks};
 use super::types::Vote;
 use crate::carrier::MemberId;
@@ -21,22 +21,21 @@ use raft_log::{EntryId, Position};
 /// crash in between, changes nothing. Blocks until the vote is durable.
 ///
 /// # Errors
-/// [`Error::Store`] from the disk, [`Error::Founded`] when the group takes part in Raft already under
+/// [`Error::Log`] from the disk, [`Error::AlreadyBootstrapped`] when the group takes part in Raft already under
 /// another vote.
 pub fn adopt(state: &State, me: MemberId, group: u64, index: u64) -> Result<Position, Error> {
     let id = EntryId { term: 1, index };
     let vote = Vote::new_committed(1, me);
-    let shared = marks::vote(state, group)?;
-    match shared {
+    match marks::vote(state, group)? {
         Some(before) if before != vote => return Err(Error::Founded(group)),
         Some(_) => {}
         None => marks::save_vote(state, group, &vote)?,
     }
-    Ok(Position { id, membership: alone(me, id).encode() })
+    Ok(Position { id, membership: single_voter(me, id).encode() })
 }
 
-/// Deletes the log of a group that this member has left, and all marks but its vote. Notes that it has left. The group must
-/// be stopped. The engine has to remove what the machine saved.
+/// Deletes the log of a group that this member has left, and all marks but its vote. Records that it has left.
+/// The group must be stopped. The engine has to remove what the machine saved.
 pub fn forget(log: &Log, state: &State, group: u64) -> Result<(), Error> {
     marks::save_left(state, group)?;
     // A purged log that came back after a power failure could not start without its saved state.
@@ -64,7 +63,7 @@ pub fn force_voter(
     marks.save_caught_up()?;
     if let Some(index) = empty_after {
         let id = EntryId { term, index };
-        return Ok(Some(Position { id, membership: alone(me, id).encode() }));
+        return Ok(Some(Position { id, membership: single_voter(me, id).encode() }));
     }
 
     let bounds = log.bounds(group);
@@ -79,7 +78,7 @@ pub fn force_voter(
 /// * The log was purged according to the mark, but not in fact, or the other way round after a power failure.
 ///   Both are purged up to the saved state, which contains all of it.
 /// * The saved state was installed from a snapshot and the log still has older entries, or the log has
-///   records from the time before Raft. The log starts anew after the saved state.
+///   records from the time before Raft. The log restarts after the saved state.
 /// * The log begins only after a gap behind the saved state. That cannot be repaired, and the group does not
 ///   start.
 pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<EntryId>) -> Result<(), Error> {
@@ -88,7 +87,7 @@ pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<Entr
     let purged = bounds.purged.max(mark.map(|id| id.index));
     let first = bounds.first.or(purged.map(|index| index.saturating_add(1)));
 
-    let reached = match (purged, position) {
+    let log_reaches_state = match (purged, position) {
         (None, None) => true,
         (Some(_), None) => false,
         (_, Some(position)) => {
@@ -96,8 +95,7 @@ pub(crate) fn settle(log: &Log, marks: &Marks, group: u64, position: Option<Entr
             purged.is_none_or(|purged| purged <= position.index) && first.is_none_or(|first| first <= end)
         }
     };
-
-    if !reached {
+    if !log_reaches_state {
         let first = first.unwrap_or(0);
         return Err(Error::Behind { group, saved: position.map(|id| id.index), first });
     }
@@ -125,7 +123,7 @@ fn continues(log: &Log, group: u64, position: EntryId) -> Result<bool, Error> {
             // A record that Raft did not write has no term. It is from the time before.
             match id_at(log, group, position.index) {
                 Ok(id) => Ok(id == position),
-                Err(Error::Torn { .. }) => Ok(false),
+                Err(Error::Log(raft_log::Error::Torn { .. })) => Ok(false),
                 Err(error) => Err(error),
             }
         }

@@ -59,7 +59,7 @@ pub struct Status {
     /// The voters are being changed. Until that is complete, the group also needs a majority of the old ones. If the
     /// leader was lost meanwhile, the next one must complete it: see [`Group::set_voters`].
     pub is_changing: bool,
-    /// This replica leads, or has applied what was committed when it first heard a leader.
+    /// This replica leads, or has applied the first commit index that it received from a leader.
     pub has_caught_up: bool,
     pub learners: BTreeSet<MemberId>,
     pub last_index: Option<u64>,
@@ -72,12 +72,12 @@ pub struct Status {
     pub elections: u64,
     /// On a leader: the last entry that each other member is known to have.
     pub followers: BTreeMap<MemberId, Option<u64>>,
-    /// Time since the leader was last confirmed: on the leader by answers of a majority, on others by a
+    /// Time since the leader was last confirmed: on the leader by responses of a majority, on others by a
     /// message from it. `None` on a member that is a majority by itself.
     pub silence: Option<Duration>,
     /// Time that a leader counts as one without confirmation: twice the longest election time-out.
     pub silence_max: Duration,
-    /// Set while this member waits for space on the disk. It then goes on by itself.
+    /// Set while this member waits for space on the disk. It then resumes by itself.
     pub stalled: Option<String>,
     /// The error that stopped the group on this member until a restart.
     pub fatal: Option<String>,
@@ -93,8 +93,8 @@ impl Status {
         !self.is_changing && self.voters == *voters
     }
 
-    /// The leader, if it was confirmed lately. Without a majority [`Status::leader`] stays as it was: a
-    /// follower does not give its leader up before others would vote for the follower.
+    /// The leader, if it was confirmed recently. Without a majority [`Status::leader`] stays as it was: a
+    /// follower keeps its leader until it has won a pre-vote.
     pub fn confirmed_leader(&self) -> Option<MemberId> {
         self.leader.filter(|_| self.silence.is_none_or(|silence| silence <= self.silence_max))
     }
@@ -136,9 +136,9 @@ impl Group {
             ServerState::Leader => Some(match metrics.last_quorum_acked {
                 Some(acked) => acked.elapsed(),
                 // Its voters may be gone before their first acknowledgement. The election itself takes a while.
-                None => self.heard().lock().elapsed() / 3,
+                None => self.last_leader_contact().lock().elapsed() / 3,
             }),
-            _ => Some(self.heard().lock().elapsed()),
+            _ => Some(self.last_leader_contact().lock().elapsed()),
         };
 
         Status {

@@ -49,14 +49,14 @@ impl Machine for Place {
     }
 
     fn apply(&mut self, entries: Vec<Committed>) -> BoxFuture<'_, io::Result<Vec<Bytes>>> {
-        let answers = entries.iter().map(|_| Bytes::new()).collect();
+        let responses = entries.iter().map(|_| Bytes::new()).collect();
         for entry in entries {
             if let Content::Membership(membership) = entry.content {
                 self.membership = membership;
             }
             self.position = Some(Position { id: entry.id, membership: self.membership.clone() });
         }
-        Box::pin(async { Ok(answers) })
+        Box::pin(async { Ok(responses) })
     }
 
     fn saved(&self) -> Option<(Position, Arc<dyn SnapshotSource>)> {
@@ -78,7 +78,7 @@ impl Machine for Place {
 }
 
 /// In memory if possible, because the disk is not what is tested.
-pub(super) fn folder() -> TempDir {
+pub(super) fn temporary_dir() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
@@ -94,7 +94,7 @@ struct Builder {
 
 impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
     async fn build(&self) -> Result<(TempDir, Entries, Applier), StorageError<Types>> {
-        let dir = folder();
+        let dir = temporary_dir();
         let (log, state) = open(&dir);
         let fault = Fault::default();
         let marks = Marks::new(state, GROUP);
@@ -106,19 +106,19 @@ impl StoreBuilder<Types, Entries, Applier, TempDir> for Builder {
 }
 
 #[tokio::test]
-async fn openraft_is_content_with_entries_that_count_at_once() {
+async fn openrafts_suite_passes_without_sync() {
     Suite::test_all(Builder { sync: false }).await.unwrap();
 }
 
 #[tokio::test]
-async fn openraft_is_content_with_entries_that_count_when_durable() {
+async fn openrafts_suite_passes_with_sync() {
     Suite::test_all(Builder { sync: true }).await.unwrap();
 }
 
-type After = (Option<u64>, Option<u64>, Option<(u64, u64)>);
+type ExpectedLog = (Option<u64>, Option<u64>, Option<(u64, u64)>);
 
 /// The log, its marks and the saved state, as a group may find them at start.
-struct Found {
+struct StartupCase {
     name: &'static str,
     /// Terms of the entries from index 0 on. 0 is a record from before Raft.
     entries: &'static [u64],
@@ -127,11 +127,11 @@ struct Found {
     mark: Option<(u64, u64)>,
     saved: Option<(u64, u64)>,
     /// First and last index of the log and the purge mark afterwards; `None` if the group must not start.
-    after: Option<After>,
+    after: Option<ExpectedLog>,
 }
 
-const FOUND: &[Found] = &[
-    Found {
+const STARTUP_CASES: &[StartupCase] = &[
+    StartupCase {
         name: "nothing yet",
         entries: &[],
         purged: None,
@@ -139,7 +139,7 @@ const FOUND: &[Found] = &[
         saved: None,
         after: Some((None, None, None)),
     },
-    Found {
+    StartupCase {
         name: "nothing saved yet",
         entries: &[1, 1],
         purged: None,
@@ -147,7 +147,7 @@ const FOUND: &[Found] = &[
         saved: None,
         after: Some((Some(0), Some(1), None)),
     },
-    Found {
+    StartupCase {
         name: "saved and not purged",
         entries: &[1, 1, 2],
         purged: None,
@@ -155,7 +155,7 @@ const FOUND: &[Found] = &[
         saved: Some((1, 1)),
         after: Some((Some(0), Some(2), None)),
     },
-    Found {
+    StartupCase {
         name: "purged as it should be",
         entries: &[1, 1, 2, 2],
         purged: Some(1),
@@ -163,7 +163,7 @@ const FOUND: &[Found] = &[
         saved: Some((2, 2)),
         after: Some((Some(2), Some(3), Some((1, 1)))),
     },
-    Found {
+    StartupCase {
         name: "marked, then died before the purge",
         entries: &[1, 1, 2, 2],
         purged: None,
@@ -171,7 +171,7 @@ const FOUND: &[Found] = &[
         saved: Some((2, 2)),
         after: Some((Some(3), Some(3), Some((2, 2)))),
     },
-    Found {
+    StartupCase {
         name: "purged, but the mark is lost",
         entries: &[1, 1, 2, 2],
         purged: Some(1),
@@ -179,7 +179,7 @@ const FOUND: &[Found] = &[
         saved: Some((2, 2)),
         after: Some((Some(3), Some(3), Some((2, 2)))),
     },
-    Found {
+    StartupCase {
         name: "installed a snapshot behind the end of the log",
         entries: &[1, 1],
         purged: None,
@@ -187,7 +187,7 @@ const FOUND: &[Found] = &[
         saved: Some((3, 9)),
         after: Some((None, None, Some((3, 9)))),
     },
-    Found {
+    StartupCase {
         name: "installed a snapshot, and the log has other entries",
         entries: &[1, 1, 1, 1],
         purged: None,
@@ -195,7 +195,7 @@ const FOUND: &[Found] = &[
         saved: Some((3, 2)),
         after: Some((None, None, Some((3, 2)))),
     },
-    Found {
+    StartupCase {
         name: "installed a snapshot into nothing",
         entries: &[],
         purged: None,
@@ -203,7 +203,7 @@ const FOUND: &[Found] = &[
         saved: Some((3, 9)),
         after: Some((None, None, Some((3, 9)))),
     },
-    Found {
+    StartupCase {
         name: "adopted",
         entries: &[0, 0, 0],
         purged: None,
@@ -211,7 +211,7 @@ const FOUND: &[Found] = &[
         saved: Some((1, 2)),
         after: Some((None, None, Some((1, 2)))),
     },
-    Found {
+    StartupCase {
         name: "adopted, purged before",
         entries: &[0, 0, 0],
         purged: Some(1),
@@ -219,7 +219,7 @@ const FOUND: &[Found] = &[
         saved: Some((1, 2)),
         after: Some((None, None, Some((1, 2)))),
     },
-    Found {
+    StartupCase {
         name: "purged and saved nothing",
         entries: &[1, 1],
         purged: Some(0),
@@ -227,7 +227,7 @@ const FOUND: &[Found] = &[
         saved: None,
         after: None,
     },
-    Found {
+    StartupCase {
         name: "purged beyond what is saved",
         entries: &[1, 1, 1, 1],
         purged: Some(2),
@@ -242,12 +242,12 @@ fn id((term, index): (u64, u64)) -> EntryId {
 }
 
 #[test]
-fn log_marks_and_saved_state_are_brought_to_agree() {
-    for found in FOUND {
-        let dir = folder();
+fn log_marks_and_saved_state_are_reconciled() {
+    for case in STARTUP_CASES {
+        let dir = temporary_dir();
         let (log, state) = open(&dir);
         let marks = Marks::new(state, GROUP);
-        for (index, term) in (0..).zip(found.entries) {
+        for (index, term) in (0..).zip(case.entries) {
             let mut header = [0u8; raft_log::record::HEADER];
             header[0] = 1;
             header[4..].copy_from_slice(&term.to_le_bytes());
@@ -255,24 +255,24 @@ fn log_marks_and_saved_state_are_brought_to_agree() {
             log.append(&[store::Record { group: GROUP, index, kind, parts: &[&header] }]).unwrap();
         }
 
-        if let Some(index) = found.purged {
+        if let Some(index) = case.purged {
             log.purge(GROUP, index).unwrap();
         }
-        if let Some(mark) = found.mark {
+        if let Some(mark) = case.mark {
             marks.save_purged(id(mark)).unwrap();
         }
 
-        let outcome = settle(&log, &marks, GROUP, found.saved.map(id)).ok().map(|()| {
+        let outcome = settle(&log, &marks, GROUP, case.saved.map(id)).ok().map(|()| {
             let bounds = log.bounds(GROUP);
             (bounds.first, bounds.last, marks.purged().unwrap().map(|id| (id.term, id.index)))
         });
-        assert_eq!(outcome, found.after, "{}", found.name);
+        assert_eq!(outcome, case.after, "{}", case.name);
 
         if outcome.is_some() {
             // A second call finds nothing to repair, and openraft can start.
-            settle(&log, &marks, GROUP, found.saved.map(id)).unwrap();
-            assert_eq!(log.bounds(GROUP).last, found.after.unwrap().1, "{}", found.name);
-            let next = found.after.unwrap().1.or(found.saved.map(|saved| saved.1));
+            settle(&log, &marks, GROUP, case.saved.map(id)).unwrap();
+            assert_eq!(log.bounds(GROUP).last, case.after.unwrap().1, "{}", case.name);
+            let next = case.after.unwrap().1.or(case.saved.map(|saved| saved.1));
             let index = next.map_or(0, |index| index + 1);
             let record =
                 store::Record { group: GROUP, index, kind: raft_log::record::RECORD_KIND, parts: &[] };
@@ -282,8 +282,8 @@ fn log_marks_and_saved_state_are_brought_to_agree() {
 }
 
 #[test]
-fn a_member_that_gave_its_log_up_knows_so_until_it_has_caught_up() {
-    let dir = folder();
+fn a_deleted_replica_stays_marked_until_it_has_caught_up() {
+    let dir = temporary_dir();
     let (log, state) = open(&dir);
     let marks = Marks::new(Arc::clone(&state), GROUP);
     assert!(!marks.has_left().unwrap());
@@ -295,7 +295,7 @@ fn a_member_that_gave_its_log_up_knows_so_until_it_has_caught_up() {
 
 #[test]
 fn a_deleted_log_stays_deleted_after_a_power_failure() {
-    let dir = folder();
+    let dir = temporary_dir();
     let (log, state) = open(&dir);
     super::append_voter(&log, GROUP, 0, 1).unwrap();
     log.wait_durable(log.append(&[]).unwrap()).unwrap();
@@ -307,7 +307,7 @@ fn a_deleted_log_stays_deleted_after_a_power_failure() {
 
 #[test]
 fn a_group_is_adopted_once() {
-    let dir = folder();
+    let dir = temporary_dir();
     let (_, state) = open(&dir);
     let position = super::adopt(&state, 3, GROUP, 41).unwrap();
     assert_eq!(position.id, EntryId { term: 1, index: 41 });

@@ -1,5 +1,5 @@
 //! One replication session with another member. Requests are sent as openraft makes them, several at a time.
-//! Answers come back in the same order.
+//! Responses come back in the same order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,21 +12,21 @@ use tokio::time::Instant;
 
 use super::link::Dialer;
 use super::types::{AppendRequest, AppendResult, LogId, RpcError};
-use super::wire::{self, Appended};
+use super::wire::{self, AppendResponse};
 use crate::carrier::MemberId;
 
 /// Requests in flight.
-const FLYING_MAX: usize = 16;
+const IN_FLIGHT_MAX: usize = 16;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Route {
     pub me: MemberId,
     pub to: MemberId,
     pub silence: Duration,
-    /// Longest delay of a request without entries. It only tells what is committed, which the next request
-    /// with entries can tell as well. openraft makes such a request after each commit, and at a low rate they
-    /// are half of all messages.
-    pub patience: Duration,
+    /// Longest delay of a request without entries. It only carries the commit index, which the next request
+    /// with entries carries too. openraft makes such a request after each commit, and at a low rate they are
+    /// half of all messages.
+    pub commit_notice_delay: Duration,
 }
 
 impl Route {
@@ -39,33 +39,33 @@ struct Session<'a, S> {
     dialer: &'a mut Dialer,
     route: Route,
     requests: Option<S>,
-    flying: VecDeque<Flying>,
+    in_flight: VecDeque<PendingRequest>,
     /// A request without entries that is held back, and until when.
     held: Option<(AppendRequest, Instant)>,
-    /// Answers that were not returned yet.
+    /// Responses that were not returned yet.
     ready: VecDeque<AppendResult>,
-    /// Answers to requests before this one belong to an earlier session.
-    since: u64,
-    heard: Instant,
+    /// Responses to requests before this one belong to an earlier session.
+    first_number: u64,
+    silent_since: Instant,
     ended: bool,
 }
 
 /// A request in flight.
-struct Flying {
+struct PendingRequest {
     number: u64,
-    /// Answers to requests that were held back and replaced by this one. If this one succeeds they have
+    /// Responses to requests that were held back and replaced by this one. If this one succeeds they have
     /// succeeded, too, because it builds on the same entry.
     held: Vec<Option<LogId>>,
 }
 
 enum Event {
-    Patience,
-    Answer(Option<Result<bytes::Bytes, crate::CarryError>>),
+    HoldExpired,
+    Response(Option<Result<bytes::Bytes, crate::CarryError>>),
     Request(Option<AppendRequest>),
     Silence,
 }
 
-/// Sends the requests and returns the answers. The stream ends after the first error.
+/// Sends the requests and returns the responses. The stream ends after the first error.
 ///
 /// The first request is awaited before the stream to the member is opened. openraft backs off inside the
 /// stream of requests, and would never do so if dialing failed before.
@@ -82,18 +82,23 @@ where
     };
     dialer.link().await.map_err(|error| RpcError::Unreachable(Unreachable::new(&error)))?;
 
-    let since = dialer.number();
-    let flying = VecDeque::with_capacity(FLYING_MAX);
-    let heard = Instant::now();
-    let held = None;
-    let ready = VecDeque::new();
-    let mut session =
-        Session { dialer, route, requests: Some(requests), flying, held, ready, since, heard, ended: false };
-    session.send(since, first, Vec::new()).await?;
+    let first_number = dialer.number();
+    let mut session = Session {
+        dialer,
+        route,
+        requests: Some(requests),
+        in_flight: VecDeque::with_capacity(IN_FLIGHT_MAX),
+        held: None,
+        ready: VecDeque::new(),
+        first_number,
+        silent_since: Instant::now(),
+        ended: false,
+    };
+    session.send(first_number, first, Vec::new()).await?;
 
     Ok(futures::stream::unfold(session, async |mut session| {
-        let answer = session.next().await?;
-        Some((answer, session))
+        let response = session.next().await?;
+        Some((response, session))
     })
     .boxed())
 }
@@ -117,11 +122,11 @@ where
         let sent = tokio::time::timeout(silence, link.sent.send(frame)).await;
         let error = match sent {
             Ok(Ok(())) => {
-                link.unanswered += 1;
-                if self.flying.is_empty() {
-                    self.heard = Instant::now();
+                link.outstanding += 1;
+                if self.in_flight.is_empty() {
+                    self.silent_since = Instant::now();
                 }
-                self.flying.push_back(Flying { number, held });
+                self.in_flight.push_back(PendingRequest { number, held });
                 return Ok(());
             }
             Ok(Err(_)) => broken("the stream is closed"),
@@ -132,21 +137,21 @@ where
         Err(error)
     }
 
-    /// Returns the next answer, or `None` when all requests are answered and no more come.
+    /// Returns the next response, or `None` when the requests have ended and none is in flight.
     async fn next(&mut self) -> Option<Result<AppendResult, RpcError>> {
         while !self.ended {
             if let Some(known) = self.ready.pop_front() {
                 return Some(Ok(known));
             }
-            if self.requests.is_none() && self.flying.is_empty() && self.held.is_none() {
+            if self.requests.is_none() && self.in_flight.is_empty() && self.held.is_none() {
                 return None;
             }
 
             let event = self.event().await?;
-            let answer = match event {
-                Event::Answer(frame) => self.answer(frame),
-                Event::Request(Some(request)) => self.take(request).await.err().map(Err),
-                Event::Patience => self.send_held().await.err().map(Err),
+            let response = match event {
+                Event::Response(frame) => self.handle_response(frame),
+                Event::Request(Some(request)) => self.send_or_hold(request).await.err().map(Err),
+                Event::HoldExpired => self.send_held().await.err().map(Err),
                 Event::Request(None) => {
                     self.requests = None;
                     None
@@ -157,31 +162,30 @@ where
                 }
             };
 
-            if let Some(answer) = answer {
-                // The receiver ends its side with the first answer that is not a success.
-                if !matches!(answer, Ok(Ok(_))) {
+            if let Some(response) = response {
+                // The receiver ends its side with the first response that is not a success.
+                if !matches!(response, Ok(Ok(_))) {
                     self.ended = true;
                     self.dialer.close();
                 }
-                return Some(answer);
+                return Some(response);
             }
         }
         None
     }
 
     /// Sends a request, or holds it back if it has no entries.
-    async fn take(&mut self, request: AppendRequest) -> Result<(), RpcError> {
-        if request.entries.is_empty() && self.held.is_none() && !self.route.patience.is_zero() {
-            self.held = Some((request, Instant::now() + self.route.patience));
+    async fn send_or_hold(&mut self, request: AppendRequest) -> Result<(), RpcError> {
+        if request.entries.is_empty() && self.held.is_none() && !self.route.commit_notice_delay.is_zero() {
+            self.held = Some((request, Instant::now() + self.route.commit_notice_delay));
             return Ok(());
         }
 
-        let same = self
+        let replaces_held = self
             .held
             .as_ref()
             .is_some_and(|(held, _)| (&held.vote, held.prev_log_id) == (&request.vote, request.prev_log_id));
-
-        if !same {
+        if !replaces_held {
             self.send_held().await?;
         }
 
@@ -197,31 +201,31 @@ where
     }
 
     async fn event(&mut self) -> Option<Event> {
-        let silent = self.heard + self.route.silence;
-        let waiting = !self.flying.is_empty();
-        let room = self.flying.len() < FLYING_MAX;
-        let patience = self.held.as_ref().map(|(_, until)| *until);
+        let deadline = self.silent_since + self.route.silence;
+        let waiting = !self.in_flight.is_empty();
+        let has_capacity = self.in_flight.len() < IN_FLIGHT_MAX;
+        let held_until = self.held.as_ref().map(|(_, until)| *until);
         let link = self.dialer.current()?;
 
-        let more = async {
+        let next_request = async {
             match &mut self.requests {
-                Some(requests) if room => requests.next().await,
+                Some(requests) if has_capacity => requests.next().await,
                 _ => std::future::pending().await,
             }
         };
 
-        // Answers come first, because they make room for requests.
+        // Responses come first, because they free capacity for requests.
         Some(tokio::select! {
             biased;
-            frame = link.received.get_mut().next() => Event::Answer(frame),
-            request = more => Event::Request(request),
-            () = tokio::time::sleep_until(silent), if waiting => Event::Silence,
-            () = tokio::time::sleep_until(patience.unwrap_or(silent)), if patience.is_some() => Event::Patience,
+            frame = link.received.get_mut().next() => Event::Response(frame),
+            request = next_request => Event::Request(request),
+            () = tokio::time::sleep_until(deadline), if waiting => Event::Silence,
+            () = tokio::time::sleep_until(held_until.unwrap_or(deadline)), if held_until.is_some() => Event::HoldExpired,
         })
     }
 
     /// Handles a frame. Successes are queued in `ready`, failures are returned.
-    fn answer(
+    fn handle_response(
         &mut self,
         frame: Option<Result<bytes::Bytes, crate::CarryError>>,
     ) -> Option<Result<AppendResult, RpcError>> {
@@ -231,29 +235,29 @@ where
             None => return Some(Err(broken("the receiver has ended the stream"))),
         };
 
-        let Appended { number, result } = match wire::decode(frame) {
-            Ok(answer) => answer,
+        let AppendResponse { number, result } = match wire::decode(frame) {
+            Ok(response) => response,
             Err(torn) => return Some(Err(broken(&format!("a response cannot be read: {torn}")))),
         };
 
         if let Some(link) = self.dialer.current() {
-            link.unanswered = link.unanswered.saturating_sub(1);
+            link.outstanding = link.outstanding.saturating_sub(1);
         }
 
-        self.heard = Instant::now();
-        if number < self.since {
+        self.silent_since = Instant::now();
+        if number < self.first_number {
             // A request of an abandoned session was refused, so this session would be refused, too.
             return result.is_err().then(|| Err(broken("an earlier request was refused")));
         }
 
-        let Some(flying) = self.flying.pop_front().filter(|flying| flying.number == number) else {
+        let Some(request) = self.in_flight.pop_front().filter(|request| request.number == number) else {
             return Some(Err(broken("responses arrived out of order")));
         };
         if result.is_err() {
             return Some(Ok(result));
         }
 
-        self.ready.extend(flying.held.into_iter().map(Ok));
+        self.ready.extend(request.held.into_iter().map(Ok));
         self.ready.push_back(result);
         None
     }

@@ -14,7 +14,7 @@ openraft::declare_raft_types!(
     /// Standard Raft: one leader in a term. openraft knows nothing of a member but its number.
     pub(crate) Types:
         D = Data,
-        R = Answer,
+        R = Response,
         NodeId = MemberId,
         Node = (),
         LeaderId = openraft::impls::leader_id_std::LeaderId<u64, MemberId>,
@@ -34,9 +34,9 @@ pub(crate) type AppendResult = openraft::raft::StreamAppendResult<Types>;
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Data(pub Proposal);
 
-/// A machine's answer inside openraft.
+/// A machine's response inside openraft.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer(pub Bytes);
+pub(crate) struct Response(pub Bytes);
 
 impl From<Proposal> for Data {
     fn from(proposal: Proposal) -> Data {
@@ -70,15 +70,15 @@ impl<'de> Deserialize<'de> for Data {
     }
 }
 
-impl Serialize for Answer {
+impl Serialize for Response {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.0.as_ref().serialize(serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for Answer {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Answer, D::Error> {
-        Vec::<u8>::deserialize(deserializer).map(|bytes| Answer(bytes.into()))
+impl<'de> Deserialize<'de> for Response {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Response, D::Error> {
+        Vec::<u8>::deserialize(deserializer).map(|bytes| Response(bytes.into()))
     }
 }
 

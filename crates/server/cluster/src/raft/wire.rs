@@ -19,15 +19,15 @@ pub(crate) type VoteResponse = openraft::raft::VoteResponse<Types>;
 pub(crate) type TransferRequest = TransferLeaderRequest<Types>;
 pub(crate) type TransferResponse = openraft::raft::TransferLeaderResponse<Types>;
 
-/// The number tells the answer from that to an older request.
+/// The number distinguishes its response from responses to older requests.
 pub(crate) struct Append {
     pub number: u64,
     pub request: AppendRequest,
 }
 
-/// The answer to [`Append`].
+/// The response to [`Append`].
 #[derive(Debug)]
-pub(crate) struct Appended {
+pub(crate) struct AppendResponse {
     pub number: u64,
     pub result: AppendResult,
 }
@@ -118,7 +118,7 @@ fn take_entry(reader: &mut Reader) -> Result<Entry, Torn> {
     Ok(entry(id, record::payload(Body::decode(content, kind, bytes)?)?))
 }
 
-impl ToWire for Appended {
+impl ToWire for AppendResponse {
     fn write(&self, out: &mut Vec<u8>) {
         self.number.put(out);
         match &self.result {
@@ -138,8 +138,8 @@ impl ToWire for Appended {
     }
 }
 
-impl FromWire for Appended {
-    fn read(reader: &mut Reader) -> Result<Appended, Torn> {
+impl FromWire for AppendResponse {
+    fn read(reader: &mut Reader) -> Result<AppendResponse, Torn> {
         let number = u64::decode_from(reader)?;
         let result = match u8::decode_from(reader)? {
             0 => Ok(Option::read(reader)?),
@@ -147,7 +147,7 @@ impl FromWire for Appended {
             2 => Err(StreamAppendError::HigherVote(Vote::read(reader)?)),
             _ => return Err(Torn::Wrong("a response of an unknown kind")),
         };
-        Ok(Appended { number, result })
+        Ok(AppendResponse { number, result })
     }
 }
 
@@ -297,7 +297,7 @@ impl FromWire for Offer {
     }
 }
 
-/// A frame of a snapshot behind the first one.
+/// A frame of a snapshot after the first one.
 pub(crate) enum Piece {
     Data(Bytes),
     /// The number of bytes in total. Without this frame, the snapshot was cut off.

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::types::{AppendRequest, Entry, LogId, Payload, Vote, entry, membership_to, to_log_id};
 use super::wire::{
-    self, Append, Appended, Offer, Piece, TransferRequest, TransferResponse, VoteRequest, VoteResponse,
+    self, Append, AppendResponse, Offer, Piece, TransferRequest, TransferResponse, VoteRequest, VoteResponse,
 };
 use raft_log::{EntryId, Membership, Position, Proposal};
 
@@ -87,11 +87,11 @@ proptest! {
     }
 
     #[test]
-    fn answers_read_back(number: u64, id in id(), matched in proptest::option::of(id()), vote in vote()) {
+    fn append_responses_read_back(number: u64, id in id(), matched in proptest::option::of(id()), vote in vote()) {
         let results =
             [Ok(matched), Err(StreamAppendError::Conflict(id)), Err(StreamAppendError::HigherVote(vote))];
         for result in results {
-            let read: Appended = wire::decode(wire::encode(&Appended { number, result: result.clone() })).unwrap();
+            let read: AppendResponse = wire::decode(wire::encode(&AppendResponse { number, result: result.clone() })).unwrap();
             prop_assert_eq!((read.number, read.result), (number, result));
         }
     }
@@ -101,21 +101,21 @@ proptest! {
         let mut request = VoteRequest::new(vote, last);
         request.leadership_transfer = flag;
         prop_assert_eq!(wire::decode::<VoteRequest>(wire::encode(&request)).unwrap(), request);
-        let answer = VoteResponse::new(vote, last, flag);
-        prop_assert_eq!(wire::decode::<VoteResponse>(wire::encode(&answer)).unwrap(), answer);
+        let response = VoteResponse::new(vote, last, flag);
+        prop_assert_eq!(wire::decode::<VoteResponse>(wire::encode(&response)).unwrap(), response);
     }
 
     #[test]
     fn transfers_read_back(vote in vote(), to: u64, last in proptest::option::of(id())) {
         let request = TransferRequest::new(vote, to, last);
         prop_assert_eq!(wire::decode::<TransferRequest>(wire::encode(&request)).unwrap(), request);
-        let answers: [TransferResponse; 3] = [
+        let responses: [TransferResponse; 3] = [
             Ok(()),
             Err(TransferLeaderError::VoteChanged { expected: vote, actual: vote }),
             Err(TransferLeaderError::LogNotFlushed { expected: last, actual: None }),
         ];
-        for answer in answers {
-            prop_assert_eq!(wire::decode::<TransferResponse>(wire::encode(&answer)).unwrap(), answer);
+        for response in responses {
+            prop_assert_eq!(wire::decode::<TransferResponse>(wire::encode(&response)).unwrap(), response);
         }
     }
 
@@ -132,12 +132,12 @@ proptest! {
 
     #[test]
     fn noise_is_refused_or_read_but_never_a_panic(mut bytes in proptest::collection::vec(any::<u8>(), 0..300), good: bool) {
-        if let (true, Some(first)) = (good, bytes.first_mut()) {
+        if good && let Some(first) = bytes.first_mut() {
             *first = 1;
         }
         let bytes = Bytes::from(bytes);
         let _ = wire::decode::<Append>(bytes.clone());
-        let _ = wire::decode::<Appended>(bytes.clone());
+        let _ = wire::decode::<AppendResponse>(bytes.clone());
         let _ = wire::decode::<VoteRequest>(bytes.clone());
         let _ = wire::decode::<VoteResponse>(bytes.clone());
         let _ = wire::decode::<TransferRequest>(bytes.clone());

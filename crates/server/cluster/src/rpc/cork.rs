@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// Beyond this, copying costs more than a system call.
 const BYTES_MAX: usize = 32 << 10;
 
-pub struct Corked<T> {
+pub struct CorkedStream<T> {
     pub inner: T,
     unsent: Vec<u8>,
     /// Set from a flush until its bytes are sent.
@@ -36,9 +36,9 @@ impl Wake for Turn {
     }
 }
 
-impl<T: AsyncWrite + Unpin> Corked<T> {
-    pub fn new(inner: T) -> Corked<T> {
-        Corked { inner, unsent: Vec::new(), scheduled: None }
+impl<T: AsyncWrite + Unpin> CorkedStream<T> {
+    pub fn new(inner: T) -> CorkedStream<T> {
+        CorkedStream { inner, unsent: Vec::new(), scheduled: None }
     }
 
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -52,7 +52,7 @@ impl<T: AsyncWrite + Unpin> Corked<T> {
     }
 }
 
-impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<T> {
+impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for CorkedStream<T> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if this.scheduled.as_ref().is_some_and(|turn| turn.is_due.load(SeqCst))
@@ -65,7 +65,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<T> {
     }
 }
 
-impl<T: AsyncWrite + Unpin> AsyncWrite for Corked<T> {
+impl<T: AsyncWrite + Unpin> AsyncWrite for CorkedStream<T> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[IoSlice::new(buf)])
     }
@@ -125,7 +125,7 @@ mod tests {
     #[tokio::test]
     async fn small_writes_wait_for_the_next_turn_and_all_arrive_in_order_through_a_narrow_pipe() {
         let (near, mut far) = duplex(100);
-        let mut corked = Corked::new(near);
+        let mut corked = CorkedStream::new(near);
         let large = vec![7; BYTES_MAX + 1];
         for small in [b"ab", b"cd"] {
             corked.write_all(small).await.unwrap();

@@ -5,7 +5,7 @@
 
 use super::Identity;
 use super::hello::{
-    Code, HEAD, Head, Hello, NAME_MAX, PROOF, Reason, Refusal, Side, VERSION, Welcome, is_proof, message,
+    Code, HEAD, Header, Hello, NAME_MAX, PROOF, Reason, Refusal, Side, VERSION, Welcome, is_proof, message,
     prove,
 };
 use crate::MemberId;
@@ -158,32 +158,32 @@ where
     }
 }
 
-/// Reads a message of the given kind and gives its payload.
+/// Reads a message of the given kind and returns its payload.
 async fn expect<S>(stream: &mut S, code: Code) -> Result<Vec<u8>, Failure>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     stream.flush().await?;
-    let mut head = [0; HEAD];
-    stream.read_exact(&mut head).await?;
+    let mut header = [0; HEAD];
+    stream.read_exact(&mut header).await?;
 
-    let head = Head::decode(head).ok_or_else(garbage)?;
-    let mut payload = vec![0; head.length];
+    let header = Header::decode(header).ok_or_else(garbage)?;
+    let mut payload = vec![0; header.length];
     stream.read_exact(&mut payload).await?;
-    if head.code == Code::Refusal as u8 {
+    if header.code == Code::Refusal as u8 {
         return Err(Failure::Refused(Refusal::decode(&payload)));
     }
 
-    if head.version != VERSION {
+    if header.version != VERSION {
         let text = format!(
             "it was asked in version {} of the protocol between members and speaks version {VERSION}: run the \
              same release on all members",
-            head.version
+            header.version
         );
         return Err(refusing(Reason::Version, text));
     }
 
-    if head.code != code as u8 {
+    if header.code != code as u8 {
         return Err(garbage());
     }
     Ok(payload)
@@ -263,8 +263,11 @@ mod tests {
                 ((Ok(2), Ok(guest)), None) => {
                     assert_eq!((guest.from, guest.name.as_str(), guest.knows_us), (1, "m1", to.is_some()));
                 }
-                ((Err(Failure::Refused(told)), Err(Failure::Refusing(refusal))), Some(reason)) => {
-                    assert_eq!((told.reason, refusal.reason, told.text), (reason, reason, refusal.text));
+                ((Err(Failure::Refused(received)), Err(Failure::Refusing(refusal))), Some(reason)) => {
+                    assert_eq!(
+                        (received.reason, refusal.reason, received.text),
+                        (reason, reason, refusal.text)
+                    );
                 }
                 (other, expected) => panic!("{other:?}, but expected {expected:?}"),
             }

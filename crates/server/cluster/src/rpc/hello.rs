@@ -1,9 +1,9 @@
 //! The messages of the handshake, and the proofs in them.
 //!
-//! Each message is a head of ten bytes and a payload. The head holds `FARAD`, the version (two
+//! Each message is a header of ten bytes and a payload. The header holds `FARAD`, the version (two
 //! bytes, big endian), the code (one byte) and the length of the payload (two bytes, big endian).
-//! The head and [`Refusal`] must stay the same in all versions, so that members of different
-//! versions can tell each other about the mismatch.
+//! The header and [`Refusal`] must stay the same in all versions, so that members of different
+//! versions can report the mismatch to each other.
 
 use crate::MemberId;
 use ring::hmac;
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 /// Version of the protocol between members. Both must speak the same.
 pub const VERSION: u16 = 1;
 
-/// Bytes of a head.
+/// Bytes of a header.
 pub const HEAD: usize = 10;
 
 /// Largest payload, in bytes.
@@ -54,7 +54,7 @@ pub struct Hello {
     pub nonce: [u8; PROOF],
 }
 
-/// The other side's answer to a good proof.
+/// The other side's response to a good proof.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Welcome {
     pub me: MemberId,
@@ -72,7 +72,7 @@ pub enum Reason {
     Version = 3,
     /// Another member is at this address.
     Target = 4,
-    /// Not understood, too slow, or too many at once.
+    /// Not understood, too slow, or too many concurrent connections.
     Other = 5,
 }
 
@@ -108,7 +108,7 @@ impl Refusal {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Head {
+pub struct Header {
     pub version: u16,
     /// A [`Code`], or a number that this version does not know.
     pub code: u8,
@@ -116,15 +116,15 @@ pub struct Head {
     pub length: usize,
 }
 
-impl Head {
-    /// Reads a head; none if it is not one of ours.
-    pub fn decode(head: [u8; HEAD]) -> Option<Head> {
-        let [m0, m1, m2, m3, m4, v0, v1, code, l0, l1] = head;
+impl Header {
+    /// Reads a header; none if it is not one of ours.
+    pub fn decode(header: [u8; HEAD]) -> Option<Header> {
+        let [m0, m1, m2, m3, m4, v0, v1, code, l0, l1] = header;
         let length = usize::from(u16::from_be_bytes([l0, l1]));
         if [m0, m1, m2, m3, m4] != *MAGIC || length > PAYLOAD_MAX {
             return None;
         }
-        Some(Head { version: u16::from_be_bytes([v0, v1]), code, length })
+        Some(Header { version: u16::from_be_bytes([v0, v1]), code, length })
     }
 }
 
@@ -149,7 +149,7 @@ pub enum Side {
 }
 
 /// Proves that a side knows the secret, for one connection only. The proof covers both messages
-/// before it, which hold both sides' random numbers and say who speaks to whom.
+/// before it, which hold both sides' random numbers and identities.
 pub fn prove(key: &hmac::Key, side: Side, hello: &[u8], challenge: &[u8]) -> [u8; PROOF] {
     let mut proof = [0; PROOF];
     let tag = hmac::sign(key, &proved(side, hello, challenge));
@@ -206,9 +206,9 @@ mod tests {
         #[test]
         fn refusals_come_through(text in ".{0,2000}") {
             let sent = Refusal::new(Reason::Version, text.clone()).encode();
-            let (head, payload) = sent.split_at(HEAD);
-            let head = Head::decode(head.try_into().unwrap()).unwrap();
-            prop_assert_eq!(head, Head { version: VERSION, code: Code::Refusal as u8, length: payload.len() });
+            let (header, payload) = sent.split_at(HEAD);
+            let header = Header::decode(header.try_into().unwrap()).unwrap();
+            prop_assert_eq!(header, Header { version: VERSION, code: Code::Refusal as u8, length: payload.len() });
             let refusal = Refusal::decode(payload);
             prop_assert_eq!(refusal.reason, Reason::Version);
             prop_assert!(text.starts_with(&refusal.text));

@@ -11,7 +11,7 @@ pub struct Identity {
     pub me: MemberId,
     /// The host part of the advertised address.
     pub name: String,
-    /// Id of the cluster; empty until one is founded or joined.
+    /// Id of the cluster; empty until one is bootstrapped or joined.
     pub cluster: Arc<ArcSwap<String>>,
 }
 

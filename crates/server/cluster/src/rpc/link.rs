@@ -15,7 +15,7 @@ use dial::Dialer;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, Stream, StreamExt};
-use proto::peer::{Frame, Reply, Request as Asked};
+use proto::peer::{Frame, Reply, Request as CallRequest};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -46,7 +46,7 @@ pub struct LinkOptions {
     pub accept_timeout: Duration,
     /// Interval of HTTP/2 pings on a silent connection, whether it is in use or not.
     pub keepalive_interval: Duration,
-    /// Time for the answer to a ping.
+    /// Time for the response to a ping.
     pub keepalive_timeout: Duration,
 }
 
@@ -72,7 +72,7 @@ pub struct MemberStats {
     pub dials_failed: u64,
     /// Calls, streams and uploads.
     pub requests: u64,
-    /// Requests that ended in an error before they were accepted or answered.
+    /// Requests that ended in an error before they were accepted or got a response.
     pub requests_failed: u64,
     /// Bodies only, like `received_bytes`.
     pub sent_bytes: u64,
@@ -85,7 +85,7 @@ pub struct MemberStats {
 ///
 /// Each member has up to three connections: one for calls and small streams, one for streams of points and
 /// shards' entries, one for uploads. After a failed dial, the next one waits 50 to 150 ms if the machine
-/// refused the connection, and up to 1 s if nothing answered. Until then calls and uploads fail at once with
+/// refused the connection, and up to 1 s if nothing responded. Until then calls and uploads fail immediately with
 /// [`CarryError::Unreachable`]. Streams wait for the next dial, so that a caller who opens them in a loop
 /// does not spin.
 #[derive(Clone)]
@@ -121,15 +121,16 @@ impl Link {
         });
     }
 
-    /// Forgets failed dials, so that the next request dials at once. Call it on news that the member is back.
+    /// Forgets failed dials, so that the next request dials immediately. Call it when the member is known to be
+    /// back.
     pub fn retry_now(&self, member: MemberId) {
         if let Some(target) = self.0.targets.load().get(&member) {
             target.retry_now();
         }
     }
 
-    /// Calls whichever member is at `host:port`, over a connection of its own. Only kind
-    /// [`JOIN`](crate::carrier::kind::JOIN) is answered this way. With TLS, the certificate there must hold
+    /// Calls whichever member is at `host:port`, over a dedicated connection. Only kind
+    /// [`JOIN`](crate::carrier::kind::JOIN) is accepted this way. With TLS, the certificate there must hold
     /// the host.
     ///
     /// # Errors
@@ -166,17 +167,18 @@ impl Link {
         body: Bytes,
         limit: Duration,
     ) -> BoxFuture<'static, Result<Bytes, CarryError>> {
-        let request = self.request(topic, Asked { body: body.clone() });
+        let request = self.request(topic, CallRequest { body: body.clone() });
         async move {
             if body.len() > rpc::MESSAGE_BYTES_MAX {
                 return Err(CarryError::Refused(format!("{} bytes are too many for a message", body.len())));
             }
+
             target.counters.sent_bytes.fetch_add(body.len() as u64, Relaxed);
-            let replied = tokio::time::timeout(limit, call(target.clone(), request?)).await;
-            let late = || CarryError::Timeout { member: target.address().name.clone(), limit };
-            let replied = target.count(replied.unwrap_or_else(|_| Err(late())))?.into_inner();
-            target.counters.received_bytes.fetch_add(replied.body.len() as u64, Relaxed);
-            Ok(replied.body)
+            let reply = tokio::time::timeout(limit, call(target.clone(), request?)).await;
+            let timed_out = || CarryError::Timeout { member: target.address().name.clone(), limit };
+            let reply = target.count(reply.unwrap_or_else(|_| Err(timed_out())))?.into_inner();
+            target.counters.received_bytes.fetch_add(reply.body.len() as u64, Relaxed);
+            Ok(reply.body)
         }
         .boxed()
     }
@@ -221,14 +223,16 @@ impl Carrier for Link {
         let limit = self.0.dialer.options.accept_timeout;
         async move {
             let target = link.target(to)?;
-            let (sent, kept) = Sent::new(sent, target.clone());
+            let (sent, guard) = OutgoingFrames::new(sent, target.clone());
             let request = link.request(topic, sent)?;
+
             let opened = tokio::time::timeout(limit, open(target.clone(), lane(topic), request)).await;
-            let late = || CarryError::Timeout { member: target.address().name.clone(), limit };
-            let accepted = target.count(opened.unwrap_or_else(|_| Err(late())))?.into_inner();
+            let timed_out = || CarryError::Timeout { member: target.address().name.clone(), limit };
+            let accepted = target.count(opened.unwrap_or_else(|_| Err(timed_out())))?.into_inner();
+
             let member = target.address().name.clone();
             Ok(frames(accepted, member, move |bytes| {
-                let _ = &kept;
+                let _ = &guard;
                 target.counters.received_bytes.fetch_add(bytes, Relaxed);
             }))
         }
@@ -244,36 +248,37 @@ impl Carrier for Link {
         let link = self.clone();
         async move {
             let target = link.target(to)?;
-            let (sent, kept) = Sent::new(sent, target.clone());
+            let (sent, guard) = OutgoingFrames::new(sent, target.clone());
             let request = link.request(topic, sent)?;
+
             let uploaded = upload(target.clone(), request).await;
-            drop(kept);
-            let replied = target.count(uploaded)?.into_inner();
-            target.counters.received_bytes.fetch_add(replied.body.len() as u64, Relaxed);
-            Ok(replied.body)
+            drop(guard);
+            let reply = target.count(uploaded)?.into_inner();
+            target.counters.received_bytes.fetch_add(reply.body.len() as u64, Relaxed);
+            Ok(reply.body)
         }
         .boxed()
     }
 }
 
-/// Counts the bytes of the bodies that are sent. This is a type of its own because rustc cannot prove that a
+/// Counts the bytes of the bodies that are sent. This is a named type because rustc cannot prove that a
 /// request with a boxed stream is `Send`.
-struct Sent {
+struct OutgoingFrames {
     bodies: BoxStream<'static, Bytes>,
     target: Arc<Target>,
-    /// Ends the stream when the caller has dropped the answer. HTTP/2 would go on.
+    /// Ends the stream when the caller has dropped the response. HTTP/2 would keep sending.
     abandoned: oneshot::Receiver<()>,
 }
 
-impl Sent {
+impl OutgoingFrames {
     /// Also returns a guard. Dropping it ends the stream.
-    fn new(bodies: BoxStream<'static, Bytes>, target: Arc<Target>) -> (Sent, oneshot::Sender<()>) {
-        let (kept, abandoned) = oneshot::channel();
-        (Sent { bodies, target, abandoned }, kept)
+    fn new(bodies: BoxStream<'static, Bytes>, target: Arc<Target>) -> (OutgoingFrames, oneshot::Sender<()>) {
+        let (guard, abandoned) = oneshot::channel();
+        (OutgoingFrames { bodies, target, abandoned }, guard)
     }
 }
 
-impl Stream for Sent {
+impl Stream for OutgoingFrames {
     type Item = Frame;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Frame>> {
@@ -288,29 +293,32 @@ impl Stream for Sent {
     }
 }
 
-async fn call(target: Arc<Target>, request: Request<Asked>) -> Result<Response<Reply>, CarryError> {
+async fn call(target: Arc<Target>, request: Request<CallRequest>) -> Result<Response<Reply>, CarryError> {
     let connection = target.connection(Lane::Control, false).await?;
-    let replied = connection.client().call(request).await;
-    replied.map_err(|status| target.failed(&connection, status))
+    let reply = connection.client().call(request).await;
+    reply.map_err(|status| target.failed(&connection, status))
 }
 
 async fn open(
     target: Arc<Target>,
     lane: Lane,
-    request: Request<Sent>,
+    request: Request<OutgoingFrames>,
 ) -> Result<Response<Streaming<Frame>>, CarryError> {
     let connection = target.connection(lane, true).await?;
     let accepted = connection.client().stream(request).await;
     accepted.map_err(|status| target.failed(&connection, status))
 }
 
-async fn upload(target: Arc<Target>, request: Request<Sent>) -> Result<Response<Reply>, CarryError> {
+async fn upload(
+    target: Arc<Target>,
+    request: Request<OutgoingFrames>,
+) -> Result<Response<Reply>, CarryError> {
     let connection = target.connection(Lane::Upload, false).await?;
-    let replied = connection.client().upload(request).await;
-    replied.map_err(|status| target.failed(&connection, status))
+    let reply = connection.client().upload(request).await;
+    reply.map_err(|status| target.failed(&connection, status))
 }
 
-/// Bulk data has a connection of its own, so that it does not hold up votes and heartbeats.
+/// Bulk data has a dedicated connection, so that it does not hold up votes and heartbeats.
 fn lane(topic: Topic) -> Lane {
     match topic {
         Topic { kind: kind::INGEST, .. } => Lane::Bulk,

@@ -28,7 +28,7 @@ impl Security {
         })
     }
 
-    /// Reads the certificates again at once. New connections use them. If they cannot be used, the
+    /// Reads the certificates again immediately. New connections use them. If they cannot be used, the
     /// old ones stay. Without this call, changed files are noticed when a connection is made, at
     /// most every ten seconds.
     pub fn reload(&self) -> Result<(), Error> {

@@ -45,9 +45,9 @@ pub struct ServerOptions {
     pub handshake_limit: Duration,
     /// Interval of HTTP/2 pings on a silent connection.
     pub keepalive_interval: Duration,
-    /// Time for the answer to a ping.
+    /// Time for the response to a ping.
     pub keepalive_timeout: Duration,
-    /// Time that requests may go on after [`Server::stop`].
+    /// Time that requests may continue after [`Server::stop`].
     pub grace: Duration,
 }
 
@@ -78,7 +78,7 @@ async fn reached(phases: &mut watch::Receiver<Phase>, phase: Phase) {
     let _ = phases.wait_for(|now| *now >= phase).await;
 }
 
-/// A running peer port. Dropping it closes all connections at once.
+/// A running peer port. Dropping it closes all connections immediately.
 #[derive(Debug)]
 pub struct Server {
     address: SocketAddr,
@@ -156,7 +156,7 @@ async fn serve(
     options: ServerOptions,
     gate: Gate,
     receiver: Arc<dyn Receiver>,
-    incoming: ReceiverStream<io::Result<accept::Admitted>>,
+    incoming: ReceiverStream<io::Result<accept::AdmittedWire>>,
     mut phases: watch::Receiver<Phase>,
 ) {
     let service = Service { receiver, counters: gate.counters.clone() };

@@ -136,7 +136,7 @@ mod tests {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
     use tempfile::TempDir;
 
-    fn write(folder: &TempDir) -> CertificateDer<'static> {
+    fn write(dir: &TempDir) -> CertificateDer<'static> {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -146,16 +146,16 @@ mod tests {
         let files = [("ca", authority.pem()), ("cert", certificate.pem()), ("key", key.serialize_pem())];
 
         for (name, text) in files {
-            std::fs::write(folder.path().join(name), text).unwrap();
+            std::fs::write(dir.path().join(name), text).unwrap();
         }
         certificate.der().clone()
     }
 
     #[test]
     fn broken_files_are_named() {
-        let folder = TempDir::new().unwrap();
-        write(&folder);
-        let path = |name| folder.path().join(name);
+        let dir = TempDir::new().unwrap();
+        write(&dir);
+        let path = |name| dir.path().join(name);
         let load = || load(TlsFiles { ca: path("ca"), cert: path("cert"), key: path("key") });
         assert!(load().is_ok());
         std::fs::write(path("cert"), "half a certif").unwrap();

@@ -1,6 +1,6 @@
 //! A connection with TLS or without, and a guard that lives as long as the connection.
 
-use super::cork::Corked;
+use super::cork::CorkedStream;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -22,14 +22,14 @@ pub trait Guard: Send + Unpin + 'static {
 
 /// A connection, past its handshake.
 pub struct Wire<G> {
-    pub pipe: Corked<Pipe>,
+    pub pipe: CorkedStream<Pipe>,
     /// Dropped with the connection.
     pub guard: G,
 }
 
 impl<G> Wire<G> {
     pub fn new(pipe: Pipe, guard: G) -> Wire<G> {
-        Wire { pipe: Corked::new(pipe), guard }
+        Wire { pipe: CorkedStream::new(pipe), guard }
     }
 }
 
@@ -86,7 +86,7 @@ impl AsyncWrite for Pipe {
 impl<G: Guard> AsyncRead for Wire<G> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let wire = self.get_mut();
-        // An HTTP/2 connection always waits for something to read, so it notices this at once.
+        // An HTTP/2 connection always waits for something to read, so it notices this immediately.
         if wire.guard.is_cut(cx) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }

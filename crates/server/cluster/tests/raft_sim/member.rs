@@ -9,7 +9,7 @@ use store::{Log, State};
 use tempfile::TempDir;
 
 use super::oracle::Oracle;
-use super::recorder::{Applied, Disk, Recorder};
+use super::recorder::{AppliedEntries, Disk, Recorder};
 use test_network::Net;
 
 pub const GROUP: u64 = 1;
@@ -28,7 +28,7 @@ pub struct Member {
 
 pub struct Life {
     pub group: Group,
-    pub applied: Applied,
+    pub applied: AppliedEntries,
     groups: Groups,
     log: Arc<Log>,
     state: Arc<State>,

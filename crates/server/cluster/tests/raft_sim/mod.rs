@@ -20,8 +20,8 @@ fn default_seeds() -> u64 {
     if test_support::is_full_run() { 30 } else { 12 }
 }
 
-/// Clusters that run at once. They spend most of the time waiting.
-const AT_ONCE: usize = 6;
+/// Clusters that run concurrently. They spend most of the time waiting.
+const CONCURRENT_CLUSTERS: usize = 6;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -43,13 +43,15 @@ async fn whatever_happens_the_members_agree_and_nothing_acknowledged_is_lost() {
         Some(seed) => seed..seed + 1,
         None => 0..variable("FARAD_SEEDS").unwrap_or_else(default_seeds),
     };
-    let alone = seeds.end - seeds.start == 1;
-    let played = futures::stream::iter(seeds).map(|seed| tokio::spawn(play(seed))).buffer_unordered(AT_ONCE);
+    let is_single_seed = seeds.end - seeds.start == 1;
+    let played = futures::stream::iter(seeds)
+        .map(|seed| tokio::spawn(play(seed)))
+        .buffer_unordered(CONCURRENT_CLUSTERS);
     let played: Vec<_> = played.map(|played| played.expect("a seed panicked")).collect().await;
     let wrong: Vec<_> = played.iter().filter(|(.., violations)| !violations.is_empty()).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 
-    if !alone {
+    if !is_single_seed {
         // Runs in which nothing happens would pass, too.
         let acknowledged: usize = played.iter().map(|(_, acknowledged, ..)| acknowledged).sum();
         let installed: usize = played.iter().map(|(_, _, installed, _)| installed).sum();

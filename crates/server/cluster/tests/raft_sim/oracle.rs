@@ -8,7 +8,7 @@ use cluster::raft::EntryId;
 use parking_lot::Mutex;
 
 /// The number that was proposed in an entry, if any.
-pub type Said = Option<u64>;
+pub type ProposedValue = Option<u64>;
 
 #[derive(Clone, Default)]
 pub struct Oracle {
@@ -17,7 +17,7 @@ pub struct Oracle {
 
 #[derive(Default)]
 struct Inner {
-    applied: BTreeMap<u64, (EntryId, Said)>,
+    applied: BTreeMap<u64, (EntryId, ProposedValue)>,
     leaders: HashMap<u64, MemberId>,
     acknowledged: HashMap<u64, EntryId>,
     violations: Vec<String>,
@@ -29,11 +29,11 @@ impl Oracle {
     }
 
     /// All members must apply the same entry at an index.
-    pub fn applied(&self, member: MemberId, id: EntryId, said: Said) {
+    pub fn applied(&self, member: MemberId, id: EntryId, proposed: ProposedValue) {
         let mut inner = self.inner.lock();
-        let before = *inner.applied.entry(id.index).or_insert((id, said));
-        if before != (id, said) {
-            let what = format!("member {member} applies {id:?} {said:?}, another one {before:?}");
+        let before = *inner.applied.entry(id.index).or_insert((id, proposed));
+        if before != (id, proposed) {
+            let what = format!("member {member} applies {id:?} {proposed:?}, another one {before:?}");
             inner.violations.push(what);
         }
     }
@@ -61,11 +61,11 @@ impl Oracle {
     }
 
     /// Compares the final state of a member with all that was acknowledged.
-    pub fn judge(&self, member: MemberId, state: &[(EntryId, Said)]) {
+    pub fn judge(&self, member: MemberId, state: &[(EntryId, ProposedValue)]) {
         let mut inner = self.inner.lock();
         let mut wrong = Vec::new();
         let held: HashMap<u64, EntryId> =
-            state.iter().filter_map(|(id, said)| Some(((*said)?, *id))).collect();
+            state.iter().filter_map(|(id, proposed)| Some(((*proposed)?, *id))).collect();
 
         for (value, id) in &inner.acknowledged {
             if held.get(value) != Some(id) {
@@ -73,15 +73,15 @@ impl Oracle {
             }
         }
 
-        for (place, (id, said)) in (0..).zip(state) {
-            if id.index != place || inner.applied.get(&place) != Some(&(*id, *said)) {
-                wrong.push(format!("member {member} has {id:?} {said:?} at place {place}"));
+        for (place, (id, proposed)) in (0..).zip(state) {
+            if id.index != place || inner.applied.get(&place) != Some(&(*id, *proposed)) {
+                wrong.push(format!("member {member} has {id:?} {proposed:?} at place {place}"));
             }
         }
 
         // The upper half of a value is its proposer, the lower half counts up.
         let mut latest: HashMap<u64, u64> = HashMap::new();
-        for value in state.iter().filter_map(|(_, said)| *said) {
+        for value in state.iter().filter_map(|(_, proposed)| *proposed) {
             let before = latest.insert(value >> 32, value);
             if before.is_some_and(|before| before >= value) {
                 wrong.push(format!("member {member} has {value:x} behind {before:x?}"));

@@ -11,9 +11,9 @@ use cluster::raft::{Committed, Content, EntryId, Machine, Membership, Position, 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-use super::oracle::{Oracle, Said};
+use super::oracle::{Oracle, ProposedValue};
 
-type Entry = (EntryId, Said);
+type Entry = (EntryId, ProposedValue);
 
 /// The state that survives a crash.
 #[derive(Clone, Default)]
@@ -52,8 +52,8 @@ impl SnapshotSource for Disk {
     /// Writes what is saved now, which may be newer than when the source was handed out.
     fn write(&self, out: &mut dyn Write) -> io::Result<Position> {
         let (position, entries) = self.load().ok_or_else(|| io::Error::other("nothing is saved"))?;
-        for (id, said) in entries {
-            for number in [id.term, id.index, u64::from(said.is_some()), said.unwrap_or(0)] {
+        for (id, proposed) in entries {
+            for number in [id.term, id.index, u64::from(proposed.is_some()), proposed.unwrap_or(0)] {
                 out.write_all(&number.to_le_bytes())?;
             }
         }
@@ -76,13 +76,13 @@ fn read(mut file: File) -> io::Result<Vec<Entry>> {
 }
 
 /// The entries that a member has applied.
-pub type Applied = Arc<Mutex<Vec<Entry>>>;
+pub type AppliedEntries = Arc<Mutex<Vec<Entry>>>;
 
 pub struct Recorder {
     me: MemberId,
     oracle: Oracle,
     disk: Disk,
-    applied: Applied,
+    applied: AppliedEntries,
     membership: Bytes,
     save_every: u64,
 }
@@ -97,12 +97,12 @@ impl Recorder {
         Recorder { me, oracle, disk, applied, membership, save_every }
     }
 
-    pub fn applied(&self) -> Applied {
+    pub fn applied(&self) -> AppliedEntries {
         Arc::clone(&self.applied)
     }
 
     fn take(&mut self, entry: Committed) -> Bytes {
-        let said = match entry.content {
+        let proposed = match entry.content {
             Content::Blank => None,
             Content::Proposal(proposal) => {
                 let value = proposal.bytes.first_chunk::<8>().map(|bytes| u64::from_le_bytes(*bytes));
@@ -115,7 +115,7 @@ impl Recorder {
                 None
             }
         };
-        self.oracle.applied(self.me, entry.id, said);
+        self.oracle.applied(self.me, entry.id, proposed);
 
         let mut applied = self.applied.lock();
         if applied.len() as u64 != entry.id.index {
@@ -123,7 +123,7 @@ impl Recorder {
             self.oracle.violated(format!("member {} applies {:?} after {count} entries", self.me, entry.id));
         }
 
-        applied.push((entry.id, said));
+        applied.push((entry.id, proposed));
         if entry.id.index % self.save_every == self.save_every - 1 {
             let position = Position { id: entry.id, membership: self.membership.clone() };
             self.disk.save(position, applied.clone());

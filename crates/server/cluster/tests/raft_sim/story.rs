@@ -14,7 +14,7 @@ use super::oracle::Oracle;
 use test_network::Net;
 use test_support::chance::Chance;
 
-/// Longest wait of a proposer, a reader or an operator for an answer.
+/// Longest wait of a proposer, a reader or an operator for a response.
 const PATIENCE: Duration = Duration::from_millis(300);
 /// Longest time for the cluster to come to rest after the last fault.
 const REST: Duration = Duration::from_secs(60);
@@ -28,7 +28,7 @@ pub struct Story {
 }
 
 impl Story {
-    /// Founds a cluster of three or five members.
+    /// Bootstraps a cluster of three or five members.
     pub async fn begin(seed: u64) -> Story {
         let chance = Chance::new(seed);
         let count = if chance.one_in(2) { 3 } else { 5 };
@@ -82,7 +82,7 @@ impl Story {
         groups.filter(|group| group.status().leads()).max_by_key(|group| group.status().term).cloned()
     }
 
-    /// Crashes a member, and restarts it at once or leaves that for later.
+    /// Crashes a member, and restarts it immediately or leaves that for later.
     async fn crash(&mut self) {
         let back = self.chance.one_in(2);
         if let Some(id) = self.chance.pick(&self.ids(true)) {
@@ -103,21 +103,21 @@ impl Story {
     fn cut(&mut self) {
         let all = 1..=self.members.len() as u64;
         let breaking = self.chance.one_in(2);
-        let one = 1 + self.chance.below(*all.end());
+        let victim = 1 + self.chance.below(*all.end());
 
         let other = 1 + self.chance.below(*all.end());
         match self.chance.below(3) {
-            0 => self.net.cut(one, other, breaking),
+            0 => self.net.cut(victim, other, breaking),
             1 => {
-                self.net.cut(one, other, breaking);
-                self.net.cut(other, one, breaking);
+                self.net.cut(victim, other, breaking);
+                self.net.cut(other, victim, breaking);
             }
             _ => {
                 let outward = self.chance.one_in(2);
-                for other in all.filter(|other| *other != one) {
-                    self.net.cut(other, one, breaking);
+                for other in all.filter(|other| *other != victim) {
+                    self.net.cut(other, victim, breaking);
                     if outward {
-                        self.net.cut(one, other, breaking);
+                        self.net.cut(victim, other, breaking);
                     }
                 }
             }
@@ -160,38 +160,38 @@ impl Story {
         let _ = tokio::time::timeout(PATIENCE * 2, changed).await;
     }
 
-    /// One proposer makes several proposals without waiting, then waits for all the answers.
+    /// One proposer makes several proposals without waiting, then waits for all the responses.
     async fn propose(&mut self) {
         let Some(leader) = self.leader() else { return };
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         for _ in 0..1 + self.chance.below(30) {
             self.proposed += 1;
             let value = 1 << 32 | self.proposed;
             let padding = if self.chance.one_in(8) { self.chance.below(40_000) } else { 0 };
-            answers.push((value, leader.propose(proposal(value, padding as usize))));
+            responses.push((value, leader.propose(proposal(value, padding as usize))));
         }
 
         let limit = Instant::now() + PATIENCE;
-        for (value, answer) in answers {
-            match tokio::time::timeout_at(limit, answer).await {
-                Ok(Ok((id, answer))) => {
-                    self.acknowledged(value, id, &answer);
+        for (value, response) in responses {
+            match tokio::time::timeout_at(limit, response).await {
+                Ok(Ok((id, response))) => {
+                    self.acknowledged(value, id, &response);
                 }
                 Ok(Err(ProposeError::TooLarge { .. })) => self.oracle.violated("too large".to_owned()),
-                // Not taken, or nobody knows.
+                // The proposal was rejected, or its outcome is unknown.
                 Ok(Err(_)) | Err(_) => {}
             }
         }
     }
 
-    fn acknowledged(&self, value: u64, id: EntryId, answer: &[u8]) {
-        if answer != id.index.to_le_bytes() {
-            self.oracle.violated(format!("{value:x} at {id:?} got the answer to another proposal"));
+    fn acknowledged(&self, value: u64, id: EntryId, response: &[u8]) {
+        if response != id.index.to_le_bytes() {
+            self.oracle.violated(format!("{value:x} at {id:?} got the response to another proposal"));
         }
         self.oracle.acknowledged(value, id);
     }
 
-    /// Reports leaders and broken members, and tells groups that something was saved.
+    /// Reports leaders and broken members, and notifies groups of saved state.
     async fn look(&self) {
         for member in &self.members {
             let Some(group) = member.group() else { continue };
@@ -248,8 +248,8 @@ impl Story {
 
             self.proposed += 1;
             let value = 1 << 32 | self.proposed;
-            if let Ok((id, answer)) = leader.propose(proposal(value, 0)).await {
-                self.acknowledged(value, id, &answer);
+            if let Ok((id, response)) = leader.propose(proposal(value, 0)).await {
+                self.acknowledged(value, id, &response);
                 break id.index;
             }
         };

@@ -12,7 +12,7 @@ use super::oracle::Oracle;
 use super::story::proposal;
 use test_network::Net;
 
-/// Starts three members. The first one founds the group with `voters`, and leads.
+/// Starts three members. The first one bootstraps the group with `voters`, and leads.
 async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>) {
     let net = Net::new(1, Duration::ZERO);
     let oracle = Oracle::default();
@@ -25,11 +25,11 @@ async fn start(voters: impl IntoIterator<Item = MemberId>) -> (Net, Vec<Member>)
         member.start().await;
     }
 
-    let founder = members[0].group().unwrap();
-    founder.found(voters.into_iter().collect()).await.unwrap();
+    let leader = members[0].group().unwrap();
+    leader.found(voters.into_iter().collect()).await.unwrap();
 
     // The configuration, and the first entry of the leader.
-    assert!(founder.wait_applied(1, LIMIT).await, "{:?}", founder.status());
+    assert!(leader.wait_applied(1, LIMIT).await, "{:?}", leader.status());
     (net, members)
 }
 
@@ -48,50 +48,50 @@ async fn stop(members: Vec<Member>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_next_leader_completes_a_change_of_voters() {
     let (net, mut members) = start([1]).await;
-    let [one, two] = [0, 1].map(|at| members[at].group().unwrap().clone());
+    let [first, second] = [0, 1].map(|at| members[at].group().unwrap().clone());
     let all: BTreeSet<MemberId> = (1..=3).collect();
     for id in 2..=3 {
-        one.add_learner(id, LIMIT).await.unwrap();
+        first.add_learner(id, LIMIT).await.unwrap();
     }
 
     // The leader gives up after it has proposed the first step.
     net.cut(1, 2, false);
     net.cut(1, 3, false);
-    let changed = tokio::time::timeout(Duration::from_millis(50), one.set_voters(all.clone())).await;
+    let changed = tokio::time::timeout(Duration::from_millis(50), first.set_voters(all.clone())).await;
     assert!(changed.is_err(), "{changed:?}");
     net.heal();
-    one.hand_over(2, LIMIT).await.unwrap();
-    let status = two.status();
+    first.hand_over(2, LIMIT).await.unwrap();
+    let status = second.status();
     assert!(status.voters == all && !status.has_voters(&all), "{status:?}");
 
     let completed = async {
-        while let Err(error) = two.set_voters(all.clone()).await {
+        while let Err(error) = second.set_voters(all.clone()).await {
             assert!(matches!(error, Error::Retry(_)), "{error}");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::time::timeout(LIMIT, completed).await.expect("all members are there");
-    assert!(two.status().has_voters(&all), "{:?}", two.status());
-    drop(one);
+    assert!(second.status().has_voters(&all), "{:?}", second.status());
+    drop(first);
     members[0].crash().await;
-    propose(&two, 1).await;
-    drop(two);
+    propose(&second, 1).await;
+    drop(second);
     stop(members).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_gave_up_its_log_gets_it_again() {
+async fn a_member_that_deleted_its_log_gets_it_again() {
     let (_net, mut members) = start(1..=3).await;
-    let one = members[0].group().unwrap().clone();
-    let last = propose(&one, 1).await;
+    let first = members[0].group().unwrap().clone();
+    let last = propose(&first, 1).await;
     assert!(members[2].group().unwrap().wait_applied(last, LIMIT).await);
 
     members[2].give_up().await;
     members[2].start().await;
-    let last = propose(&one, 2).await;
-    assert!(members[2].group().unwrap().wait_applied(last, LIMIT).await, "{:?}", one.status());
-    // The same leader goes on.
-    propose(&one, 3).await;
-    drop(one);
+    let last = propose(&first, 2).await;
+    assert!(members[2].group().unwrap().wait_applied(last, LIMIT).await, "{:?}", first.status());
+    // The same leader continues.
+    propose(&first, 3).await;
+    drop(first);
     stop(members).await;
 }

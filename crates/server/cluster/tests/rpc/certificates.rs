@@ -29,24 +29,24 @@ impl Authority {
 }
 
 struct Files {
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Files {
     fn new(trusted: &Authority, certificate: (String, String)) -> Files {
-        let files = Files { folder: TempDir::new().unwrap() };
+        let files = Files { dir: TempDir::new().unwrap() };
         files.write(trusted, certificate);
         files
     }
 
     fn write(&self, trusted: &Authority, (certificate, key): (String, String)) {
         for (name, text) in [("ca", trusted.0.pem()), ("cert", certificate), ("key", key)] {
-            std::fs::write(self.folder.path().join(name), text).unwrap();
+            std::fs::write(self.dir.path().join(name), text).unwrap();
         }
     }
 
     fn paths(&self) -> TlsFiles {
-        let path = |name| self.folder.path().join(name);
+        let path = |name| self.dir.path().join(name);
         TlsFiles { ca: path("ca"), cert: path("cert"), key: path("key") }
     }
 
@@ -70,8 +70,8 @@ async fn good_certificates() {
     assert_eq!(ask(&link, WHO, "").await.unwrap(), "1 in 7");
 
     let frames = futures::stream::iter((0..4).map(|n| Bytes::from(vec![n; 1 << 20])));
-    let answer = link.upload(2, UPLOAD, Box::pin(frames)).await.unwrap();
-    assert_eq!(answer, format!("4 {}", 6 << 20));
+    let response = link.upload(2, UPLOAD, Box::pin(frames)).await.unwrap();
+    assert_eq!(response, format!("4 {}", 6 << 20));
 }
 
 #[tokio::test]
@@ -89,10 +89,10 @@ async fn certificates_and_a_secret() {
     ] {
         let link = link(security);
         link.set_addresses(only(2, server.address()));
-        let asked = ask(&link, ECHO, "x").await;
+        let result = ask(&link, ECHO, "x").await;
         match denied {
-            None => assert_eq!(asked.unwrap(), "x"),
-            Some(words) => is_denied(asked, words),
+            None => assert_eq!(result.unwrap(), "x"),
+            Some(words) => is_denied(result, words),
         }
     }
 
@@ -117,8 +117,8 @@ async fn bad_certificates() {
     for (count, (what, files)) in certificates.iter().enumerate() {
         let link = link(files.security());
         link.set_addresses(only(2, server.address()));
-        let asked = ask(&link, ECHO, "x").await;
-        assert!(matches!(asked, Err(cluster::CarryError::Denied { .. })), "{what}: {asked:?}");
+        let result = ask(&link, ECHO, "x").await;
+        assert!(matches!(result, Err(cluster::CarryError::Denied { .. })), "{what}: {result:?}");
 
         // The server may learn of it a moment later.
         let counted = async {
@@ -162,7 +162,7 @@ async fn a_server_without_tls() {
 /// A non-member may only ask to join, under the name that its certificate proves. What it may do
 /// changes with the list of members, not with the connection.
 #[tokio::test]
-async fn one_who_is_no_member_yet() {
+async fn a_caller_that_is_not_a_member_yet() {
     let authority = Authority::new();
     let first = good(&authority, 1);
     let second = good(&authority, 2);
@@ -189,7 +189,7 @@ async fn one_who_is_no_member_yet() {
     is_denied(ask(&link, JOIN, "x").await, "not for m1.test");
 }
 
-/// A new authority and new certificates are taken while the old connections go on.
+/// A new authority and new certificates are loaded while the old connections stay open.
 #[tokio::test]
 async fn new_certificates() {
     let old = Authority::new();
@@ -204,7 +204,7 @@ async fn new_certificates() {
 
     second.write(&new, new.certify(&name(2), false));
     security.reload().unwrap();
-    assert_eq!(ask(&link_before, ECHO, "goes on").await.unwrap(), "goes on");
+    assert_eq!(ask(&link_before, ECHO, "still open").await.unwrap(), "still open");
     let reached = async |security| {
         let link = link(security);
         link.set_addresses(only(2, server.address()));

@@ -92,7 +92,7 @@ async fn a_caller_that_falls_silent() {
 
 /// The machine accepts connections, but the process hangs.
 #[tokio::test]
-async fn a_member_that_does_not_answer_a_dial() {
+async fn a_member_that_does_not_respond_to_a_dial() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let options = LinkOptions { connect_timeout: Duration::from_millis(50), ..Default::default() };
     let link = Link::new(identity(1), secret(), options);
@@ -115,7 +115,7 @@ async fn a_dead_member_is_not_dialed_all_the_time() {
     assert_eq!((stats[&2].requests_failed, stats[&2].dials_failed), (1000, stats[&2].dials));
     assert!(stats[&2].error.as_deref().is_some_and(|error| error.contains("refused")));
 
-    // As on news that the member is back.
+    // As when gossip reports that the member is back.
     link.retry_now(2);
     is_unreachable(ask(&link, ECHO, "x").await, "refused");
     assert_eq!(link.member_stats()[&2].dials, stats[&2].dials + 1);

@@ -1,4 +1,4 @@
-//! Fixtures: a receiver that does what its topic says, servers and links.
+//! Fixtures: a receiver whose behavior depends on the topic, servers and links.
 
 use bytes::Bytes;
 use cluster::carrier::kind;
@@ -127,8 +127,8 @@ pub async fn pair(security: &Security) -> (Server, Link) {
 
 /// Asks member 2.
 pub async fn ask(link: &Link, topic: Topic, body: &'static str) -> Result<String, CarryError> {
-    let answer = link.call(2, topic, Bytes::from_static(body.as_bytes()), LONG).await?;
-    Ok(String::from_utf8(answer.to_vec()).unwrap())
+    let response = link.call(2, topic, Bytes::from_static(body.as_bytes()), LONG).await?;
+    Ok(String::from_utf8(response.to_vec()).unwrap())
 }
 
 /// Checks for [`CarryError::Denied`] with the given words.

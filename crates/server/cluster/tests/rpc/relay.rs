@@ -19,7 +19,7 @@ impl Relay {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let sent = Arc::new(Mutex::new(Vec::new()));
-        let (silent, heard) = watch::channel(false);
+        let (silent, is_silent) = watch::channel(false);
         let record = sent.clone();
 
         tokio::spawn(async move {
@@ -27,8 +27,8 @@ impl Relay {
                 let far = TcpStream::connect(server).await.unwrap();
                 let (near_read, near_write) = near.into_split();
                 let (far_read, far_write) = far.into_split();
-                tokio::spawn(copy(near_read, far_write, Some(record.clone()), heard.clone()));
-                tokio::spawn(copy(far_read, near_write, None, heard.clone()));
+                tokio::spawn(copy(near_read, far_write, Some(record.clone()), is_silent.clone()));
+                tokio::spawn(copy(far_read, near_write, None, is_silent.clone()));
             }
         });
         Relay { address, sent, silent }

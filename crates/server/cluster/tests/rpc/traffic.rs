@@ -42,11 +42,14 @@ async fn refusals_and_panics_cost_one_request() {
 }
 
 #[tokio::test]
-async fn an_answer_that_is_late() {
+async fn a_late_response_times_out() {
     let (_server, link) = pair(&secret()).await;
     let limit = Duration::from_millis(20);
     let late = link.call(2, HANGS, Bytes::new(), limit).await;
-    assert!(matches!(late, Err(CarryError::Timeout { limit: said, .. }) if said == limit), "{late:?}");
+    assert!(
+        matches!(late, Err(CarryError::Timeout { limit: reported, .. }) if reported == limit),
+        "{late:?}"
+    );
     assert_eq!(ask(&link, ECHO, "next").await.unwrap(), "next");
 }
 
@@ -76,7 +79,7 @@ async fn a_conversation() {
     assert!(back.next().await.is_none());
 }
 
-/// Dropping the answers ends the stream that is sent.
+/// Dropping the responses ends the stream that is sent.
 #[tokio::test]
 async fn an_abandoned_stream_ends() {
     let (_server, link) = pair(&secret()).await;
@@ -93,12 +96,12 @@ async fn an_abandoned_stream_ends() {
 const PIECE: usize = 256 << 10;
 
 /// Reads a frame only after the sender had time to run ahead, and notes how far it ran.
-struct Slow {
+struct SlowReceiver {
     sent: Arc<AtomicU64>,
     lead: Arc<AtomicU64>,
 }
 
-impl Receiver for Slow {
+impl Receiver for SlowReceiver {
     fn call(&self, _: MemberId, _: Topic, body: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
         async move { Ok(body) }.boxed()
     }
@@ -137,7 +140,7 @@ impl Receiver for Slow {
 async fn a_slow_reader_holds_up_the_sender() {
     let sent = Arc::new(AtomicU64::new(0));
     let lead = Arc::new(AtomicU64::new(0));
-    let receiver = Arc::new(Slow { sent: sent.clone(), lead: lead.clone() });
+    let receiver = Arc::new(SlowReceiver { sent: sent.clone(), lead: lead.clone() });
     let server = Server::start(options(), identity(2), secret(), receiver).await.unwrap();
     let link = link(secret());
     link.set_addresses(only(2, server.address()));
@@ -160,8 +163,8 @@ async fn a_slow_reader_holds_up_the_sender() {
 async fn an_upload_of_20_mib() {
     let (_server, link) = pair(&secret()).await;
     let frames = stream::iter((0..20_u8).map(|n| Bytes::from(vec![n; 1 << 20])));
-    let answer = link.upload(2, UPLOAD, frames.boxed()).await.unwrap();
-    assert_eq!(answer, format!("20 {}", 190_u64 << 20));
+    let response = link.upload(2, UPLOAD, frames.boxed()).await.unwrap();
+    assert_eq!(response, format!("20 {}", 190_u64 << 20));
     let refused = link.upload(2, REFUSES, stream::repeat(Bytes::from_static(b"endless")).boxed()).await;
     assert!(matches!(&refused, Err(CarryError::Refused(text)) if text == "no uploads"), "{refused:?}");
     assert_eq!(link.member_stats()[&2].dials, 1);

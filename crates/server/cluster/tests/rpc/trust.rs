@@ -51,8 +51,8 @@ async fn a_server_that_only_pretends() {
         stream.read_to_end(&mut rest).await.unwrap();
         rest
     };
-    let (asked, rest) = tokio::join!(ask(&link, ECHO, "confidential"), pretender);
-    is_denied(asked, "does not know the shared secret");
+    let (result, rest) = tokio::join!(ask(&link, ECHO, "confidential"), pretender);
+    is_denied(result, "does not know the shared secret");
     assert_eq!(rest, b"");
 }
 
@@ -68,8 +68,8 @@ async fn a_replay() {
     let recorded = relay.sent.lock().clone();
     assert!(recorded.windows(14).any(|bytes| bytes == b"move the money"));
 
-    let answer = say(&server, &recorded).await;
-    assert!(answer.contains("a different shared secret"), "{answer}");
+    let response = send_raw(&server, &recorded).await;
+    assert!(response.contains("a different shared secret"), "{response}");
 
     let stats = server.stats();
     assert_eq!((stats.admitted, stats.requests, stats.rejected_secret), (1, 1, 1));
@@ -78,15 +78,15 @@ async fn a_replay() {
 #[tokio::test]
 async fn another_version() {
     let server = serve(2, secret()).await;
-    let answer = say(&server, &message(VERSION + 1, 0, b"whatever that version says")).await;
-    assert!(answer.starts_with("FARAD") && answer.contains("speaks version 1"), "{answer}");
+    let response = send_raw(&server, &message(VERSION + 1, 0, b"whatever that version says")).await;
+    assert!(response.starts_with("FARAD") && response.contains("speaks version 1"), "{response}");
     assert_eq!(server.stats().rejected_version, 1);
 }
 
 #[tokio::test]
 async fn a_server_of_another_version() {
-    // It may say so with a refusal, or just go on.
-    for answer in [message(VERSION + 1, 4, b"\x03too old"), message(VERSION + 1, 1, b"")] {
+    // It may send a refusal, or continue with the handshake.
+    for response in [message(VERSION + 1, 4, b"\x03too old"), message(VERSION + 1, 1, b"")] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let link = link(secret());
         link.set_addresses(only(2, listener.local_addr().unwrap()));
@@ -94,12 +94,12 @@ async fn a_server_of_another_version() {
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             read_message(&mut stream).await;
-            stream.write_all(&answer).await.unwrap();
+            stream.write_all(&response).await.unwrap();
             stream
         };
-        let (asked, _stream) = tokio::join!(ask(&link, ECHO, "x"), server);
+        let (result, _stream) = tokio::join!(ask(&link, ECHO, "x"), server);
 
-        match asked {
+        match result {
             Err(CarryError::Denied { why, .. }) if why == "too old" || why.contains("version 2") => {}
             other => panic!("{other:?}"),
         }
@@ -118,14 +118,14 @@ async fn garbage() {
     ];
 
     for (count, bytes) in garbage.iter().enumerate() {
-        let answer = say(&server, bytes).await;
-        assert!(answer.contains("not the protocol"), "{answer}");
+        let response = send_raw(&server, bytes).await;
+        assert!(response.contains("not the protocol"), "{response}");
         assert_eq!(server.stats().rejected_other, count as u64 + 1);
     }
 
     // A well-formed hello with garbage in it is refused. A peer that hangs up in the middle is not.
-    say(&server, &message(VERSION, 0, &[255; 100])).await;
-    say(&server, b"FARAD\x00\x01").await;
+    send_raw(&server, &message(VERSION, 0, &[255; 100])).await;
+    send_raw(&server, b"FARAD\x00\x01").await;
     assert_eq!((server.stats().rejected_other, server.stats().admitted), (6, 0));
 
     let link = link(secret());
@@ -133,7 +133,7 @@ async fn garbage() {
     assert_eq!(ask(&link, ECHO, "x").await.unwrap(), "x");
 }
 
-/// A member that was paused finds connections that others have given up meanwhile.
+/// A member that was paused finds connections that others have abandoned meanwhile.
 #[tokio::test]
 async fn a_member_that_gives_up_is_not_refused() {
     let server = serve(2, secret()).await;
@@ -144,21 +144,21 @@ async fn a_member_that_gives_up_is_not_refused() {
 
     let recorded = relay.sent.lock().clone();
     let hello = &recorded[..10 + usize::from(u16::from_be_bytes([recorded[8], recorded[9]]))];
-    assert!(!say(&server, hello).await.is_empty(), "it is challenged");
+    assert!(!send_raw(&server, hello).await.is_empty(), "it is challenged");
 
     let stats = server.stats();
     assert_eq!((stats.rejected_secret, stats.rejected_other, stats.admitted), (0, 0, 1));
 }
 
 #[tokio::test]
-async fn one_who_says_nothing() {
+async fn a_silent_caller_is_disconnected() {
     let mut options = options();
     options.handshake_limit = Duration::from_millis(20);
     let server = Server::start(options, identity(2), secret(), Arc::new(Echo)).await.unwrap();
     let mut stream = TcpStream::connect(server.address()).await.unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.unwrap();
-    assert_eq!((answer.len(), server.stats().rejected_other), (0, 1));
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await.unwrap();
+    assert_eq!((response.len(), server.stats().rejected_other), (0, 1));
 }
 
 #[tokio::test]
@@ -182,14 +182,14 @@ async fn another_cluster() {
 }
 
 #[tokio::test]
-async fn who_knows_an_address_only_may_join_only() {
+async fn a_caller_that_knows_only_an_address_may_only_join() {
     let server = serve(2, secret()).await;
     let link = link(secret());
     let address = server.address().to_string();
-    let asked = |topic| link.call_address(&address, topic, Bytes::from_static(b"x"), LONG);
-    assert_eq!(asked(JOIN).await.unwrap(), "x");
-    is_denied(asked(ECHO).await, "may only ask to join");
-    is_denied(asked(Topic { kind: kind::VOTE, group: 0 }).await, "may only ask to join");
+    let call = |topic| link.call_address(&address, topic, Bytes::from_static(b"x"), LONG);
+    assert_eq!(call(JOIN).await.unwrap(), "x");
+    is_denied(call(ECHO).await, "may only ask to join");
+    is_denied(call(Topic { kind: kind::VOTE, group: 0 }).await, "may only ask to join");
 }
 
 #[tokio::test]
@@ -201,14 +201,14 @@ async fn another_member_lives_there() {
     assert_eq!(server.stats().admitted, 0);
 }
 
-/// Sends bytes to a server and returns its whole answer.
-async fn say(server: &Server, bytes: &[u8]) -> String {
+/// Sends bytes to a server and returns its whole response.
+async fn send_raw(server: &Server, bytes: &[u8]) -> String {
     let mut stream = TcpStream::connect(server.address()).await.unwrap();
     stream.write_all(bytes).await.unwrap();
     stream.shutdown().await.unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.unwrap();
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).await.unwrap();
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 /// A message of the handshake.

@@ -17,7 +17,6 @@ impl Task {
             .filter(|(_, since)| self.greeter.greets_down(wall.saturating_sub(*since)))
             .map(|(address, _)| address.to_owned())
             .collect();
-
         for address in down {
             self.greet(&address, now);
         }
@@ -33,7 +32,7 @@ impl Task {
         self.swim.reconnect(now);
     }
 
-    /// Greets all addresses of a peer at which nobody has answered lately.
+    /// Greets all addresses of a peer that have not responded recently.
     pub(super) fn greet_peer(&mut self, peer: &str, now: Instant) {
         let addresses = self.names.find(peer, now).to_vec();
         for at in addresses {
@@ -81,7 +80,6 @@ impl Task {
                 .map(|other| other.address.clone())
                 .take(2)
                 .collect();
-
             for other in others {
                 self.send_to(&other, Body::Ask { id: stranger.id }, now);
             }

@@ -28,7 +28,7 @@ impl Task {
     }
 
     pub(super) fn datagram(&self, body: Body<'_>) -> Option<Vec<u8>> {
-        let (cluster, belongs) = self.side.shown();
+        let (cluster, belongs) = self.side.advertised();
         let address = self.about.gossip.as_str();
         let envelope = Envelope { cluster, belongs, sent: unix_ms(), address, id: self.about.id, body };
         let sealed = envelope.encode().and_then(|plain| self.seal.seal(&plain));

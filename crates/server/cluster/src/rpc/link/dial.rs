@@ -23,7 +23,7 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
-/// Largest metadata of an answer, in bytes. It includes the escaped text of a refusal.
+/// Largest metadata of a response, in bytes. It includes the escaped text of a refusal.
 const METADATA_BYTES_MAX: u32 = 64 << 10;
 
 pub struct Dialer {
@@ -32,7 +32,7 @@ pub struct Dialer {
     pub options: LinkOptions,
 }
 
-pub struct Dialed {
+pub struct OpenChannel {
     pub channel: Channel,
     /// Becomes false when the connection ends.
     pub open: Arc<AtomicBool>,
@@ -46,14 +46,14 @@ pub struct DialError {
 }
 
 impl Dialer {
-    /// Dials an address. If `to` is given, that member must answer.
-    pub async fn dial(&self, address: &Address, to: Option<MemberId>) -> Result<Dialed, DialError> {
+    /// Dials an address. If `to` is given, that member must be the one at that address.
+    pub async fn dial(&self, address: &Address, to: Option<MemberId>) -> Result<OpenChannel, DialError> {
         let deadline = Instant::now() + self.options.connect_timeout;
         let dialed =
             timeout_at(deadline + 2 * self.options.connect_timeout, self.connect(address, to, deadline))
                 .await;
-        let late = || Failure::Broken(io::ErrorKind::TimedOut.into());
-        dialed.unwrap_or_else(|_| Err(late())).map_err(|failure| explain(address, failure))
+        let timed_out = || Failure::Broken(io::ErrorKind::TimedOut.into());
+        dialed.unwrap_or_else(|_| Err(timed_out())).map_err(|failure| explain(address, failure))
     }
 
     async fn connect(
@@ -61,9 +61,10 @@ impl Dialer {
         address: &Address,
         to: Option<MemberId>,
         deadline: Instant,
-    ) -> Result<Dialed, Failure> {
+    ) -> Result<OpenChannel, Failure> {
         let mut stream = self.tcp(&address.rpc, deadline).await?;
         stream.set_nodelay(true)?;
+
         let secret = self.security.secret();
         let pipe = match self.security.tls() {
             None => {
@@ -80,19 +81,20 @@ impl Dialer {
                 Pipe::Tls(Box::new(stream.into()))
             }
         };
-        self.speak(pipe).await
+        self.start_http2(pipe).await
     }
 
-    /// Connects to the first address that answers.
+    /// Connects to the first address that accepts the connection.
     async fn tcp(&self, address: &str, deadline: Instant) -> io::Result<TcpStream> {
         let found: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
         let local = self.options.local_ip;
-        let fits = |found: &SocketAddr| local.is_none_or(|local| local.is_ipv4() == found.is_ipv4());
-        let found: Vec<SocketAddr> = found.into_iter().filter(fits).collect();
+        let has_local_family =
+            |found: &SocketAddr| local.is_none_or(|local| local.is_ipv4() == found.is_ipv4());
+        let found: Vec<SocketAddr> = found.into_iter().filter(has_local_family).collect();
 
         let mut error = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
         for (tried, remote) in found.iter().enumerate() {
-            // An address that does not answer must leave time for the others.
+            // An address that does not respond must leave time for the others.
             let now = Instant::now();
             let share = deadline.saturating_duration_since(now) / (found.len() - tried) as u32;
             match timeout_at(now + share, self.tcp_to(*remote)).await {
@@ -113,9 +115,9 @@ impl Dialer {
     }
 
     /// Begins HTTP/2.
-    async fn speak(&self, pipe: Pipe) -> Result<Dialed, Failure> {
+    async fn start_http2(&self, pipe: Pipe) -> Result<OpenChannel, Failure> {
         let open = Arc::new(AtomicBool::new(true));
-        let wire = Wire::new(pipe, Open(open.clone()));
+        let wire = Wire::new(pipe, OpenGuard(open.clone()));
         let channel = Endpoint::from_static("http://peer")
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
@@ -124,10 +126,10 @@ impl Dialer {
             .http2_keep_alive_interval(self.options.keepalive_interval)
             .keep_alive_timeout(self.options.keepalive_timeout)
             .keep_alive_while_idle(true)
-            .connect_with_connector(Once(Some(wire)))
+            .connect_with_connector(OneShotConnector(Some(wire)))
             .await
             .map_err(io::Error::other)?;
-        Ok(Dialed { channel, open })
+        Ok(OpenChannel { channel, open })
     }
 }
 
@@ -152,11 +154,11 @@ fn explain(address: &Address, failure: Failure) -> DialError {
 }
 
 /// Clears the flag when the connection ends.
-struct Open(Arc<AtomicBool>);
+struct OpenGuard(Arc<AtomicBool>);
 
-impl Guard for Open {}
+impl Guard for OpenGuard {}
 
-impl Drop for Open {
+impl Drop for OpenGuard {
     fn drop(&mut self) {
         self.0.store(false, Relaxed);
     }
@@ -164,12 +166,12 @@ impl Drop for Open {
 
 /// Hands an existing connection to tonic, which would otherwise dial by itself. It works only once, because
 /// `Target` decides when to dial again.
-struct Once(Option<Wire<Open>>);
+struct OneShotConnector(Option<Wire<OpenGuard>>);
 
-impl Service<Uri> for Once {
-    type Response = TokioIo<Wire<Open>>;
+impl Service<Uri> for OneShotConnector {
+    type Response = TokioIo<Wire<OpenGuard>>;
     type Error = io::Error;
-    type Future = Ready<io::Result<TokioIo<Wire<Open>>>>;
+    type Future = Ready<io::Result<TokioIo<Wire<OpenGuard>>>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))

@@ -1,6 +1,6 @@
 //! The connections to one member, and the backoff after failed dials.
 
-use super::dial::{DialError, Dialed, Dialer};
+use super::dial::{DialError, Dialer, OpenChannel};
 use super::status::carry;
 use super::{Address, MemberStats};
 use crate::MemberId;
@@ -61,12 +61,12 @@ pub struct Target {
 enum Slot {
     #[default]
     Empty,
-    Dialing(Dialing),
+    Dialing(PendingDial),
     Open(Arc<Connection>),
 }
 
-/// A dial that many requests may wait for. It goes on when they give up.
-type Dialing = Shared<BoxFuture<'static, Result<Arc<Connection>, CarryError>>>;
+/// A dial that many requests may wait for. It continues if they are canceled.
+type PendingDial = Shared<BoxFuture<'static, Result<Arc<Connection>, CarryError>>>;
 
 pub struct Connection {
     channel: Channel,
@@ -86,9 +86,9 @@ impl Connection {
     }
 }
 
-enum Next {
+enum NextStep {
     Use(Arc<Connection>),
-    Await(Dialing),
+    Await(PendingDial),
     /// It is too early to dial again after this error.
     Wait(Duration, CarryError),
 }
@@ -120,30 +120,30 @@ impl Target {
     pub async fn connection(self: &Arc<Self>, lane: Lane, wait: bool) -> Result<Arc<Connection>, CarryError> {
         loop {
             match self.next(lane) {
-                Next::Use(connection) => return Ok(connection),
-                Next::Await(dialing) => return dialing.await,
-                Next::Wait(time, _) if wait => tokio::time::sleep(time).await,
-                Next::Wait(_, error) => return Err(error),
+                NextStep::Use(connection) => return Ok(connection),
+                NextStep::Await(dialing) => return dialing.await,
+                NextStep::Wait(time, _) if wait => tokio::time::sleep(time).await,
+                NextStep::Wait(_, error) => return Err(error),
             }
         }
     }
 
-    fn next(self: &Arc<Self>, lane: Lane) -> Next {
+    fn next(self: &Arc<Self>, lane: Lane) -> NextStep {
         let now = Instant::now();
         let mut slot = self.slot(lane).lock();
         match &*slot {
-            Slot::Open(connection) if connection.is_open() => return Next::Use(connection.clone()),
+            Slot::Open(connection) if connection.is_open() => return NextStep::Use(connection.clone()),
             Slot::Open(connection) if now.duration_since(connection.since) < CONNECTION_LIFETIME_MIN => {
                 let error = self.unreachable("it ends connections as soon as they are made");
                 self.backoff.lock().failed(now, true, error);
             }
-            Slot::Dialing(dialing) => return Next::Await(dialing.clone()),
+            Slot::Dialing(dialing) => return NextStep::Await(dialing.clone()),
             Slot::Open(_) | Slot::Empty => {}
         }
 
         if let Some((time, error)) = self.backoff.lock().wait(now) {
             *slot = Slot::Empty;
-            return Next::Wait(time, error);
+            return NextStep::Wait(time, error);
         }
 
         self.counters.dials.fetch_add(1, Relaxed);
@@ -152,7 +152,7 @@ impl Target {
         let ended = self.unreachable("dialing was interrupted");
         let dialing = dialing.map(|dialed| dialed.unwrap_or(Err(ended))).boxed().shared();
         *slot = Slot::Dialing(dialing.clone());
-        Next::Await(dialing)
+        NextStep::Await(dialing)
     }
 
     async fn dial(&self, lane: Lane) -> Result<Arc<Connection>, CarryError> {
@@ -160,7 +160,7 @@ impl Target {
         let now = Instant::now();
         let mut slot = self.slot(lane).lock();
         match dialed {
-            Ok(Dialed { channel, open }) => {
+            Ok(OpenChannel { channel, open }) => {
                 let connection = Arc::new(Connection { channel, open, since: now });
                 *slot = Slot::Open(connection.clone());
                 *self.backoff.lock() = DialFailures::default();
@@ -226,11 +226,11 @@ impl Target {
 #[derive(Debug, Default)]
 struct DialFailures {
     count: u32,
-    last: Option<Failed>,
+    last: Option<DialFailure>,
 }
 
 #[derive(Debug)]
-struct Failed {
+struct DialFailure {
     at: Instant,
     wait: Duration,
     error: CarryError,
@@ -241,7 +241,7 @@ impl DialFailures {
         self.count = self.count.saturating_add(1);
         let max = if is_cheap { WAIT_MAX_CHEAP } else { WAIT_MAX };
         let wait = limits::Backoff::new(WAIT_MIN, max).after(self.count);
-        self.last = Some(Failed { at: now, wait, error });
+        self.last = Some(DialFailure { at: now, wait, error });
     }
 
     /// Returns the remaining time and the last error, or `None` if it is time to dial.

@@ -1,7 +1,7 @@
-//! Accepts connections and authenticates them. Only members that have proved who they are get further.
+//! Accepts connections and authenticates them. Only authenticated connections reach gRPC.
 
 use super::gate::{Caller, certified};
-use super::stats::{Counters, Rejected};
+use super::stats::{Counters, RejectReason};
 use super::{Phase, ServerOptions, reached};
 use crate::MemberId;
 use crate::rpc::handshake::{Failure, Guest, admit, refuse};
@@ -36,7 +36,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// First byte of a TLS connection.
 const TLS_HANDSHAKE: u8 = 22;
 
-pub type Admitted = Wire<Admission>;
+pub type AdmittedWire = Wire<Admission>;
 
 #[derive(Clone)]
 pub struct Acceptor(Arc<Inner>);
@@ -73,7 +73,7 @@ impl Acceptor {
     }
 
     /// Runs until the server stops.
-    pub async fn run(self, listener: TcpListener, admitted: mpsc::Sender<io::Result<Admitted>>) {
+    pub async fn run(self, listener: TcpListener, admitted: mpsc::Sender<io::Result<AdmittedWire>>) {
         let mut phases = self.0.phases.clone();
         loop {
             tokio::select! {
@@ -90,11 +90,11 @@ impl Acceptor {
     }
 
     /// Begins a handshake, or drops the connection if there are too many.
-    fn begin(&self, stream: TcpStream, from: SocketAddr, admitted: &mpsc::Sender<io::Result<Admitted>>) {
+    fn begin(&self, stream: TcpStream, from: SocketAddr, admitted: &mpsc::Sender<io::Result<AdmittedWire>>) {
         let permits =
             (self.0.handshakes.clone().try_acquire_owned(), self.0.connections.clone().try_acquire_owned());
         let (Ok(handshake), Ok(connection)) = permits else {
-            self.0.counters.reject(Rejected::Other, &from, "too many concurrent connections");
+            self.0.counters.reject(RejectReason::Other, &from, "too many concurrent connections");
             return;
         };
         let acceptor = self.clone();
@@ -131,7 +131,7 @@ impl Inner {
             Ok(Ok(wire)) => return Some(wire),
             Ok(Err(rejection)) => rejection,
             Err(_) => {
-                self.counters.reject(Rejected::Other, &from, "the handshake timed out");
+                self.counters.reject(RejectReason::Other, &from, "the handshake timed out");
                 return None;
             }
         };
@@ -190,15 +190,15 @@ impl Inner {
     }
 
     /// Counts a failed handshake if we refused the peer. Members also give up by themselves, when this one
-    /// answers too slowly or when they find another member at a known address. That does not count.
+    /// responds too slowly or when they find another member at a known address. That does not count.
     fn count(&self, from: &SocketAddr, failure: &Failure) {
         let (rejected, why) = match failure {
-            Failure::Broken(error) if is_refusal(error) => (Rejected::Certificate, error.to_string()),
+            Failure::Broken(error) if is_refusal(error) => (RejectReason::Certificate, error.to_string()),
             Failure::Broken(error) if has_hung_up(error) => return,
             Failure::Refusing(refusal) if refusal.reason == Reason::Target => return,
-            Failure::Broken(error) => (Rejected::Other, error.to_string()),
+            Failure::Broken(error) => (RejectReason::Other, error.to_string()),
             // The dialer refuses us, and only it knows why.
-            Failure::Refused(refusal) => (Rejected::Other, refusal.text.clone()),
+            Failure::Refused(refusal) => (RejectReason::Other, refusal.text.clone()),
             Failure::Refusing(refusal) => (rejected(refusal.reason), refusal.text.clone()),
         };
         self.counters.reject(rejected, from, &why);
@@ -210,12 +210,12 @@ fn has_hung_up(error: &io::Error) -> bool {
     matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | NotConnected | UnexpectedEof)
 }
 
-fn rejected(reason: Reason) -> Rejected {
+fn rejected(reason: Reason) -> RejectReason {
     match reason {
-        Reason::Secret => Rejected::Secret,
-        Reason::Certificate => Rejected::Certificate,
-        Reason::Version => Rejected::Version,
-        Reason::Target | Reason::Other => Rejected::Other,
+        Reason::Secret => RejectReason::Secret,
+        Reason::Certificate => RejectReason::Certificate,
+        Reason::Version => RejectReason::Version,
+        Reason::Target | Reason::Other => RejectReason::Other,
     }
 }
 
@@ -255,7 +255,7 @@ impl Guard for Admission {
     }
 }
 
-impl Connected for Admitted {
+impl Connected for AdmittedWire {
     type ConnectInfo = Caller;
 
     fn connect_info(&self) -> Caller {

@@ -1,7 +1,7 @@
 //! Checks each request before its body is read: the caller must belong to this cluster, its certificate must
-//! still fit its name, and it must be allowed to make this request.
+//! still match its name, and it must be allowed to make this request.
 
-use super::stats::{Counters, Rejected};
+use super::stats::{Counters, RejectReason};
 use crate::carrier::kind;
 use crate::rpc::handshake::Guest;
 use crate::rpc::{Names, metadata, tls};
@@ -20,9 +20,9 @@ use tonic::{Request, Status};
 
 /// The member at the other end of a connection.
 #[derive(Clone)]
-pub struct Caller(Arc<Known>);
+pub struct Caller(Arc<CallerDetails>);
 
-struct Known {
+struct CallerDetails {
     from: MemberId,
     name: String,
     /// True if the caller dialed this member by its id, and not just an address.
@@ -36,7 +36,14 @@ struct Known {
 impl Caller {
     pub fn new(guest: Guest, address: SocketAddr, certificate: Option<CertificateDer<'static>>) -> Caller {
         let Guest { from, name, knows_us } = guest;
-        Caller(Arc::new(Known { from, name, knows_us, address, certificate, checked: Mutex::new(None) }))
+        Caller(Arc::new(CallerDetails {
+            from,
+            name,
+            knows_us,
+            address,
+            certificate,
+            checked: Mutex::new(None),
+        }))
     }
 
     pub fn member(&self) -> MemberId {
@@ -66,14 +73,14 @@ impl fmt::Display for Caller {
     }
 }
 
-/// Checks that a certificate is for the given name. The error is a text for the peer that showed it.
+/// Checks that a certificate is for the given name. The error is a message for the peer that showed it.
 pub fn certified(certificate: &CertificateDer<'_>, name: &str) -> Result<(), String> {
     tls::names(certificate, name).map_err(|why| format!("{why}; the certificate must hold the member's name"))
 }
 
 /// Attached to each request that the [`Gate`] lets through.
 #[derive(Clone)]
-pub struct Passed {
+pub struct RequestContext {
     pub caller: Caller,
     pub topic: Topic,
 }
@@ -99,21 +106,21 @@ impl Interceptor for Gate {
         }
 
         self.counters.requests.fetch_add(1, Relaxed);
-        request.extensions_mut().insert(Passed { caller, topic });
+        request.extensions_mut().insert(RequestContext { caller, topic });
         Ok(request)
     }
 }
 
 /// The counter and the reason of a refusal. A member that is still joining and asks too early is not counted.
-type Refused = (Option<Rejected>, String);
+type Denial = (Option<RejectReason>, String);
 
 impl Gate {
-    fn check(&self, caller: &Caller, topic: Topic, metadata: &MetadataMap) -> Result<(), Refused> {
+    fn check(&self, caller: &Caller, topic: Topic, metadata: &MetadataMap) -> Result<(), Denial> {
         if topic.kind != kind::JOIN {
             self.same_cluster(metadata)?;
             if !caller.0.knows_us {
                 let why = "a caller that knows only an address may only ask to join";
-                return Err((Some(Rejected::Other), why.to_owned()));
+                return Err((Some(RejectReason::Other), why.to_owned()));
             }
         }
 
@@ -126,12 +133,12 @@ impl Gate {
             None if topic.kind == kind::JOIN => caller.name().to_owned(),
             None => return Err((None, "it must join before it may ask for anything else".into())),
         };
-        caller.certified(&name).map_err(|why| (Some(Rejected::Certificate), why))
+        caller.certified(&name).map_err(|why| (Some(RejectReason::Certificate), why))
     }
 
     /// A member that is joining gets its first orders before it knows its cluster, so it accepts callers from
     /// any. A caller that names no cluster is refused by members of one.
-    fn same_cluster(&self, metadata: &MetadataMap) -> Result<(), Refused> {
+    fn same_cluster(&self, metadata: &MetadataMap) -> Result<(), Denial> {
         let ours = self.cluster.load();
         let theirs = metadata.get(metadata::CLUSTER).map(|value| value.as_bytes()).unwrap_or_default();
         if ours.is_empty() || theirs == ours.as_bytes() {
@@ -140,7 +147,7 @@ impl Gate {
         if theirs.is_empty() {
             return Err((None, "it must join the cluster before it may ask for anything else".to_owned()));
         }
-        Err((Some(Rejected::Cluster), format!("it belongs to another cluster, {}", ours.as_str())))
+        Err((Some(RejectReason::Cluster), format!("it belongs to another cluster, {}", ours.as_str())))
     }
 }
 

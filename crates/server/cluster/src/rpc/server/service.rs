@@ -1,13 +1,13 @@
 //! Passes gRPC requests to the [`Receiver`]. A panic in the receiver costs one request, not the connection.
 
-use super::gate::Passed;
+use super::gate::RequestContext;
 use super::stats::Counters;
 use crate::carrier::{Frames, Receiver};
 use crate::rpc::link::frames;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 use proto::peer::peer_server::Peer;
-use proto::peer::{Frame, Reply, Request as Asked};
+use proto::peer::{Frame, Reply, Request as CallRequest};
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -23,10 +23,10 @@ pub struct Service {
 }
 
 impl Service {
-    /// Waits for a receiver's answer, and catches panics.
-    async fn answer<T>(&self, answer: impl Future<Output = Result<T, String>>) -> Result<T, Status> {
-        match AssertUnwindSafe(answer).catch_unwind().await {
-            Ok(answer) => answer.map_err(|why| Status::failed_precondition(cut(why))),
+    /// Waits for a receiver's response, and catches panics.
+    async fn respond<T>(&self, response: impl Future<Output = Result<T, String>>) -> Result<T, Status> {
+        match AssertUnwindSafe(response).catch_unwind().await {
+            Ok(response) => response.map_err(|why| Status::failed_precondition(truncated(why))),
             Err(_) => Err(panicked(&self.counters)),
         }
     }
@@ -34,13 +34,13 @@ impl Service {
 
 #[tonic::async_trait]
 impl Peer for Service {
-    async fn call(&self, request: Request<Asked>) -> Result<Response<Reply>, Status> {
-        let Passed { caller, topic } = passed(request.extensions())?;
+    async fn call(&self, request: Request<CallRequest>) -> Result<Response<Reply>, Status> {
+        let RequestContext { caller, topic } = context_of(request.extensions())?;
         let body = request.into_inner().body;
         // The receiver is called inside the future, so that a panic before it returns its own future is
         // caught, too.
-        let answer = async { self.receiver.call(caller.member(), topic, body).await };
-        Ok(Response::new(Reply { body: self.answer(answer).await? }))
+        let response = async { self.receiver.call(caller.member(), topic, body).await };
+        Ok(Response::new(Reply { body: self.respond(response).await? }))
     }
 
     type StreamStream = BoxStream<'static, Result<Frame, Status>>;
@@ -49,10 +49,10 @@ impl Peer for Service {
         &self,
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Self::StreamStream>, Status> {
-        let Passed { caller, topic } = passed(request.extensions())?;
+        let RequestContext { caller, topic } = context_of(request.extensions())?;
         let received: Frames = frames(request.into_inner(), caller.name().to_owned(), |_| {});
-        let answer = async { self.receiver.stream(caller.member(), topic, received).await };
-        let sent = self.answer(answer).await?;
+        let response = async { self.receiver.stream(caller.member(), topic, received).await };
+        let sent = self.respond(response).await?;
         let counters = self.counters.clone();
         let sent = AssertUnwindSafe(sent).catch_unwind().map(move |frame| match frame {
             Ok(body) => Ok(Frame { body }),
@@ -62,14 +62,14 @@ impl Peer for Service {
     }
 
     async fn upload(&self, request: Request<Streaming<Frame>>) -> Result<Response<Reply>, Status> {
-        let Passed { caller, topic } = passed(request.extensions())?;
+        let RequestContext { caller, topic } = context_of(request.extensions())?;
         let received: Frames = frames(request.into_inner(), caller.name().to_owned(), |_| {});
-        let answer = async { self.receiver.upload(caller.member(), topic, received).await };
-        Ok(Response::new(Reply { body: self.answer(answer).await? }))
+        let response = async { self.receiver.upload(caller.member(), topic, received).await };
+        Ok(Response::new(Reply { body: self.respond(response).await? }))
     }
 }
 
-fn passed(extensions: &Extensions) -> Result<Passed, Status> {
+fn context_of(extensions: &Extensions) -> Result<RequestContext, Status> {
     extensions.get().cloned().ok_or_else(|| Status::internal("a request that was not checked"))
 }
 
@@ -79,7 +79,7 @@ fn panicked(counters: &Counters) -> Status {
     Status::aborted("it failed with a panic; its log says where")
 }
 
-fn cut(mut text: String) -> String {
+fn truncated(mut text: String) -> String {
     if text.len() > TEXT_BYTES_MAX {
         let mut end = TEXT_BYTES_MAX;
         while !text.is_char_boundary(end) {

@@ -27,7 +27,7 @@ pub struct ServerStats {
 
 /// See the `rejected_` fields of [`ServerStats`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rejected {
+pub enum RejectReason {
     Secret,
     Certificate,
     Cluster,
@@ -47,14 +47,14 @@ pub struct Counters {
 
 impl Counters {
     /// Counts a refused peer, and logs it if the rate allows.
-    pub fn reject(&self, rejected: Rejected, who: &dyn std::fmt::Display, why: &str) {
+    pub fn reject(&self, rejected: RejectReason, peer: &dyn std::fmt::Display, why: &str) {
         let index = rejected as usize;
         if let Some(counter) = self.rejected.get(index) {
             counter.fetch_add(1, Relaxed);
         }
         let due = self.logged.lock().get_mut(index).and_then(|line| line.due(Instant::now()));
         let Some(suppressed) = due else { return };
-        tracing::warn!(peer = %who, reason = ?rejected, why, suppressed, "refused a peer");
+        tracing::warn!(%peer, reason = ?rejected, why, suppressed, "refused a peer");
     }
 
     pub fn read(&self) -> ServerStats {
