@@ -12,7 +12,6 @@ pub fn gathered(
     let mut shards: BTreeMap<u32, ShardView> =
         std::mem::take(&mut merged.shards).into_iter().map(|shard| (shard.shard, shard)).collect();
     prefix_fatal(&mut merged.control, &merged.member_name);
-
     for shard in shards.values_mut() {
         prefix_fatal(&mut shard.group, &merged.member_name);
     }
@@ -56,7 +55,8 @@ fn record_response(merged: &mut ClusterStatus, id: &str, response: Option<&Clust
         }
         None if member.status == MemberStatus::Alive => {
             // It is unknown when it stopped responding.
-            (member.silent, member.since) = (true, 0);
+            member.silent = true;
+            member.since = 0;
         }
         None => {}
     }
@@ -70,8 +70,8 @@ fn prefix_fatal(group: &mut GroupView, member: &str) {
 }
 
 /// Returns the more reliable of two views of a group, with the fatal errors of both.
-fn better(one: GroupView, other: GroupView) -> GroupView {
-    let (mut best, rest) = if rank(&other) > rank(&one) { (other, one) } else { (one, other) };
+fn better(current: GroupView, other: GroupView) -> GroupView {
+    let (mut best, rest) = if rank(&other) > rank(&current) { (other, current) } else { (current, other) };
     best.fatal = match (best.fatal, rest.fatal) {
         (Some(first), Some(second)) => Some(format!("{first}; {second}")),
         (first, second) => first.or(second),
@@ -79,8 +79,9 @@ fn better(one: GroupView, other: GroupView) -> GroupView {
     best
 }
 
-fn better_shard(one: ShardView, other: ShardView) -> ShardView {
-    let (mut best, rest) = if rank(&other.group) > rank(&one.group) { (other, one) } else { (one, other) };
+fn better_shard(current: ShardView, other: ShardView) -> ShardView {
+    let (mut best, rest) =
+        if rank(&other.group) > rank(&current.group) { (other, current) } else { (current, other) };
     best.group = better(best.group, rest.group);
     if best.wanted.is_empty() {
         best.wanted = rest.wanted;

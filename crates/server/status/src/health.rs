@@ -16,7 +16,7 @@ pub struct Health {
 /// Further inputs of the rules in [`crate::problems`]. Members are named by their UUID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
-    /// Says which members must start before a cluster with data of an old release runs its tasks.
+    /// Names the members that must start before a cluster with data of an old release runs its tasks.
     pub awaited_upgrade: Option<String>,
     /// Shards that cannot regain quorum, because too many of their voters are no longer members.
     pub lost_shards: BTreeSet<u32>,

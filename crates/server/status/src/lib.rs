@@ -59,7 +59,7 @@ pub enum State {
     /// The member is not configured for a cluster.
     #[default]
     Standalone,
-    /// The member has neither joined nor founded a cluster yet.
+    /// The member has neither joined nor bootstrapped a cluster yet.
     Uninitialized,
     /// The member belongs to a cluster.
     Initialized,
@@ -94,7 +94,8 @@ impl Problem {
     }
 }
 
-/// The stable identity of a problem that the built-in topic reports. A problem's text changes while it lasts.
+/// The stable identity of a problem that the built-in topic reports. A problem's text changes while the problem
+/// persists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// The member with this name is down or stopped.
@@ -143,7 +144,7 @@ pub struct MemberView {
     pub replicas: u32,
     /// Shards that it leads.
     pub leads: u32,
-    /// It counts as alive, but did not answer the reporting member.
+    /// It counts as alive, but did not respond to the reporting member.
     pub silent: bool,
     /// Milliseconds by which its clock is ahead of the reporting member's clock.
     pub clock_ahead_ms: Option<i64>,
@@ -154,7 +155,7 @@ pub struct MemberView {
     pub influxdb: Vec<InfluxView>,
     /// The services that it cannot send alerts through.
     pub unusable_services: Vec<ServiceView>,
-    /// When it was last without a majority.
+    /// Its last period without quorum.
     pub alone: Option<AloneView>,
     /// It is the reporting member.
     pub this: bool,
@@ -166,17 +167,17 @@ impl MemberView {
     }
 }
 
-/// A time that a member was without a majority and went on alone.
+/// A period in which a member was isolated and continued without quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct AloneView {
     /// When it began, in seconds since the Unix epoch.
     pub since: i64,
-    /// When the others had its points. `None` until then.
+    /// When it finished backfilling its points. `None` until then.
     pub until: Option<i64>,
-    /// Points that it brought along.
+    /// Points that it backfilled.
     pub points: u64,
-    /// Alerts that stood otherwise afterwards than receivers had heard from it.
+    /// Alerts whose level after the rejoin differed from the one that it had sent to receivers.
     pub differing: u64,
 }
 
@@ -184,10 +185,10 @@ pub struct AloneView {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct ServiceView {
-    /// Its table in the configuration, or the kind of its handlers if there is none.
+    /// Its section in the configuration, or the kind of its handlers if there is none.
     pub name: String,
     pub why: String,
-    /// It is switched off, so that no alert waits for it.
+    /// It is disabled, so no alerts are queued for it.
     pub off: bool,
     /// Up to 100 handlers that need it, as `TOPIC/HANDLER`.
     pub handlers: Vec<String>,
@@ -197,20 +198,20 @@ pub struct ServiceView {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct InfluxView {
-    /// The name of its `[[influxdb]]` table.
+    /// The name of its `[[influxdb]]` section.
     pub name: String,
-    /// True if it answered the last request. `None` before the first one.
+    /// True if it responded to the last request. `None` before the first one.
     pub answers: Option<bool>,
     /// Time of the last change of `answers`, in seconds since the Unix epoch.
     pub since: i64,
-    /// Points that tasks have written and that it has not taken yet. They are in the log.
+    /// Points that tasks have written and that it has not accepted yet. They are in the log.
     pub points_waiting: u64,
     /// Bytes of these points, compressed.
     pub bytes_waiting: u64,
     /// Longest time for which a write has been tried.
     pub waiting_seconds: u64,
     pub points_written: u64,
-    /// Points that it refused, or that found no room while it was away.
+    /// Points that it refused, or that were dropped from a full queue while it was unreachable.
     pub points_dropped: u64,
     pub queries_failed: u64,
     /// Subscriptions that the member keeps there.
@@ -221,12 +222,12 @@ pub struct InfluxView {
 #[serde(rename_all = "kebab-case")]
 pub enum MemberStatus {
     Alive,
-    /// It does not answer.
+    /// It does not respond.
     #[default]
     Down,
-    /// It was stopped in order.
+    /// It was shut down gracefully.
     Left,
-    /// The cluster is taking it in.
+    /// The cluster is admitting it.
     Joining,
 }
 
@@ -328,7 +329,7 @@ pub struct GossipView {
     pub rejected: BTreeMap<String, u64>,
     /// Those of the last minutes.
     pub rejected_lately: BTreeMap<String, u64>,
-    /// Probes that nobody answered.
+    /// Probes that got no response.
     pub probes_failed: u64,
     /// Names that could not be resolved.
     pub resolve_failures: u64,

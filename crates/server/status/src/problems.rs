@@ -22,7 +22,7 @@ type Rule = fn(&ClusterStatus, &mut Vec<Problem>);
 const RULES: &[Rule] = &[
     members::uninitialized,
     members::awaited_upgrade,
-    isolation::alone,
+    isolation::isolated,
     groups::control_without_leader,
     groups::lost_shards,
     groups::shards_without_leader,

@@ -206,10 +206,11 @@ pub(super) fn lagging(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let mut worst: BTreeMap<&str, (u64, String, usize)> = BTreeMap::new();
     for (name, group) in [control].into_iter().chain(shards) {
         for (id, &lag) in group.lag.iter().filter(|(_, lag)| **lag > LAG_MAX) {
-            let entry = worst.entry(id).or_insert((0, String::new(), 0));
-            entry.2 += 1;
-            if lag > entry.0 {
-                (entry.0, entry.1) = (lag, name.clone());
+            let (worst_lag, worst_group, groups) = worst.entry(id).or_insert((0, String::new(), 0));
+            *groups += 1;
+            if lag > *worst_lag {
+                *worst_lag = lag;
+                worst_group.clone_from(&name);
             }
         }
     }

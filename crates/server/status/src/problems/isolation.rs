@@ -6,13 +6,16 @@ use crate::{AloneView, ClusterStatus, MemberStatus, Problem};
 /// How long a past isolation is still reported.
 const REPORT_SECONDS: i64 = 3600;
 
-pub(super) fn alone(status: &ClusterStatus, found: &mut Vec<Problem>) {
+pub(super) fn isolated(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let now = status.time_ms / 1000;
     for member in &status.members {
         let Some(AloneView { since, until, points, differing }) = &member.alone else { continue };
         let name = status.name(&member.id);
+        let is_rejoining =
+            status.control.leader.is_some() && member.status == MemberStatus::Alive && !member.silent;
+
         match until {
-            None if status.control.leader.is_some() && member.status == MemberStatus::Alive && !member.silent => found.push(critical(
+            None if is_rejoining => found.push(critical(
                 format!("{name} has been isolated for {}: it is rejoining", span(now - since)),
                 "wait until it has backfilled the points that it has accepted. If that takes minutes, check its log and its CPU",
             )),

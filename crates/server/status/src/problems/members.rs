@@ -30,7 +30,9 @@ pub(super) fn uninitialized(status: &ClusterStatus, found: &mut Vec<Problem>) {
 pub(super) fn awaited_upgrade(status: &ClusterStatus, found: &mut Vec<Problem>) {
     let advice =
         "start them with this release, or remove those that will not return: kapacitorctl member remove NAME";
-    found.extend(status.details.awaited_upgrade.clone().map(|what| critical(what, advice.to_owned())));
+    if let Some(what) = &status.details.awaited_upgrade {
+        found.push(critical(what, advice));
+    }
 }
 
 /// A member that is down is critical; one that shut down gracefully is a warning.
@@ -104,14 +106,16 @@ pub(super) fn disks(status: &ClusterStatus, found: &mut Vec<Problem>) {
 
 /// Replicas that do not work although their member does.
 pub(super) fn replicas(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    for member in
-        status.members.iter().filter(|member| is_available(member) && status.control.leader.is_some())
-    {
-        let Some(failing) =
-            status.details.failing_replicas.get(&member.id).filter(|failing| !failing.contains(&None))
-        else {
+    if status.control.leader.is_none() {
+        return;
+    }
+
+    for member in status.members.iter().filter(|member| is_available(member)) {
+        let Some(failing) = status.details.failing_replicas.get(&member.id) else { continue };
+        let is_control_failing = failing.contains(&None);
+        if is_control_failing {
             continue;
-        };
+        }
 
         let needed = status
             .shards
@@ -132,12 +136,12 @@ pub(super) fn replicas(status: &ClusterStatus, found: &mut Vec<Problem>) {
 }
 
 pub(super) fn relays(status: &ClusterStatus, found: &mut Vec<Problem>) {
-    for ((one, other), via) in &status.details.relays {
-        let one = status.name(one);
-        let other = status.name(other);
+    for ((first, second), via) in &status.details.relays {
+        let first = status.name(first);
+        let second = status.name(second);
         let via = status.name(via);
         found.push(warning(
-            format!("the link between {one} and {other} is down: {via} relays their traffic"),
+            format!("the link between {first} and {second} is down: {via} relays their traffic"),
             format!("check the network and the firewalls between their peer ports, and keep {via} running"),
         ));
     }

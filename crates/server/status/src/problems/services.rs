@@ -9,19 +9,22 @@ use std::fmt::Display;
 pub fn unusable(servers: &str, service: &ServiceView) -> Problem {
     let ServiceView { name, why, off, handlers } = service;
     let handlers = list(handlers, "and");
-    match (*off, handlers.is_empty()) {
-        (true, _) => warning(
+
+    if *off {
+        warning(
             format!("{servers} drops the alerts for {handlers}: {why}"),
             format!("enable {name}, or remove it from these tasks and topics"),
-        ),
-        (false, true) => critical(
+        )
+    } else if handlers.is_empty() {
+        critical(
             format!("{servers} cannot use {name}: {why}"),
             "fix its settings or the file that they refer to",
-        ),
-        (false, false) => critical(
+        )
+    } else {
+        critical(
             format!("{servers} cannot send the alerts for {handlers}: {name}: {why}"),
             "fix its settings or the file that they refer to; the alerts stay queued for a day",
-        ),
+        )
     }
 }
 
