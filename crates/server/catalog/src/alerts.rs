@@ -188,7 +188,7 @@ impl Catalog {
         &mut self.alerting
     }
 
-    /// What the planner must know of the commands since the last call.
+    /// The changes since the last call that affect planning.
     pub fn take_plan_inputs(&mut self) -> Changes {
         self.alerting.take_changes()
     }

@@ -73,7 +73,9 @@ impl Catalog {
         if index <= self.applied {
             return false;
         }
-        (self.applied, self.alerting.revision) = (index, index);
+
+        self.applied = index;
+        self.alerting.revision = index;
         self.dirty.insert(Key::Meta);
         true
     }
@@ -106,6 +108,7 @@ impl Catalog {
         let clock = self.alerting.clock;
         self.definitions.applied = self.applied;
         let outcome = self.dispatch(self.applied, command);
+
         for Removed { id, name, when, .. } in std::mem::take(&mut self.roster.departures) {
             self.jobs.lose_recordings(id, &name, when);
             self.load_dir.edit().lose_load_dir(id);
@@ -114,7 +117,9 @@ impl Catalog {
             }
         }
 
-        self.dirty.extend((self.alerting.clock != clock).then_some(Key::Clock));
+        if self.alerting.clock != clock {
+            self.dirty.insert(Key::Clock);
+        }
         Ok((outcome?, std::mem::take(&mut self.definitions.task_changes)))
     }
 
@@ -138,7 +143,7 @@ impl Catalog {
             Command::DeleteTask { id } => Ok(definitions.delete_task(id)),
             Command::SetTaskError { id, error } => definitions.set_task_error(id, error),
             Command::Found { cluster, shards, replication, member, now } => {
-                roster.found(cluster, (*shards, *replication), member, *now)
+                roster.bootstrap(cluster, *shards, *replication, member, *now)
             }
             Command::PutMember { member, now } => roster.put_member(member, *now),
             Command::SetMemberStatus { id, status, now } => roster.set_member_status(*id, *status, *now),

@@ -11,8 +11,8 @@ const FORMAT: u8 = 1;
 /// The length of a plain record in four bytes, then that record as an LZ4 block. Needs cluster version 4.
 const COMPRESSED: u8 = 2;
 
-/// Part of the format. The default details of an event are most of its bytes; they consist of these texts, and of values
-/// that the record has anyway.
+/// Part of the format. The default details of an event are most of its bytes; they consist of these strings,
+/// and of values that the record has anyway.
 pub(crate) static DICTIONARY: &str = "{&#34;Name&#34;:&#34;&#34;,&#34;TaskName&#34;:&#34;&#34;,&#34;Group&#34;:&#34;host=&#34;,\
     &#34;Tags&#34;:{&#34;host&#34;:&#34;&#34;},&#34;ServerInfo&#34;:{&#34;Hostname&#34;:&#34;&#34;,\
     &#34;ClusterID&#34;:&#34;&#34;,&#34;ServerID&#34;:&#34;&#34;},&#34;ID&#34;:&#34;&#34;,&#34;Fields&#34;:{&#34;},\

@@ -25,7 +25,7 @@ pub enum Command {
         task: Task,
         now: Time,
     },
-    /// Changes a task; a new id renames it and takes its anonymous topics along.
+    /// Changes a task; a new id renames it and its anonymous topics.
     UpdateTask {
         /// Its id before.
         id: Name,
@@ -36,12 +36,12 @@ pub enum Command {
     DeleteTask {
         id: Name,
     },
-    /// Notes why a task failed; empty when it runs again.
+    /// Records why a task failed; empty when it runs again.
     SetTaskError {
         id: Name,
         error: String,
     },
-    /// Takes events: updates their topics and fills the outbox.
+    /// Publishes events: updates their topics and fills the outbox.
     PublishEvents {
         /// The events of one shard must be in the order of their identities.
         events: Vec<Arc<Event>>,
@@ -54,7 +54,7 @@ pub enum Command {
         topic: Name,
         handlers: Vec<HandlerSpec>,
     },
-    /// Closes a topic whose task stopped: handlers go, the levels of its events stay.
+    /// Closes a topic whose task stopped: its handlers are removed, and the levels of its events stay.
     CloseTopic {
         topic: Name,
     },
@@ -67,7 +67,7 @@ pub enum Command {
         topic: Name,
         state: EventState,
     },
-    /// What [`Command::DeliveredAt`] replaces from cluster version 3 on.
+    /// Superseded by [`Command::DeliveredAt`] from cluster version 3 on.
     Delivered {
         /// Unknown ones are ignored.
         ids: Vec<DeliveryId>,
@@ -85,7 +85,7 @@ pub enum Command {
         id: DeliveryId,
         reason: DropReason,
     },
-    /// Founds the cluster, once. Doing it again with the same id is no error and changes nothing.
+    /// Bootstraps the cluster, once. Doing it again with the same id is no error and changes nothing.
     Found {
         cluster: String,
         /// Never changes. At least 1.
@@ -108,7 +108,7 @@ pub enum Command {
         status: MemberStatus,
         now: Time,
     },
-    /// Removes a member for good. Its data directory may not come back.
+    /// Removes a member permanently. Its data directory may not come back.
     RemoveMember {
         id: MemberId,
         now: Time,
@@ -128,7 +128,7 @@ pub enum Command {
     /// Starts a task everywhere, in place of its earlier run. Its error is forgotten.
     StartTask {
         id: Name,
-        /// If given, the task goes on from the state of its earlier run. Of each pair of topics, the second takes
+        /// If given, the task continues from the state of its earlier run. Of each pair of topics, the second takes
         /// over the levels of the first one's events.
         continues: Option<Vec<(Name, Name)>>,
         /// Opaque to the catalog.
@@ -137,7 +137,7 @@ pub enum Command {
         topics: Vec<(Name, Vec<HandlerSpec>)>,
     },
     /// Stops a task everywhere; one that does not run is no error. Its topics stay open until they
-    /// are closed, for events may be on their way to them.
+    /// are closed, because events may still be in flight.
     StopTask {
         id: Name,
     },
@@ -146,7 +146,7 @@ pub enum Command {
         topic: Name,
         to: Name,
     },
-    /// Puts a handler on a topic, beside those of a script.
+    /// Adds a handler to a topic, in addition to those of a script.
     DefineHandler {
         topic: Name,
         handler: HandlerSpec,
@@ -161,7 +161,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Takes a handler off a topic; a missing one is no error. The events that wait for an aggregate become
+    /// Removes a handler from a topic; a missing one is no error. The events that wait for an aggregate become
     /// its last event. Other pending deliveries are still carried out.
     DeleteHandler {
         topic: Name,
@@ -214,7 +214,7 @@ pub enum Command {
     DeleteRecording {
         id: Name,
     },
-    /// A member has started, and has these recordings. What it was doing before has failed.
+    /// A member has started, and has these recordings. The jobs that it was running have failed.
     FoundRecordings {
         member: MemberId,
         found: Vec<FoundRecording>,
@@ -238,7 +238,7 @@ pub enum Command {
         member: MemberId,
         now: Time,
     },
-    /// It is done. Files that it could not load are left out.
+    /// A member has finished loading. Files that it could not load are left out.
     EndLoad {
         member: MemberId,
         files: Vec<LoadedFile>,
@@ -266,23 +266,23 @@ pub enum Command {
         comment: String,
         now: Time,
     },
-    /// Takes acknowledgements back; a missing one is no error.
+    /// Withdraws acknowledgements; a missing one is no error.
     Unacknowledge {
         /// Topic and event id.
         alerts: Vec<(Name, Name)>,
     },
-    /// Takes alerts that another program sends. Each lasts until a time, unless it is sent again.
+    /// Accepts alerts from another program. Each fires until its deadline, unless it is sent again.
     ReceiveAlerts {
         alerts: Vec<(Arc<Event>, Time)>,
         now: Time,
         limits: OutboxLimits,
     },
-    /// Ends the received alerts whose time is over.
+    /// Resolves the received alerts whose deadline has passed.
     EndReceived {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Gives up a delivery whose last attempt has failed.
+    /// Drops a delivery whose last attempt has failed.
     GiveUp {
         id: DeliveryId,
         reason: DropReason,
@@ -297,9 +297,9 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// What [`Command::Merge`] replaces, for a member that became isolated in cluster version 2.
+    /// The predecessor of [`Command::Merge`], for a member that became isolated in cluster version 2.
     Hear {
-        /// Topic, event id, and the last that was told of it.
+        /// Topic, event id, and its last notification.
         heard: Vec<(Name, Name, Heard)>,
     },
     /// The points of a rejoining member are processed. Receivers that got another level from it are corrected.
@@ -308,7 +308,7 @@ pub enum Command {
         now: Time,
         limits: OutboxLimits,
     },
-    /// Goes on with the data of a member whose cluster will not come back, as a new cluster of this one member.
+    /// Continues with the data of a member whose cluster will not come back, as a new cluster of this one member.
     Recover {
         member: MemberId,
         cluster: String,
@@ -348,7 +348,7 @@ pub enum Command {
     PutFluxRun {
         task: u64,
         run: FluxRun,
-        /// Its status, and who carries it out, when the proposer looked. Refused if they are others by now. `None`
+        /// Its status and its member, as the proposer read them. Refused if either has changed since. `None`
         /// for a new run.
         before: Option<(FluxStatus, Option<MemberId>)>,
     },
@@ -358,11 +358,11 @@ pub enum Command {
         state: EventState,
         now: Time,
     },
-    /// Ends a session of the console before its time.
+    /// Ends a session of the console before it expires.
     EndSession {
         user: Name,
         begun: Time,
-        /// Sessions that began before are over by themselves.
+        /// Sessions that began earlier have expired.
         oldest: Time,
     },
     /// Forgets the oldest events of the largest topics, until all together take no more memory than this.

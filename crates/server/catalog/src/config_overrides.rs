@@ -12,7 +12,7 @@ pub struct ConfigOverrides {
 }
 
 impl ConfigOverrides {
-    /// Two changes that are made at the same time may not fit together, so the later one is rejected.
+    /// Concurrent changes may conflict, so the later one is rejected.
     pub(crate) fn set_config_overrides(
         &mut self,
         revision: u64,

@@ -50,7 +50,7 @@ impl Catalog {
         &self.roster.stalled
     }
 
-    /// Like [`Self::owner`], for a member without quorum, whose catalog cannot say who is live.
+    /// Like [`Self::owner`], for a member without quorum, whose catalog does not show which members are live.
     pub fn owner_among(&self, duty: Duty<'_>, is_live: impl Fn(&Member) -> bool) -> Option<MemberId> {
         let candidates = self.roster.members.values().filter(|member| !member.is_witness());
         let rank = |member: &&Member| (is_live(member), duty.rank(member), member.id);

@@ -10,7 +10,7 @@ pub enum Rejection {
     TaskExists(String),
     #[error("no task exists")]
     NoTask(String),
-    /// Somebody else has disabled it while it was started.
+    /// It was disabled while it was being started.
     #[error("task {0} was disabled in the meantime: enable it again")]
     Disabled(String),
     #[error("template {0} already exists")]
@@ -19,7 +19,7 @@ pub enum Rejection {
     NoTemplate(String),
     #[error("template ID must contain only letters, numbers, '-', '.' and '_'. {0:?}")]
     TemplateId(String),
-    /// Somebody else was faster.
+    /// A concurrent change was applied first.
     #[error("template {0} or one of its tasks was changed concurrently: review it and try again")]
     TemplateChanged(String),
     #[error("recording ID must contain only letters, numbers, '-', '.' and '_'. {0:?}")]
@@ -73,6 +73,7 @@ pub enum Rejection {
     #[error(
         "this is cluster {0} already: wipe the data directory of a member that is to bootstrap another one"
     )]
+    #[deprecated = "RENAME Founded AlreadyBootstrapped"]
     Founded(String),
     #[error(
         "cannot bootstrap a cluster with id {id:?}, {shards} shards and replication factor {replication}: \
@@ -80,6 +81,7 @@ pub enum Rejection {
     )]
     NoCluster { id: String, shards: u32, replication: u32 },
     #[error("the cluster is not bootstrapped yet: try again when its first members have found each other")]
+    #[deprecated = "RENAME NotFounded NotBootstrapped"]
     NotFounded,
     #[error(
         "member {name} was removed from this cluster on {}; wipe its data directory to join as a new member",

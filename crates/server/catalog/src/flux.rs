@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub const TASKS_MAX: usize = 1000;
 
-/// Runs of a task that wait or go on.
+/// Limits the queued and running runs of a task.
 pub const OPEN_MAX: usize = 200;
 
 /// Runs of a task that have ended and are remembered.
@@ -91,7 +91,7 @@ pub struct FluxRun {
     pub member: Option<MemberId>,
     /// The result of `now()` in the script.
     pub scheduled_for: Time,
-    /// Only of runs that somebody has asked for.
+    /// Set only for manual runs.
     pub requested: Option<Time>,
     pub started: Option<Time>,
     pub finished: Option<Time>,
@@ -111,7 +111,7 @@ pub struct FluxRuns {
     pub scheduled: Time,
     /// The latest time whose run has ended.
     pub completed: Time,
-    /// The latest time whose run had success.
+    /// The latest time whose run succeeded.
     pub succeeded: Option<Time>,
     /// Those that are open, and the last that have ended.
     pub runs: BTreeMap<u64, FluxRun>,
@@ -185,11 +185,12 @@ impl Flux {
             return Err(Rejection::TooManyFluxTasks);
         }
 
-        // What was due while it was inactive is not made up for.
+        // Runs that were due while the task was inactive are skipped.
         if !before.is_some_and(|before| before.active) {
             let runs = Arc::make_mut(self.runs.get_or_default(task.id));
             let now = now - now.rem_euclid(SECOND);
-            (runs.scheduled, runs.completed) = (runs.scheduled.max(now), runs.completed.max(now));
+            runs.scheduled = runs.scheduled.max(now);
+            runs.completed = runs.completed.max(now);
         }
 
         self.tasks.insert(task.id, Arc::new(FluxTask { revision: index, ..task.clone() }));

@@ -14,12 +14,12 @@ pub enum Key {
     Topic(Name),
     /// The state of an event: topic, event id.
     EventState(Name, Name),
-    /// The last event taken of a shard.
+    /// The last event accepted from a shard.
     Taken(u32),
     /// An event that deliveries still need, by number.
     OutboxEvent(u64),
     Delivery(u64),
-    /// The number of deliveries of a handler that were given up: topic, handler id.
+    /// The number of deliveries of a handler that were dropped: topic, handler id.
     Lane(Name, Name),
     Cluster,
     Member(u64),
@@ -32,15 +32,15 @@ pub enum Key {
     Handler(Name, Name),
     /// The inhibitors of one group of an alert: task, node, group id.
     Inhibitor(Name, Name, Name),
-    /// The number of events that a topic has taken.
+    /// The number of events that a topic has collected.
     Collected(Name),
     Template(Name),
     Recording(Name),
     Replay(Name),
-    /// What was loaded from the load directories.
+    /// The files that were loaded from the load directories.
     LoadDir,
     Silence(Name),
-    /// What silences keep from the handlers: topic, event id.
+    /// The events that silences withhold from the handlers: topic, event id.
     Suppressed(Name, Name),
     /// The tags of an event: topic, event id.
     EventTags(Name, Name),
@@ -52,11 +52,11 @@ pub enum Key {
     WindowClosed(Name, Name),
     /// When a received alert ends unless it is renewed, by event id.
     Deadline(Name),
-    /// The deliveries of a change that were given up, by the number of the change.
+    /// The deliveries of a change that were dropped, by the number of the change.
     Lost(u64),
     /// Why a level changed, by the number of the change.
     Cause(u64),
-    /// What receivers heard of an event from a member that was alone: topic, event id.
+    /// The last notification of an alert from an isolated member: topic, event id.
     Heard(Name, Name),
     User(Name),
     /// The key that signs the tokens of subscriptions.
@@ -114,7 +114,7 @@ pub enum Key {
     Receiver(u64),
     /// Receiver and group.
     LogEntry(u64, Name),
-    /// What extends the idempotency key of a delivery.
+    /// The extension of the idempotency key of a delivery.
     Variant(u64),
     TaskState(Name),
     /// Topic and alert ID.
@@ -235,10 +235,10 @@ impl Key {
     }
 }
 
-fn put(out: &mut Vec<u8>, kind: u8, texts: &[&Name]) {
+fn put(out: &mut Vec<u8>, kind: u8, names: &[&Name]) {
     out.push(kind);
-    for text in texts {
-        // A text longer than 4 GiB cannot be in memory beside its request.
+    for text in names {
+        // A string longer than 4 GiB cannot be in memory beside its request.
         out.extend_from_slice(&(text.len() as u32).to_be_bytes());
         out.extend_from_slice(text.as_bytes());
     }

@@ -68,7 +68,7 @@ impl Catalog {
         keys
     }
 
-    /// Has the next [`Self::take_changes`] return everything.
+    /// Makes the next [`Self::take_changes`] return everything.
     pub fn mark_all(&mut self) {
         self.dirty.extend(self.keys());
     }
@@ -174,8 +174,8 @@ impl Catalog {
             match Key::decode(key.as_ref()) {
                 Ok(key @ Key::Delivery(_)) => deliveries.push((key, value)),
                 key => {
-                    unreadable =
-                        unreadable.or(key.and_then(|key| catalog.load_one(key, value.as_ref())).err())
+                    let loaded = key.and_then(|key| catalog.load_one(key, value.as_ref()));
+                    unreadable = unreadable.or(loaded.err());
                 }
             }
         }
@@ -185,7 +185,11 @@ impl Catalog {
             return Err(Error::ClusterVersion(catalog.version()));
         }
 
-        unreadable.map_or(Ok(()), Err)?;
+        if let Some(error) = unreadable {
+            return Err(error);
+        }
+
+        // Deliveries refer to their events, so they are loaded last.
         for (key, value) in deliveries {
             catalog.load_one(key, value.as_ref())?;
         }
@@ -209,7 +213,8 @@ impl Catalog {
         match key {
             Key::Meta => {
                 let meta: Meta = codec::decode("the counters", value)?;
-                (self.applied, self.alerting.revision) = (meta.applied, meta.applied);
+                self.applied = meta.applied;
+                self.alerting.revision = meta.applied;
                 self.alerting.outbox.next_event = meta.next_event;
                 self.alerting.outbox.next_delivery = meta.next_delivery;
             }

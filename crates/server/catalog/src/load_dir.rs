@@ -1,5 +1,6 @@
-//! What members have loaded from the files of their load directories. Several members may have the same directory, or
-//! get a new version of it one after another: each content is loaded once, and no member brings back an older one.
+//! Tracks the files that members have loaded from their load directories. Several members may have the same
+//! directory, or get a new version of it one after another: each content is loaded once, and no member restores
+//! an older one.
 
 use crate::{MemberId, Outcome, Rejection};
 use model::{Name, Time};
@@ -12,7 +13,7 @@ const VERSIONS_MAX: usize = 16;
 /// Deleted files that are remembered, for new members that still have them.
 const DELETED_MAX: usize = 1000;
 
-/// Time after which others may load although a member has not said that it is done, in nanoseconds.
+/// Time after which others may load although a member has not finished, in nanoseconds.
 const TURN_MAX: Time = 60_000_000_000;
 
 /// The version of a file that does not exist.
@@ -52,14 +53,14 @@ struct History {
     definition: Definition,
     /// The last one is in force.
     versions: Vec<u64>,
-    /// The version that each member had when it looked last.
+    /// The version that each member had at its last scan.
     seen: BTreeMap<MemberId, u64>,
 }
 
 /// The content of a file, compared with what members have loaded from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// Nobody has loaded it.
+    /// No member has loaded it.
     New,
     /// It is in force.
     Current,
@@ -79,7 +80,7 @@ impl LoadDir {
         *self == LoadDir::default()
     }
 
-    /// Judges the version of a file that a member has found.
+    /// Classifies the version of a file that a member has found.
     pub fn freshness(&self, member: MemberId, path: &str, version: u64) -> Freshness {
         let Some(file) = self.files.get(path) else { return Freshness::New };
         let outdated = match file.seen.get(&member) {
@@ -87,10 +88,12 @@ impl LoadDir {
             None => file.versions.contains(&version),
         };
 
-        match file.versions.last() == Some(&version) {
-            true => Freshness::Current,
-            false if outdated => Freshness::Outdated,
-            false => Freshness::New,
+        if file.versions.last() == Some(&version) {
+            Freshness::Current
+        } else if outdated {
+            Freshness::Outdated
+        } else {
+            Freshness::New
         }
     }
 
@@ -100,7 +103,7 @@ impl LoadDir {
         (file.versions.last() != Some(&MISSING)).then_some(&file.definition)
     }
 
-    /// The files that a member had when it looked last.
+    /// The files that a member had at its last scan.
     pub fn seen_by(&self, member: MemberId) -> impl Iterator<Item = (&Name, &Definition)> {
         let had = move |file: &History| file.seen.get(&member).is_some_and(|version| *version != MISSING);
         self.files.iter().filter(move |(_, file)| had(file)).map(|(path, file)| (path, &file.definition))

@@ -1,4 +1,4 @@
-//! The members of a cluster, and those that were removed for good.
+//! The members of a cluster, and those that were removed permanently.
 
 use crate::ShardPlace;
 use crate::{Outcome, Rejection};
@@ -37,9 +37,9 @@ pub struct Member {
 pub enum MemberStatus {
     #[default]
     Alive,
-    /// It does not answer.
+    /// It does not respond.
     Down,
-    /// It said that it stops.
+    /// It has announced its shutdown.
     Leaving,
 }
 
@@ -79,7 +79,7 @@ pub struct Cluster {
     pub founded: Time,
 }
 
-/// A member that was removed for good. It is remembered so that it cannot come back with data that
+/// A member that was removed permanently. It is remembered so that it cannot come back with data that
 /// has missed everything since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removed {
@@ -106,15 +106,16 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) fn found(
+    pub(crate) fn bootstrap(
         &mut self,
         id: &str,
-        (shards, replication): (u32, u32),
+        shards: u32,
+        replication: u32,
         member: &Member,
         now: Time,
     ) -> Result<Outcome, Rejection> {
         if let Some(cluster) = &*self.cluster {
-            // The proposer may not have heard that it was done.
+            // The proposer retries if it got no response, so a repeat must succeed.
             let same = cluster.id == id;
             return if same { Ok(Outcome::Done) } else { Err(Rejection::Founded(cluster.id.clone())) };
         }
@@ -125,7 +126,7 @@ impl Roster {
 
         let id = id.to_owned();
         *self.cluster.edit() = Some(Cluster { id, shards, replication, epoch: 0, founded: now });
-        self.take_in(member, now);
+        self.register(member, now);
         Ok(Outcome::Done)
     }
 
@@ -144,10 +145,10 @@ impl Roster {
         let replaced =
             self.members.values().filter(|known| known.name == member.name && known.id != member.id);
         for id in replaced.map(|known| known.id).collect::<Vec<_>>() {
-            self.bury(id, now);
+            self.mark_removed(id, now);
         }
 
-        self.take_in(member, now);
+        self.register(member, now);
         Ok(Outcome::Done)
     }
 
@@ -174,12 +175,12 @@ impl Roster {
         if self.members.len() == 1 {
             return Err(Rejection::LastMember(member.name.to_string()));
         }
-        self.bury(id, now);
+        self.mark_removed(id, now);
         Ok(Outcome::Done)
     }
 
     /// Adds or updates a member, and marks it as alive. One that is known keeps its dates.
-    fn take_in(&mut self, member: &Member, now: Time) {
+    fn register(&mut self, member: &Member, now: Time) {
         let mut member =
             Member { joined: now, status: MemberStatus::Alive, status_since: now, ..member.clone() };
         if let Some(before) = self.members.get(&member.id) {
@@ -195,23 +196,26 @@ impl Roster {
         self.members.insert(member.id, member);
     }
 
-    /// Makes `id` the only member of a new cluster, in which the shards find their places anew.
+    /// Makes `id` the only member of a new cluster, whose shards are placed from scratch.
     pub(crate) fn recover(&mut self, id: MemberId, cluster: &str, now: Time) -> Result<Outcome, Rejection> {
         if !self.members.contains_key(&id) {
             return Err(Rejection::NoMember(id));
         }
 
         let known = self.cluster.edit().as_mut().ok_or(Rejection::NotFounded)?;
-        (known.id, known.epoch, known.founded) = (cluster.to_owned(), 0, now);
+        known.id = cluster.to_owned();
+        known.epoch = 0;
+        known.founded = now;
+
         for other in self.members.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
-            self.bury(other, now);
+            self.mark_removed(other, now);
         }
 
         self.places.retain(|_, _| false);
         Ok(Outcome::Done)
     }
 
-    fn bury(&mut self, id: MemberId, now: Time) {
+    fn mark_removed(&mut self, id: MemberId, now: Time) {
         if let Some(Member { id, uuid, name, .. }) = self.members.remove(&id) {
             let removed = Removed { id, uuid, name, when: now };
             self.removed.insert(id, removed.clone());

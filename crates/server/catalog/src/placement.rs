@@ -12,9 +12,9 @@ pub struct ShardPlace {
     pub leader: MemberId,
     /// The voters of the shard's Raft group as its leader last reported them, sorted; empty before that.
     pub voters: Vec<MemberId>,
-    /// The members that may found the shard's Raft group, sorted: the replicas of its first
+    /// The members that may bootstrap the shard's Raft group, sorted: the replicas of its first
     /// placement. When none of those that may have kept the shard is a member any more, its data is
-    /// lost, and the replicas of the next placement found a new group.
+    /// lost, and the replicas of the next placement bootstrap a new group.
     pub founders: Vec<MemberId>,
 }
 
@@ -58,7 +58,10 @@ impl Roster {
             return Err(format!("its leader {leader} is none of its replicas"));
         }
         let twice = replicas.iter().enumerate().find(|(at, id)| replicas[..*at].contains(id));
-        twice.map_or(Ok(()), |(_, id)| Err(format!("{id} is to keep it twice")))
+        if let Some((_, id)) = twice {
+            return Err(format!("{id} is to keep it twice"));
+        }
+        Ok(())
     }
 
     fn place_shard(&mut self, shard: u32, replicas: &[MemberId], leader: MemberId) {

@@ -1,4 +1,4 @@
-//! What other crates read of the catalog's definitions and membership.
+//! Read access to the catalog's definitions and membership.
 
 use crate::key::Key;
 use crate::sessions::ENDED_MAX;
@@ -31,7 +31,7 @@ impl Catalog {
         self.version() < OLDEST
     }
 
-    /// `None` before the cluster is founded.
+    /// `None` before the cluster is bootstrapped.
     pub fn cluster(&self) -> Option<&Cluster> {
         self.roster.cluster.as_ref()
     }

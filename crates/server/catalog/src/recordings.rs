@@ -75,8 +75,8 @@ impl Selector {
     /// The points that both select. `None` if they select different ones.
     pub fn common(&self, other: &Selector) -> Option<Selector> {
         let narrower = match (&self.measurement, &other.measurement) {
-            (Some(one), Some(other)) if one != other => return None,
-            (one, other) => one.as_ref().or(other.as_ref()),
+            (Some(ours), Some(theirs)) if ours != theirs => return None,
+            (ours, theirs) => ours.as_ref().or(theirs.as_ref()),
         };
         let is_same_place = self.db == other.db && self.rp == other.rp;
         is_same_place.then(|| Selector { measurement: narrower.cloned(), ..self.clone() })
@@ -90,7 +90,7 @@ impl Display for Selector {
     }
 }
 
-/// A recording that a member has found in its folder.
+/// A recording that a member has found in its directory.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FoundRecording {
     pub id: Name,
@@ -111,7 +111,7 @@ pub struct Replay {
     pub recording_time: bool,
     /// The points come as slowly as they were recorded.
     pub real_clock: bool,
-    /// What the task sends is sent, not only shown.
+    /// The task's side effects are executed, not only shown.
     pub executes: bool,
     pub date: Time,
     pub status: JobStatus,
@@ -156,8 +156,8 @@ impl Jobs {
         Outcome::Done
     }
 
-    /// A member has started. What it was doing before has failed. Of its other recordings exactly those exist that it
-    /// has found.
+    /// Reconciles a restarted member: its running jobs fail, and its finished recordings are matched with the
+    /// files that it has found.
     pub(crate) fn found_recordings(
         &mut self,
         member: MemberId,

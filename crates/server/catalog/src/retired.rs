@@ -1,5 +1,5 @@
-//! What only earlier cluster versions have. The catalog stores their records and decodes their commands. The crate `frozen`
-//! gives them meaning.
+//! Types of earlier cluster versions. The catalog stores their records and decodes their commands. The crate
+//! `frozen` gives them meaning.
 
 use crate::MemberId;
 use crate::key::Key;
@@ -60,13 +60,13 @@ pub struct Heard {
     pub until: Time,
 }
 
-/// What an isolated member knows of one alert in one topic.
+/// An isolated member's state of one alert in one topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Merged {
     pub topic: Name,
     /// The latest event.
     pub event: Arc<Event>,
-    /// What it has delivered.
+    /// The notifications that it has delivered.
     pub sent: Vec<Sent>,
     /// When a received alert ends unless it is renewed.
     pub deadline: Option<Time>,
@@ -81,7 +81,8 @@ pub struct Sent {
     pub time: Time,
     /// When the delivery was reported. 0 if a build without this log made it.
     pub at: Time,
-    /// The index of the command that recorded it. Unlike clocks, this tells whether it came after a member's isolation.
+    /// The index of the command that recorded it. Unlike clocks, this shows whether it came after a member's
+    /// isolation.
     pub index: u64,
     /// The member that delivered it, whose clock `at` is from.
     pub member: u64,

@@ -1,12 +1,12 @@
-//! Sessions of the console that ended before their time. Each member takes the cookies of all others, so they agree on
-//! these.
+//! Console sessions that were ended before they expired. Each member accepts the cookies of all others, so the
+//! list is replicated.
 
 use crate::Outcome;
 use crate::users::Accounts;
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Sessions of one user that are told apart. With so many, all that began before them have ended, too.
+/// Limits the ended sessions that are stored per user. At the limit, all earlier sessions count as ended too.
 pub(crate) const ENDED_MAX: usize = 32;
 
 /// By user, when each of them began.

@@ -40,7 +40,9 @@ impl StoredTables {
             }
             merged.retain(|_, value| !value.is_null());
             merged.sort_keys();
-            table.extend((!merged.is_empty()).then(|| (row, merged.into())));
+            if !merged.is_empty() {
+                table.insert(row, merged.into());
+            }
         }
 
         table.sort_keys();

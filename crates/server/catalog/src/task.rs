@@ -91,7 +91,7 @@ impl VarKind {
     }
 }
 
-/// A value that the user gave for a variable of the script, as the API brought it.
+/// A value that the user gave for a variable of the script, as the API received it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Var {
     pub kind: VarKind,

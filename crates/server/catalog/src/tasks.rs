@@ -18,7 +18,7 @@ pub(crate) struct Definitions {
     pub task_bytes: usize,
     /// The index of the current command.
     pub applied: u64,
-    /// What that command has done to tasks, for the alert state.
+    /// That command's changes to tasks, for the alert state.
     pub task_changes: Vec<TaskChange>,
 }
 
@@ -77,7 +77,7 @@ impl Definitions {
         }
 
         if task.status == Status::Disabled {
-            // Somebody else may have started it meanwhile.
+            // A concurrent request may have started it meanwhile.
             self.stop_task(&task.id);
         }
         Ok(self.put_task(task))
@@ -129,8 +129,8 @@ impl Definitions {
     }
 }
 
-/// The time of a change. It grows with each, also if the members' clocks differ, so that it tells whether something has
-/// changed.
+/// The modification time for a change. It increases strictly even if the members' clocks differ, so that it
+/// detects concurrent changes.
 pub(crate) fn later(now: Time, before: Time) -> Time {
     now.max(before.saturating_add(1))
 }

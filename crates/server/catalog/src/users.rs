@@ -74,9 +74,16 @@ impl Accounts {
     pub(crate) fn update_user(&mut self, name: &Name, patch: &UserPatch) -> Result<Outcome, Rejection> {
         let user = Arc::make_mut(self.users.get_mut(name).ok_or(Rejection::NoUser)?);
         let UserPatch { hash, admin, permissions } = patch.clone();
-        user.hash = hash.unwrap_or_else(|| user.hash.clone());
-        user.admin = admin.unwrap_or(user.admin);
-        user.permissions = permissions.unwrap_or_else(|| user.permissions.clone());
+
+        if let Some(hash) = hash {
+            user.hash = hash;
+        }
+        if let Some(admin) = admin {
+            user.admin = admin;
+        }
+        if let Some(permissions) = permissions {
+            user.permissions = permissions;
+        }
         Ok(Outcome::Done)
     }
 

@@ -9,7 +9,7 @@ use tick::Value;
 const LAMBDA_BYTES_MAX: usize = 256 << 10;
 
 /// The limits that are left for further variables of a task.
-struct Room {
+struct Budget {
     lambda_bytes: usize,
     /// See [`tick::MAX_PATTERN_COST`].
     patterns: usize,
@@ -17,8 +17,8 @@ struct Room {
 
 /// The values of all variables.
 pub fn values(vars: &BTreeMap<String, Var>) -> Result<BTreeMap<String, Value>, String> {
-    let mut room = Room { lambda_bytes: LAMBDA_BYTES_MAX, patterns: tick::MAX_PATTERN_COST };
-    vars.iter().map(|(name, var)| Ok((name.clone(), value(name, var, &mut room)?))).collect()
+    let mut budget = Budget { lambda_bytes: LAMBDA_BYTES_MAX, patterns: tick::MAX_PATTERN_COST };
+    vars.iter().map(|(name, var)| Ok((name.clone(), value(name, var, &mut budget)?))).collect()
 }
 
 /// Warns about each variable that is given a value, but that the script does not declare.
@@ -34,53 +34,52 @@ pub fn undeclared<'n>(script: &str, names: impl IntoIterator<Item = &'n String>)
     names.filter(|name| declared().all(|known| known != *name)).map(warning).collect()
 }
 
-fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
-    let wrong = || {
+fn value(name: &str, var: &Var, budget: &mut Budget) -> Result<Value, String> {
+    let type_error = || {
         let kind = var.kind.name();
         let value = &var.value;
         format!("invalid var {name}: value {value} is not of type {kind}")
     };
-    let text = || var.value.as_str().ok_or_else(wrong);
+    let text = || var.value.as_str().ok_or_else(type_error);
 
     Ok(match var.kind {
-        VarKind::Bool => Value::Bool(var.value.as_bool().ok_or_else(wrong)?),
-        VarKind::Int => Value::Int(whole(&var.value).ok_or_else(wrong)?),
-        VarKind::Float => Value::Float(var.value.as_f64().ok_or_else(wrong)?),
+        VarKind::Bool => Value::Bool(var.value.as_bool().ok_or_else(type_error)?),
+        VarKind::Int => Value::Int(whole(&var.value).ok_or_else(type_error)?),
+        VarKind::Float => Value::Float(var.value.as_f64().ok_or_else(type_error)?),
         VarKind::String => Value::String(text()?.to_owned()),
         VarKind::Regex => {
             let pattern = text()?;
             let cost = tick::re2::check(pattern)
-                .map_err(|error| broken(name, &format!("invalid regex pattern: {error}")))?;
-            let left = room.patterns.checked_sub(cost);
-            room.patterns = left
-                .ok_or_else(|| broken(name, "too many or too large regular expressions in the variables"))?;
+                .map_err(|error| compile_error(name, &format!("invalid regex pattern: {error}")))?;
+            let left = budget.patterns.checked_sub(cost);
+            budget.patterns = left.ok_or_else(|| {
+                compile_error(name, "too many or too large regular expressions in the variables")
+            })?;
             Value::Regex(pattern.to_owned())
         }
         VarKind::Duration => Value::Duration(match &var.value {
             Json::String(text) => {
                 tick::duration::parse_influx(text).map_err(|error| format!("invalid var {name}: {error}"))?
             }
-            number => whole(number).ok_or_else(wrong)?,
+            number => whole(number).ok_or_else(type_error)?,
         }),
         VarKind::Lambda => {
             let source = text()?;
-            let left = room.lambda_bytes.checked_sub(source.len());
-            room.lambda_bytes = left.ok_or_else(|| {
+            let left = budget.lambda_bytes.checked_sub(source.len());
+            budget.lambda_bytes = left.ok_or_else(|| {
                 let why = format!(
                     "the lambda expressions of all variables are longer than {LAMBDA_BYTES_MAX} bytes together"
                 );
-                broken(name, &why)
+                compile_error(name, &why)
             })?;
 
-            let parsed = tick::parse_lambda_within(source, &mut room.patterns);
-            Value::Lambda(
-                parsed.map_err(|d| {
-                    broken(name, &format!("invalid lambda expression: {}", d.one_line(source)))
-                })?,
-            )
+            let parsed = tick::parse_lambda_within(source, &mut budget.patterns);
+            Value::Lambda(parsed.map_err(|d| {
+                compile_error(name, &format!("invalid lambda expression: {}", d.one_line(source)))
+            })?)
         }
         VarKind::List => {
-            let items = var.value.as_array().ok_or_else(wrong)?;
+            let items = var.value.as_array().ok_or_else(type_error)?;
             let item = |(item, number): (&Json, u32)| {
                 list_item(item).ok_or_else(|| {
                     let kind = item["type"].as_str().unwrap_or("unknown");
@@ -97,8 +96,8 @@ fn value(name: &str, var: &Var, room: &mut Room) -> Result<Value, String> {
     })
 }
 
-/// Kapacitor finds these when it compiles the script, and says so.
-fn broken(name: &str, why: &str) -> String {
+/// Kapacitor reports these as errors of the script, because it finds them while compiling.
+fn compile_error(name: &str, why: &str) -> String {
     format!("invalid TICKscript: invalid var {name}: {why}")
 }
 

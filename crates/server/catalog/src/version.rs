@@ -1,5 +1,5 @@
-//! The cluster version, which says what commands, messages and stored types may be used. It rises once every member
-//! supports the next one, and never falls (`docs/internals/formats.md`).
+//! The cluster version, which determines what commands, messages and stored types may be used. It rises once
+//! every member supports the next one, and never falls (`docs/internals/formats.md`).
 
 use crate::members::Roster;
 use crate::{Member, Outcome, Rejection};
@@ -42,7 +42,7 @@ impl Roster {
 
     pub(crate) fn raise_version(&mut self, version: u32) -> Result<Outcome, Rejection> {
         if version > self.version() {
-            // A member may have joined or been rolled back since the proposer looked.
+            // A member may have joined or been rolled back since the proposer checked.
             self.members.values().try_for_each(|member| check_support(member, version))?;
             *self.version.edit() = Some(version);
         }

@@ -53,7 +53,7 @@ fn put(
 }
 
 #[test]
-fn a_task_is_changed_by_who_has_seen_it() {
+fn a_change_needs_the_current_revision() {
     let mut member = Member::default();
     let define =
         |revision, active| Command::PutFluxTask { task: task(7, revision, active), now: 61 * SECOND + 5 };
@@ -85,7 +85,7 @@ fn each_time_has_one_run_and_one_member() {
     let other = FluxRun { member: Some(2), ..due(2, 120) };
     assert_eq!(put(&mut member, &other, None), Err(Rejection::FluxRunChanged), "another member was faster");
 
-    // Member 1 is dead, and member 2 takes over. What member 1 has to say later does not count.
+    // Member 1 is dead, and member 2 takes over. Late results of member 1 are rejected.
     put(&mut member, &FluxRun { member: Some(2), ..due(1, 120) }, BY_ONE).expect("it takes over");
     let late = ended(due(1, 120), FluxStatus::Success);
     assert_eq!(put(&mut member, &late, BY_ONE), Err(Rejection::FluxRunChanged));
@@ -106,7 +106,7 @@ fn each_time_has_one_run_and_one_member() {
 }
 
 #[test]
-fn runs_that_somebody_asks_for_wait_in_a_bounded_queue() {
+fn manual_runs_wait_in_a_bounded_queue() {
     let mut member = Member::default();
     member.apply(&Command::PutFluxTask { task: task(7, 0, false), now: 60 * SECOND }).expect("a new task");
     let queued = |id: u64, at| FluxRun {
@@ -120,13 +120,13 @@ fn runs_that_somebody_asks_for_wait_in_a_bounded_queue() {
     assert_eq!(put(&mut member, &queued(2, 5), None), Err(Rejection::FluxRunQueued));
 
     for id in 2..=200 {
-        put(&mut member, &queued(id, 5 + id as i64), None).expect("there is room");
+        put(&mut member, &queued(id, 5 + id as i64), None).expect("below the limit");
     }
 
     assert_eq!(put(&mut member, &queued(201, 1), None), Err(Rejection::TooManyFluxRuns));
     let canceled = ended(queued(1, 5), FluxStatus::Canceled);
     put(&mut member, &canceled, Some((FluxStatus::Scheduled, None))).expect("it is canceled");
-    put(&mut member, &queued(201, 1), None).expect("there is room again");
+    put(&mut member, &queued(201, 1), None).expect("below the limit again");
 
     let (_, runs) = member.catalog.flux_task(7).expect("the task");
     assert_eq!((runs.scheduled, runs.completed), (60 * SECOND, 60 * SECOND));

@@ -1,4 +1,4 @@
-//! Members with load directories of their own agree on what is in force.
+//! Members with separate load directories agree on the current version of each file.
 
 use crate::common::Member;
 use catalog::load_dir::MISSING;
@@ -7,7 +7,7 @@ use catalog::{Command, Definition, Freshness, LoadedFile};
 const PATH: &str = "tasks/cpu.tick";
 const MINUTE: i64 = 60_000_000_000;
 
-/// Has a member look at its copy of the file, and load it if it is new.
+/// Makes a member scan its copy of the file, and load it if it is new.
 fn look(catalog: &mut Member, member: u64, version: u64) -> Freshness {
     let freshness = catalog.catalog.load_dir().freshness(member, PATH, version);
     let file = LoadedFile { path: PATH.into(), definition: Definition::Task("cpu".into()), version };
@@ -32,7 +32,7 @@ fn the_last_change_of_a_file_is_in_force() {
         // A new member has an old copy.
         (3, 10, Outdated),
         (3, 11, Current),
-        // Somebody takes the change back.
+        // The change is reverted.
         (1, 10, New),
         (2, 11, Outdated),
         (2, 10, Current),
@@ -94,7 +94,7 @@ fn one_member_loads_at_a_time() {
     let mut catalog = Member::default();
     let begin = |member, now| Command::BeginLoad { member, now };
     catalog.apply(&begin(1, 0)).expect("nobody loads");
-    catalog.apply(&begin(1, 5)).expect("it goes on");
+    catalog.apply(&begin(1, 5)).expect("it renews its lease");
     assert!(catalog.apply(&begin(2, MINUTE)).is_err());
 
     catalog.apply(&begin(2, MINUTE + 5)).expect("the first one has died");

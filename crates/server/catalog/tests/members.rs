@@ -1,19 +1,19 @@
 //! Members, placements and runs by example, and the promises that no command breaks.
 
 use crate::common;
-use crate::common::cluster::{TASKS, found, join, member};
+use crate::common::cluster::{TASKS, bootstrap, join, member};
 use crate::common::{Member, handler, task};
 use catalog::{Catalog, Command, MemberStatus, Outcome, Rejection, Status, TaskPatch};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// The moment in the texts: 2026-01-02T03:04:05Z.
+/// The time in the expected messages: 2026-01-02T03:04:05Z.
 const THEN: i64 = 1_767_323_045_000_000_000;
 
 /// A cluster of k1, k2 and k3 with the numbers 1, 2 and 3, and two shards.
 fn three() -> Member {
     let mut cluster = Member::default();
-    for command in [found(2, 1, "k1"), join(2, "k2", 20), join(3, "k3", 30)] {
+    for command in [bootstrap(2, 1, "k1"), join(2, "k2", 20), join(3, "k3", 30)] {
         cluster.apply(&command).expect("they may join");
     }
     cluster
@@ -24,12 +24,12 @@ fn place(epoch: u64, shards: &[(&[u64], u64)]) -> Command {
     Command::Place { epoch, shards }
 }
 
-fn text(answer: Result<Outcome, Rejection>) -> String {
-    answer.expect_err("it is refused").to_string()
+fn text(result: Result<Outcome, Rejection>) -> String {
+    result.expect_err("it is refused").to_string()
 }
 
 #[test]
-fn members_join_come_back_and_go_for_good() {
+fn members_join_return_and_are_removed() {
     let mut cluster = three();
     let first = cluster.catalog.member(1).expect("a member");
     assert_eq!((first.joined, first.status, first.status_since), (10, MemberStatus::Alive, 10));
@@ -71,11 +71,11 @@ fn a_wiped_disk_replaces_the_member_that_had_the_name() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_commands_are_refused() {
     let mut nobody = Member::default();
     assert_eq!(nobody.apply(&join(1, "k1", 0)).unwrap_err(), Rejection::NotFounded);
     assert_eq!(nobody.apply(&place(0, &[])).unwrap_err(), Rejection::NotFounded);
-    assert!(text(nobody.apply(&found(0, 1, "k1"))).contains("0 shards"));
+    assert!(text(nobody.apply(&bootstrap(0, 1, "k1"))).contains("0 shards"));
 
     let mut cluster = three();
     let mut other = member(2, "k2");
@@ -97,8 +97,8 @@ fn what_cannot_be_is_refused() {
     ];
     for (command, reason) in cases {
         let before = cluster.catalog.clone();
-        let answer = text(cluster.apply(&command));
-        assert!(answer.contains(reason), "{answer}");
+        let result = text(cluster.apply(&command));
+        assert!(result.contains(reason), "{result}");
         assert_eq!(cluster.catalog.members().collect::<Vec<_>>(), before.members().collect::<Vec<_>>());
         assert_eq!((cluster.catalog.cluster(), cluster.catalog.places().count()), (before.cluster(), 0));
     }
@@ -111,9 +111,9 @@ fn what_cannot_be_is_refused() {
 }
 
 #[test]
-fn a_cluster_is_founded_once() {
+fn a_cluster_is_bootstrapped_once() {
     let mut cluster = three();
-    assert!(matches!(cluster.apply(&found(9, 4, "k4")), Ok(Outcome::Done)), "again is no error");
+    assert!(matches!(cluster.apply(&bootstrap(9, 4, "k4")), Ok(Outcome::Done)), "again is no error");
     assert_eq!(cluster.catalog.cluster().map(|cluster| (cluster.shards, cluster.founded)), Some((2, 10)));
     assert!(cluster.catalog.member(4).is_none(), "and does nothing");
     let other =
@@ -167,7 +167,7 @@ fn topics_have_owners_that_live_and_move_little() {
         cluster.apply(&Command::SetMemberStatus { id, status: MemberStatus::Down, now: 0 }).expect("known");
     }
 
-    assert_eq!(owners(&cluster), before, "when nobody is known to live, it is as if all did");
+    assert_eq!(owners(&cluster), before, "if no member is live, all count");
     assert_eq!(Catalog::new().owner(catalog::Duty::Topic("t")), None);
 }
 
@@ -188,8 +188,8 @@ fn tasks_run_until_they_are_stopped_renamed_or_deleted() {
     assert!(cluster.catalog.topic("main:a:alert2").is_none());
 
     for definition in [b"1", b"2"] {
-        let answer = cluster.apply(&start(definition, &["h"]));
-        assert!(matches!(answer, Ok(Outcome::Started { revision }) if revision == cluster.index));
+        let result = cluster.apply(&start(definition, &["h"]));
+        assert!(matches!(result, Ok(Outcome::Started { revision }) if revision == cluster.index));
     }
     cluster.restart();
     let run = cluster.catalog.run("a").expect("it runs");
@@ -257,7 +257,7 @@ fn logs_of_earlier_versions_still_mean_the_same() {
             },
             11,
         ),
-        (found(1, 1, "k1"), 12),
+        (bootstrap(1, 1, "k1"), 12),
         (join(1, "k1", 0), 13),
         (Command::SetMemberStatus { id, status: MemberStatus::Alive, now }, 14),
         (Command::RemoveMember { id, now }, 15),
@@ -281,7 +281,7 @@ fn check(catalog: &Catalog, removed: &mut BTreeSet<u64>) {
     }
 
     removed.extend((1..6).filter(|id| catalog.removed(*id).is_some()));
-    assert!(removed.iter().all(|id| catalog.removed(*id).is_some()), "who is gone is remembered");
+    assert!(removed.iter().all(|id| catalog.removed(*id).is_some()), "removed members are remembered");
 
     let names: BTreeSet<_> = catalog.members().map(|member| &member.name).collect();
     assert_eq!(names.len(), known.len(), "each host name is there once");
@@ -308,22 +308,22 @@ proptest! {
             let _ = cluster.apply(&Command::CreateTask { task: task(id, Status::Enabled), now: 0 });
         }
         // Otherwise many sequences would never get to the interesting part.
-        cluster.apply(&found(2, 1, "k1")).expect("the first");
+        cluster.apply(&bootstrap(2, 1, "k1")).expect("the first");
         let mut removed = BTreeSet::new();
         for command in &commands {
             let epoch = cluster.catalog.cluster().map_or(0, |cluster| cluster.epoch);
             let entries = cluster.catalog.entries();
-            let answer = cluster.apply(command);
+            let result = cluster.apply(command);
             check(&cluster.catalog, &mut removed);
             let after = cluster.catalog.cluster().map_or(0, |cluster| cluster.epoch);
-            let placed = matches!(command, Command::Place { .. }) && answer.is_ok();
+            let placed = matches!(command, Command::Place { .. }) && result.is_ok();
             prop_assert_eq!(after, epoch + u64::from(placed));
             if placed {
                 let mut replicas = cluster.catalog.places().flat_map(|(_, place)| &place.replicas);
                 prop_assert!(replicas.all(|id| cluster.catalog.member(*id).is_some()));
                 prop_assert_eq!(cluster.catalog.places().count(), 2);
             }
-            if answer.is_err() {
+            if result.is_err() {
                 // The counters hold the index, which moves.
                 let others = |entries: Vec<(Vec<u8>, Vec<u8>)>| -> Vec<_> {
                     entries.into_iter().filter(|(key, _)| key != b"m").collect()

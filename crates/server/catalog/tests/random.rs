@@ -1,4 +1,4 @@
-//! Random commands: the store holds what the catalog holds, and no event is taken twice.
+//! Random commands: the store holds what the catalog holds, and no event is accepted twice.
 
 use crate::common;
 use crate::common::cluster::TASKS;
@@ -91,18 +91,18 @@ fn silencing() -> impl Strategy<Value = Command> {
     });
 
     let limits = OutboxLimits::default();
-    let one = || (name(&TOPICS), name(&EVENTS));
+    let alert_key = || (name(&TOPICS), name(&EVENTS));
     prop_oneof![
         2 => (silence, 0..90i64).prop_map(|(silence, now)| Command::PutSilence { silence, now }),
         1 => (name(&HANDLERS), 0..90i64).prop_map(|(id, now)| Command::EndSilence { id, now }),
         3 => Just(Command::RaiseVersion { version: catalog::version::SUPPORTED }),
         2 => (0..120i64).prop_map(move |now| Command::Reconcile { now, limits }),
-        2 => (prop::collection::vec((one(), level()), 0..3), 0..90i64).prop_map(|(alerts, now)| {
+        2 => (prop::collection::vec((alert_key(), level()), 0..3), 0..90i64).prop_map(|(alerts, now)| {
             let alerts = alerts.into_iter().map(|((topic, id), level)| (topic, id, level)).collect();
             Command::Acknowledge { alerts, author: "ann".into(), comment: String::new(), now }
         }),
-        1 => prop::collection::vec(one(), 0..3).prop_map(|alerts| Command::Unacknowledge { alerts }),
-        1 => (prop::collection::vec((one(), level()), 0..3), 0..90i64).prop_map(move |(alerts, now)| {
+        1 => prop::collection::vec(alert_key(), 0..3).prop_map(|alerts| Command::Unacknowledge { alerts }),
+        1 => (prop::collection::vec((alert_key(), level()), 0..3), 0..90i64).prop_map(move |(alerts, now)| {
             let alerts = alerts.into_iter().map(|((topic, id), level)| (topic, id, level)).collect();
             Command::Resolve { alerts, author: "ann".into(), comment: String::new(), now, limits }
         }),
@@ -234,7 +234,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
-    fn stored_is_held(commands in prop::collection::vec(command(), 0..60)) {
+    fn the_store_matches_the_catalog(commands in prop::collection::vec(command(), 0..60)) {
         let mut member = Member::default();
         for command in &commands {
             let before = member.catalog.digest();
@@ -254,11 +254,12 @@ proptest! {
 
     #[test]
     fn restarts_do_not_show(commands in prop::collection::vec(command(), 0..40), stops in prop::collection::vec(any::<bool>(), 40)) {
-        let (mut steady, mut stopping) = (Member::default(), Member::default());
+        let mut steady = Member::default();
+        let mut stopping = Member::default();
         for (command, stop) in commands.iter().zip(stops) {
-            let one = steady.apply(command).map(|outcome| deliveries(&outcome));
+            let expected = steady.apply(command).map(|outcome| deliveries(&outcome));
             let other = stopping.apply(command).map(|outcome| deliveries(&outcome));
-            prop_assert_eq!(one, other);
+            prop_assert_eq!(expected, other);
             if stop {
                 stopping.restart();
             }
@@ -293,9 +294,10 @@ proptest! {
         theirs in prop::collection::vec(command(), 0..30),
         late in command(),
     ) {
-        let (mut one, mut other) = (Member::default(), Member::default());
+        let mut receiver = Member::default();
+        let mut other = Member::default();
         for command in &ours {
-            let _ = one.apply(command);
+            let _ = receiver.apply(command);
         }
         for command in &theirs {
             let _ = other.apply(command);
@@ -305,12 +307,12 @@ proptest! {
         damaged.push((b"?".to_vec(), Vec::new()));
 prop_assert!(Catalog::load(damaged).is_err());
         // A change that the store has not seen yet must not survive there either.
-        let _ = one.catalog.apply(one.index + 1, &late);
-        one.catalog.replace(Catalog::load(entries).expect("entries load"));
-        one.save();
-        prop_assert_eq!(one.store.into_iter().collect::<Vec<_>>(), other.catalog.entries());
-        prop_assert_eq!(one.catalog.digest(), other.catalog.digest());
-        prop_assert_eq!(one.catalog.applied(), other.catalog.applied());
+        let _ = receiver.catalog.apply(receiver.index + 1, &late);
+        receiver.catalog.replace(Catalog::load(entries).expect("entries load"));
+        receiver.save();
+        prop_assert_eq!(receiver.store.into_iter().collect::<Vec<_>>(), other.catalog.entries());
+        prop_assert_eq!(receiver.catalog.digest(), other.catalog.digest());
+        prop_assert_eq!(receiver.catalog.applied(), other.catalog.applied());
     }
 
     #[test]

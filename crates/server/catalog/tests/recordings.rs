@@ -44,14 +44,18 @@ fn finished(date: Time) -> JobEnd {
 /// Id, status, size and error of each recording.
 fn shown(member: &Member) -> Vec<String> {
     let recordings = member.catalog.recordings();
-    recordings.map(|one| format!("{} {} {} {}", one.id, one.status.name(), one.size, one.error)).collect()
+    recordings
+        .map(|recording| {
+            format!("{} {} {} {}", recording.id, recording.status.name(), recording.size, recording.error)
+        })
+        .collect()
 }
 
 #[test]
-fn a_member_that_comes_back_has_what_is_in_its_folder() {
+fn a_restarted_member_has_the_recordings_in_its_directory() {
     let mut member = Member::default();
-    for (id, of) in [("broken", 1), ("gone", 1), ("kept", 1), ("others", 2)] {
-        member.apply(&recording(id, of)).expect("it is new");
+    for (id, owner) in [("broken", 1), ("gone", 1), ("kept", 1), ("others", 2)] {
+        member.apply(&recording(id, owner)).expect("it is new");
     }
     for id in ["gone", "kept"] {
         member.apply(&Command::EndRecording { id: id.into(), size: 7, end: finished(2) }).expect("it runs");
@@ -98,7 +102,7 @@ fn ids_are_taken_once() {
         member.apply(&command).expect("it is no error");
     }
 
-    // Who was making them may not have heard of it.
+    // The member that runs them may not know of the deletion.
     member.apply(&Command::EndRecording { id: "a".into(), size: 1, end: finished(2) }).expect("no error");
     let outcome = Arc::default();
     member.apply(&Command::EndReplay { id: "a".into(), end: finished(2), outcome }).expect("no error");
@@ -109,14 +113,14 @@ fn ids_are_taken_once() {
 fn their_number_is_limited() {
     let mut member = Member::default();
     for number in 0..RECORDINGS_MAX {
-        member.apply(&recording(&number.to_string(), 1)).expect("there is room");
+        member.apply(&recording(&number.to_string(), 1)).expect("below the limit");
     }
 
     let error = member.apply(&recording("more", 1)).unwrap_err().to_string();
     assert_eq!(error, "there are 1000 recordings: delete some");
 
     for number in 0..REPLAYS_MAX {
-        member.apply(&replay(&number.to_string(), 1, number as Time)).expect("there is room");
+        member.apply(&replay(&number.to_string(), 1, number as Time)).expect("below the limit");
     }
 
     let error = member.apply(&replay("more", 1, 1)).unwrap_err().to_string();
@@ -128,6 +132,6 @@ fn their_number_is_limited() {
         member.apply(&Command::EndReplay { id: id.into(), end, outcome }).expect("it runs");
     }
 
-    member.apply(&replay("more", 1, 1)).expect("the oldest one that has ended makes room");
+    member.apply(&replay("more", 1, 1)).expect("the oldest one that has ended is evicted");
     assert!(member.catalog.replay("7").is_none() && member.catalog.replay("9").is_some());
 }

@@ -25,7 +25,7 @@ fn patch(id: &str, patch: TaskPatch) -> Command {
     Command::UpdateTask { id: id.into(), patch, now: 0 }
 }
 
-/// A change of a template as an engine makes it of what it sees.
+/// A change of a template as an engine derives it from its catalog.
 fn update(seen: &Catalog, id: &str, new: Template) -> Command {
     let start = |task: &catalog::Task| TaskStart {
         continues: Some(Vec::new()),
@@ -147,7 +147,7 @@ fn a_task_that_was_checked_with_an_earlier_script_is_refused() {
     member.apply(&patch("a", join)).expect("it is the template's script");
 }
 
-/// A step of the random test. Ids are few, so that steps often concern the same.
+/// A step of the random test. Ids are few, so that steps often collide.
 #[derive(Clone, Debug)]
 enum Step {
     Command(Command),

@@ -71,5 +71,5 @@ fn ended_sessions_stay_ended_and_are_bounded() {
 
     let stored = catalog.entries().iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
     assert!(stored < 500, "{stored} bytes");
-    assert!(!end("bob", 3000, 2000).is_session_ended("ann", 999), "what is over by its time is forgotten");
+    assert!(!end("bob", 3000, 2000).is_session_ended("ann", 999), "expired sessions are forgotten");
 }

@@ -1,5 +1,5 @@
 //! Members, placements and runs for tests. There are few names and numbers, so that commands often
-//! concern the same.
+//! collide.
 
 use super::handler;
 use catalog::{Command, Member, MemberId, MemberStatus};
@@ -24,7 +24,7 @@ pub fn member(id: MemberId, name: &str) -> Member {
     }
 }
 
-pub fn found(shards: u32, id: MemberId, name: &str) -> Command {
+pub fn bootstrap(shards: u32, id: MemberId, name: &str) -> Command {
     Command::Found { cluster: "c1".into(), shards, replication: 3, member: member(id, name), now: 10 }
 }
 
