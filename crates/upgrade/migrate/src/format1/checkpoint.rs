@@ -1,6 +1,6 @@
 //! The checkpoint of a shard.
 
-use super::runs::Running;
+use super::runs::RunningTasks;
 use super::{Migration, nodes};
 use crate::Cause;
 use crate::progress::Progress;
@@ -36,14 +36,14 @@ impl Migration<'_> {
     }
 
     /// Returns the tasks that run as of the checkpoint.
-    pub(super) fn convert_checkpoint(&self, shard: u32) -> Result<Running, Cause> {
+    pub(super) fn convert_checkpoint(&self, shard: u32) -> Result<RunningTasks, Cause> {
         let mut progress =
             Progress::begin(format!("the checkpoint of shard {shard} of {}", self.shards), None);
         let unreadable = |key: &[u8], why: String| {
             Cause::unreadable(format!("the value \"{}\" of shard {shard}", key.escape_ascii()), why)
         };
         // Tasks come first, because their scripts determine the types of the node states.
-        let mut running = Running::new();
+        let mut running = RunningTasks::new();
         self.convert_values(Family::Checkpoints, &[&*prefix(shard), TASK].concat(), |key, value| {
             let converted = transcode(value, |t| {
                 t.copy::<Name>()?;

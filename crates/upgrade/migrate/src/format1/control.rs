@@ -1,7 +1,7 @@
 //! The catalog and its commands.
 
 use super::Migration;
-use super::runs::{self, Running};
+use super::runs::{self, RunningTasks};
 use crate::Cause;
 use crate::progress::Progress;
 use crate::transcode::{Result, transcode};
@@ -86,7 +86,7 @@ impl Migration<'_> {
     }
 
     /// Records the tasks that a single server was running. The shards stop those that the catalog lacks.
-    pub(super) fn add_runs(&self, running: &Running) -> std::result::Result<(), Cause> {
+    pub(super) fn add_runs(&self, running: &RunningTasks) -> std::result::Result<(), Cause> {
         running.iter().try_for_each(|(id, run)| {
             self.put(
                 Family::Control,

@@ -1,6 +1,6 @@
 //! The entries of the control group and of the shards.
 
-use super::runs::Running;
+use super::runs::RunningTasks;
 use super::{Migration, control};
 use crate::Cause;
 use crate::progress::Progress;
@@ -37,7 +37,7 @@ impl Migration<'_> {
     }
 
     /// Applies the starts and stops in the log to `running`.
-    pub(super) fn convert_shard_log(&self, shard: u32, running: &mut Running) -> Result<(), Cause> {
+    pub(super) fn convert_shard_log(&self, shard: u32, running: &mut RunningTasks) -> Result<(), Cause> {
         let name = format!("the log of shard {shard} of {}", self.shards);
         let convert = |kind, old: &[u8]| self.proposal(kind, old, running).map_err(|error| error.to_string());
         if self.clustered {
@@ -112,11 +112,11 @@ impl Migration<'_> {
         Ok(())
     }
 
-    fn proposal(&self, kind: u8, old: &[u8], running: &mut Running) -> transcode::Result<Proposal> {
+    fn proposal(&self, kind: u8, old: &[u8], running: &mut RunningTasks) -> transcode::Result<Proposal> {
         match kind {
             kind::POINTS | kind::TICK => Ok((kind, old.to_vec())),
             kind::TASK => Ok((kind, self.task_entry(old, running)?)),
-            kind::ANSWER => Ok((kind, answer(old)?)),
+            kind::ANSWER => Ok((kind, response(old)?)),
             // A checkpoint in transit becomes an entry without effect: the scripts that its states belong to may be gone.
             // A replica that misses it still has its own checkpoint and log, and requests a whole one later.
             kind::CHECKPOINT_PART | kind::CHECKPOINT => Ok((kind::CHECKPOINT_PART, Vec::new())),
@@ -125,7 +125,7 @@ impl Migration<'_> {
     }
 
     /// Format 1 had `Start`, `Stop` and `StartWith`, of which only the last had sources. Format 2 merged the two starts.
-    fn task_entry(&self, old: &[u8], running: &mut Running) -> transcode::Result<Vec<u8>> {
+    fn task_entry(&self, old: &[u8], running: &mut RunningTasks) -> transcode::Result<Vec<u8>> {
         const START: u32 = 0;
         const STOP: u32 = 1;
         const START_WITH: u32 = 2;
@@ -149,7 +149,7 @@ impl Migration<'_> {
 }
 
 /// In format 1 every response was the last one of its call.
-fn answer(old: &[u8]) -> transcode::Result<Vec<u8>> {
+fn response(old: &[u8]) -> transcode::Result<Vec<u8>> {
     transcode(old, |t| {
         t.copy::<(Time, Name, Name, (u64, u32))>()?;
         t.put(true)?;

@@ -127,7 +127,7 @@ fn aggregate(t: &mut Transcoder<'_>) -> Result {
 
 fn alert(t: &mut Transcoder<'_>) -> Result {
     type History = (Vec<Level>, usize, usize, bool);
-    type Departed = (BTreeMap<Name, Option<(Level, Time)>>, Vec<Name>);
+    type DepartedAlerts = (BTreeMap<Name, Option<(Level, Time)>>, Vec<Name>);
 
     let level: Level = t.copy_value()?;
     t.copy::<(bool, Option<Time>, Option<Time>, Option<History>, Vec<lambda::State>)>()?;
@@ -136,7 +136,7 @@ fn alert(t: &mut Transcoder<'_>) -> Result {
         // Whether the topics have the alert as firing.
         t.put(level != Level::Ok)
     })?;
-    t.copy::<Option<Departed>>()
+    t.copy::<Option<DepartedAlerts>>()
 }
 
 fn combine(t: &mut Transcoder<'_>) -> Result {

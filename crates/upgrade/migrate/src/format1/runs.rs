@@ -13,7 +13,7 @@ const RUN: &[u8] = b"\xff\xffRUN";
 const SINGLE_SERVER_REVISION: u64 = 1;
 
 /// The tasks that run in a shard, by id.
-pub type Running = BTreeMap<Name, Run>;
+pub type RunningTasks = BTreeMap<Name, Run>;
 
 /// Converts runs.
 pub struct Runs {
