@@ -13,14 +13,14 @@ const PAGE_HEADER: usize = 16;
 const META_BYTES: usize = 64;
 /// An entry of a page: flags or position, sizes, and the number of a page.
 const ELEMENT_BYTES: usize = 16;
-/// The root page and a sequence number stand before the pages of a small bucket.
+/// The root page and a sequence number precede the pages of a small bucket.
 const BUCKET_HEADER: usize = 16;
 
 const BRANCH: u16 = 1;
 const LEAF: u16 = 2;
 const IS_BUCKET: u32 = 1;
 
-/// The largest page with what flows over from it. Kapacitor 1.6 and older keep all events of a topic in one value.
+/// The largest page including its overflow pages. Kapacitor 1.6 and older keep all events of a topic in one value.
 const PAGE_BYTES_MAX: u64 = 256 << 20;
 
 /// An open database. Kapacitor cannot start with it meanwhile.
@@ -44,7 +44,7 @@ pub enum Value<'v> {
 }
 
 /// Gets a key and its value. An error ends the walk.
-pub type Each<'e, E> = &'e mut dyn FnMut(&[u8], Value<'_>) -> Result<(), E>;
+pub type Visitor<'e, E> = &'e mut dyn FnMut(&[u8], Value<'_>) -> Result<(), E>;
 
 impl Bolt {
     pub fn open(path: &Path) -> Result<Bolt, Error> {
@@ -66,7 +66,8 @@ impl Bolt {
                 && newest.is_none_or(|newest| newest < transaction)
             {
                 newest = Some(transaction);
-                (bolt.page_size, bolt.root) = (page_size, root);
+                bolt.page_size = page_size;
+                bolt.root = root;
             }
         }
 
@@ -88,11 +89,13 @@ impl Bolt {
         valid.then_some((u64_at(meta, 48)?, page_size, u64_at(meta, 16)?))
     }
 
-    /// Finds a bucket that is in no other.
+    /// Finds a top-level bucket.
     pub fn bucket(&self, name: &str) -> Result<Option<Bucket>, Error> {
         let mut found = None;
         self.each::<Error>(&Bucket::Tree(self.root), &mut |key, value| {
-            if let (true, Value::Bucket(bucket)) = (key == name.as_bytes(), value) {
+            if key == name.as_bytes()
+                && let Value::Bucket(bucket) = value
+            {
                 found = Some(bucket);
             }
             Ok(())
@@ -100,26 +103,26 @@ impl Bolt {
         Ok(found)
     }
 
-    /// Calls `each` with the keys of a bucket and their values, in the order of the keys.
-    pub fn each<E: From<Error>>(&self, bucket: &Bucket, each: Each<'_, E>) -> Result<(), E> {
+    /// Calls `visit` with the keys of a bucket and their values, in the order of the keys.
+    pub fn each<E: From<Error>>(&self, bucket: &Bucket, visit: Visitor<'_, E>) -> Result<(), E> {
         let root = match bucket {
             Bucket::Tree(root) => *root,
-            Bucket::Inline(page) => return leaf(page, each),
+            Bucket::Inline(page) => return leaf(page, visit),
         };
         let mut seen = HashSet::from([root]);
-        let mut left = vec![root];
+        let mut pending = vec![root];
 
-        while let Some(number) = left.pop() {
+        while let Some(number) = pending.pop() {
             let page = self.page(number)?;
             match u16_at(&page, 8) {
-                Some(LEAF) => leaf(&page, each)?,
+                Some(LEAF) => leaf(&page, visit)?,
                 Some(BRANCH) => {
                     for at in elements(&page)?.rev() {
                         let child = u64_at(&page, at + 8).ok_or(SHORT)?;
                         if !seen.insert(child) {
                             return Err(Error::Damaged("its pages go in a circle").into());
                         }
-                        left.push(child);
+                        pending.push(child);
                     }
                 }
                 _ => return Err(Error::Damaged("a page is neither branch nor leaf").into()),
@@ -128,14 +131,14 @@ impl Bolt {
         Ok(())
     }
 
-    /// A page with what flows over from it.
+    /// A page including its overflow pages.
     fn page(&self, number: u64) -> Result<Vec<u8>, Error> {
         let start = number.checked_mul(self.page_size).filter(|start| *start < self.bytes).ok_or(SHORT)?;
         let mut header = [0; PAGE_HEADER];
         self.file.read_exact_at(&mut header, start)?;
 
-        let more = u64::from(u32_at(&header, 12).ok_or(SHORT)?);
-        let bytes = (more + 1) * self.page_size;
+        let overflow = u64::from(u32_at(&header, 12).ok_or(SHORT)?);
+        let bytes = (overflow + 1) * self.page_size;
         if u64_at(&header, 0) != Some(number) || bytes > PAGE_BYTES_MAX || start + bytes > self.bytes {
             return Err(Error::Damaged("a page is not where it must be"));
         }
@@ -157,7 +160,7 @@ fn elements(page: &[u8]) -> Result<impl DoubleEndedIterator<Item = usize> + use<
     Ok((0..count).map(|number| PAGE_HEADER + number * ELEMENT_BYTES))
 }
 
-fn leaf<E: From<Error>>(page: &[u8], each: Each<'_, E>) -> Result<(), E> {
+fn leaf<E: From<Error>>(page: &[u8], visit: Visitor<'_, E>) -> Result<(), E> {
     for at in elements(page)? {
         let number = |offset: usize| u32_at(page, at + offset).map(|number| number as usize);
         let entry = || {
@@ -170,7 +173,7 @@ fn leaf<E: From<Error>>(page: &[u8], each: Each<'_, E>) -> Result<(), E> {
         };
         let (is_bucket, key, value) = entry().ok_or(SHORT)?;
         let value = if is_bucket { Value::Bucket(nested(value)?) } else { Value::Bytes(value) };
-        each(key, value)?;
+        visit(key, value)?;
     }
     Ok(())
 }
@@ -182,7 +185,7 @@ fn nested(value: &[u8]) -> Result<Bucket, Error> {
     }
 }
 
-/// Numbers are written as the machine has them, and Kapacitor is only built for machines that begin with the low byte.
+/// BoltDB uses native byte order, and Kapacitor is built only for little-endian machines.
 fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
     bytes.get(at..)?.first_chunk().copied()
 }

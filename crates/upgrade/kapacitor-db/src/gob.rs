@@ -38,10 +38,10 @@ pub fn decode(bytes: &[u8]) -> Option<Value> {
     }
 
     let mut types = known();
-    let mut left = bytes;
+    let mut input = bytes;
     loop {
-        let length = usize::try_from(uint(&mut left)?).ok()?;
-        let mut message = left.split_off(..length)?;
+        let length = usize::try_from(uint(&mut input)?).ok()?;
+        let mut message = input.split_off(..length)?;
         let id = int(&mut message)?;
         if id >= 0 {
             return value(&types, id, &mut message, 0);
@@ -101,26 +101,26 @@ fn defined(definition: &Value) -> Option<Type> {
     })
 }
 
-fn value(types: &HashMap<i64, Type>, id: i64, left: &mut &[u8], depth: usize) -> Option<Value> {
+fn value(types: &HashMap<i64, Type>, id: i64, input: &mut &[u8], depth: usize) -> Option<Value> {
     if depth > DEPTH_MAX {
         return None;
     }
 
-    let part = |id: i64, left: &mut &[u8]| value(types, id, left, depth + 1);
+    let part = |id: i64, input: &mut &[u8]| value(types, id, input, depth + 1);
     Some(match types.get(&id)? {
-        Type::Bool => (uint(left)? != 0).into(),
-        Type::Int => int(left)?.into(),
-        Type::Uint => uint(left)?.into(),
-        Type::Float => f64::from_bits(uint(left)?.swap_bytes()).into(),
-        Type::Text => String::from_utf8_lossy(bytes(left)?).into(),
+        Type::Bool => (uint(input)? != 0).into(),
+        Type::Int => int(input)?.into(),
+        Type::Uint => uint(input)?.into(),
+        Type::Float => f64::from_bits(uint(input)?.swap_bytes()).into(),
+        Type::Text => String::from_utf8_lossy(bytes(input)?).into(),
         Type::Opaque => {
-            bytes(left)?;
+            bytes(input)?;
             Value::Null
         }
-        Type::List(item) => (0..uint(left)?).map(|_| part(*item, left)).collect::<Option<Vec<_>>>()?.into(),
+        Type::List(item) => (0..uint(input)?).map(|_| part(*item, input)).collect::<Option<Vec<_>>>()?.into(),
         Type::Map(key, item) => {
-            let count = uint(left)?;
-            let pair = |_| Some((part(*key, left)?.as_str()?.to_owned(), part(*item, left)?));
+            let count = uint(input)?;
+            let pair = |_| Some((part(*key, input)?.as_str()?.to_owned(), part(*item, input)?));
             Value::Object((0..count).map(pair).collect::<Option<_>>()?)
         }
         Type::Struct(fields) => {
@@ -128,37 +128,37 @@ fn value(types: &HashMap<i64, Type>, id: i64, left: &mut &[u8], depth: usize) ->
             let mut next = 0_usize;
             loop {
                 // Fields without a value are left out. Each begins with its distance from the one before.
-                let distance = usize::try_from(uint(left)?).ok()?;
+                let distance = usize::try_from(uint(input)?).ok()?;
                 if distance == 0 {
                     return Some(Value::Object(members));
                 }
                 next = next.checked_add(distance)?;
                 let (name, id) = fields.get(next - 1)?;
-                members.insert(name.clone(), part(*id, left)?);
+                members.insert(name.clone(), part(*id, input)?);
             }
         }
     })
 }
 
-fn bytes<'b>(left: &mut &'b [u8]) -> Option<&'b [u8]> {
-    let length = usize::try_from(uint(left)?).ok()?;
-    left.split_off(..length)
+fn bytes<'b>(input: &mut &'b [u8]) -> Option<&'b [u8]> {
+    let length = usize::try_from(uint(input)?).ok()?;
+    input.split_off(..length)
 }
 
 /// Small numbers take a byte; others begin with the negated number of bytes that follow.
-fn uint(left: &mut &[u8]) -> Option<u64> {
-    let first = *left.split_off_first()?;
+fn uint(input: &mut &[u8]) -> Option<u64> {
+    let first = *input.split_off_first()?;
     if first < 128 {
         return Some(first.into());
     }
     let length = usize::from(first.wrapping_neg());
-    let digits = (length <= 8).then(|| left.split_off(..length))??;
+    let digits = (length <= 8).then(|| input.split_off(..length))??;
     Some(digits.iter().fold(0, |number, digit| number << 8 | u64::from(*digit)))
 }
 
-/// The lowest bit says that the others are inverted.
-fn int(left: &mut &[u8]) -> Option<i64> {
-    let coded = uint(left)?;
+/// If the lowest bit is set, the others are inverted.
+fn int(input: &mut &[u8]) -> Option<i64> {
+    let coded = uint(input)?;
     let number = (coded >> 1) as i64;
     Some(if coded & 1 == 0 { number } else { !number })
 }

@@ -1,5 +1,5 @@
 //! Reads `kapacitor.db`, the file in which Kapacitor keeps its tasks, templates, handlers and alert states. The file is
-//! never changed. It may be damaged or made to harm: every length in it is checked, and no page is read twice.
+//! never changed. It may be damaged or malicious: every length in it is checked, and no page is read twice.
 
 pub mod bolt;
 mod gob;

@@ -1,6 +1,6 @@
 //! The objects of Kapacitor's database, as requests that define them in another server.
 
-use crate::bolt::{Bolt, Value as Stored};
+use crate::bolt::{Bolt, Value as BoltValue};
 use crate::{Error, gob};
 use serde_json::{Map, Value, json};
 
@@ -37,6 +37,7 @@ pub enum Object {
         request: Value,
     },
     /// Something that no request can define.
+    #[deprecated = "RENAME Left NotImported"]
     Left {
         kind: &'static str,
         id: String,
@@ -44,41 +45,46 @@ pub enum Object {
     },
 }
 
-type Each<'e, E> = &'e mut dyn FnMut(Object) -> Result<(), E>;
+type Visitor<'e, E> = &'e mut dyn FnMut(Object) -> Result<(), E>;
 
-type EachValue<'e, E> = &'e mut dyn FnMut(&str, &[u8]) -> Result<(), E>;
+type ValueVisitor<'e, E> = &'e mut dyn FnMut(&str, &[u8]) -> Result<(), E>;
 
-/// Bucket, prefix of the keys, kind, and the reason why it is not taken.
-const LEFT: [(&str, &str, &str, &str); 4] = [
+/// Bucket, prefix of the keys, kind, and the reason why it is not imported.
+const NOT_IMPORTED: [(&str, &str, &str, &str); 4] = [
     ("recording_store", "/recordings/data/", "recording", "copy its file into the directory [replay] dir"),
     ("replay_store", "/replays/data/", "replay", "its result stays in Kapacitor"),
     ("task_store", "/snapshots/data/", "snapshot", "the state of the task's user-defined functions is reset"),
     ("user_store", "/users/data/", "user", "define the user again"),
 ];
 
-/// Calls `each` with all objects, in the order in which they must be defined: tasks go on from the levels that they find
-/// in the topics.
-pub fn each<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
-    topics(bolt, each)?;
-    values(bolt, "config_overrides", "/overrides/data/", &mut |id, value| each(setting(id, value)))?;
-    values(bolt, "alert_store", "/handlers/data/", &mut |id, value| each(handler(id, value)))?;
-    values(bolt, "task_store", "/templates/data/", &mut |id, value| each(template(id, value)))?;
-    values(bolt, "task_store", "/tasks/data/", &mut |id, value| each(task(id, value)))?;
-    values(bolt, "fluxtasks", "tasksv1/", &mut |id, value| each(flux_task(id, value)))?;
+/// Calls `visit` with all objects, in the order in which they must be defined: tasks resume from the levels that
+/// they find in the topics.
+pub fn each<E: From<Error>>(bolt: &Bolt, visit: Visitor<'_, E>) -> Result<(), E> {
+    topics(bolt, visit)?;
+    values(bolt, "config_overrides", "/overrides/data/", &mut |id, value| visit(setting(id, value)))?;
+    values(bolt, "alert_store", "/handlers/data/", &mut |id, value| visit(handler(id, value)))?;
+    values(bolt, "task_store", "/templates/data/", &mut |id, value| visit(template(id, value)))?;
+    values(bolt, "task_store", "/tasks/data/", &mut |id, value| visit(task(id, value)))?;
+    values(bolt, "fluxtasks", "tasksv1/", &mut |id, value| visit(flux_task(id, value)))?;
 
-    for (bucket, prefix, kind, why) in LEFT {
+    for (bucket, prefix, kind, why) in NOT_IMPORTED {
         values(bolt, bucket, prefix, &mut |id, _| {
-            each(Object::Left { kind, id: id.to_owned(), why: why.to_owned() })
+            visit(Object::Left { kind, id: id.to_owned(), why: why.to_owned() })
         })?;
     }
     Ok(())
 }
 
-/// Calls `each` with the values of a bucket whose keys begin with `prefix`, and with the rest of the key.
-fn values<E: From<Error>>(bolt: &Bolt, bucket: &str, prefix: &str, each: EachValue<'_, E>) -> Result<(), E> {
+/// Calls `visit` with the values of a bucket whose keys begin with `prefix`, and with the rest of the key.
+fn values<E: From<Error>>(
+    bolt: &Bolt,
+    bucket: &str,
+    prefix: &str,
+    visit: ValueVisitor<'_, E>,
+) -> Result<(), E> {
     let Some(bucket) = bolt.bucket(bucket)? else { return Ok(()) };
     bolt.each(&bucket, &mut |key, value| match (key.strip_prefix(prefix.as_bytes()), value) {
-        (Some(id), Stored::Bytes(value)) => each(&String::from_utf8_lossy(id), value),
+        (Some(id), BoltValue::Bytes(value)) => visit(&String::from_utf8_lossy(id), value),
         _ => Ok(()),
     })
 }
@@ -88,9 +94,9 @@ fn damaged(kind: &'static str, id: &str) -> Object {
 }
 
 /// Up to version 1.6 a topic is one value. Later ones have a bucket for each topic, with a value for each event.
-fn topics<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
+fn topics<E: From<Error>>(bolt: &Bolt, visit: Visitor<'_, E>) -> Result<(), E> {
     values(bolt, "alert_store", "/topics/data/", &mut |topic, value| {
-        let Some(mut value) = versioned(value) else { return each(damaged("topic", topic)) };
+        let Some(mut value) = versioned(value) else { return visit(damaged("topic", topic)) };
         let states = match value["event-states"].take() {
             Value::Object(states) => states,
             _ => Map::new(),
@@ -99,32 +105,32 @@ fn topics<E: From<Error>>(bolt: &Bolt, each: Each<'_, E>) -> Result<(), E> {
             states.into_iter().map(|(id, state)| json!({"id": id, "state": state})).collect();
         events
             .chunks(EVENTS_MAX)
-            .try_for_each(|some| each(Object::Events { topic: topic.to_owned(), events: some.to_vec() }))
+            .try_for_each(|chunk| visit(Object::Events { topic: topic.to_owned(), events: chunk.to_vec() }))
     })?;
 
     let Some(all) = bolt.bucket("topic_states_store")? else { return Ok(()) };
     bolt.each(&all, &mut |topic, value| {
-        let Stored::Bucket(bucket) = value else { return Ok(()) };
+        let BoltValue::Bucket(bucket) = value else { return Ok(()) };
         let topic = String::from_utf8_lossy(topic).into_owned();
         let mut events = Vec::new();
         bolt.each::<E>(&bucket, &mut |id, value| {
-            let Stored::Bytes(value) = value else { return Ok(()) };
+            let BoltValue::Bytes(value) = value else { return Ok(()) };
             let id = String::from_utf8_lossy(id);
             match serde_json::from_slice::<Value>(value) {
                 Ok(state) => events.push(json!({"id": id, "state": state})),
-                Err(_) => each(damaged("event", &format!("{topic}/{id}")))?,
+                Err(_) => visit(damaged("event", &format!("{topic}/{id}")))?,
             }
 
             if events.len() == EVENTS_MAX {
-                each(Object::Events { topic: topic.clone(), events: std::mem::take(&mut events) })?;
+                visit(Object::Events { topic: topic.clone(), events: std::mem::take(&mut events) })?;
             }
             Ok(())
         })?;
-        if events.is_empty() { Ok(()) } else { each(Object::Events { topic, events }) }
+        if events.is_empty() { Ok(()) } else { visit(Object::Events { topic, events }) }
     })
 }
 
-/// Reads JSON that has a version around it.
+/// Unwraps a versioned JSON object.
 fn versioned(bytes: &[u8]) -> Option<Value> {
     let mut value: Value = serde_json::from_slice(bytes).ok()?;
     Some(value["value"].take()).filter(Value::is_object)

@@ -89,7 +89,7 @@ fn the_layout_does_not_matter() {
 }
 
 #[test]
-fn what_is_no_database_is_refused() {
+fn other_files_are_refused() {
     for bytes in [&b""[..], b"no database", &[0; 3 * PAGE_BYTES]] {
         assert!(matches!(objects(bytes).1, Err(Error::Damaged(_))));
     }
@@ -101,7 +101,7 @@ fn what_is_no_database_is_refused() {
 }
 
 #[test]
-fn circles_end() {
+fn page_cycles_are_detected() {
     let mut bytes = example(false, 1);
     // Every branch leads to its own page, and to no other.
     let mut changed = 0;
@@ -118,7 +118,7 @@ fn circles_end() {
 }
 
 proptest::proptest! {
-    /// Nothing is promised of damaged databases but an end.
+    /// Reading a damaged database only has to terminate.
     #[test]
     fn damage_does_no_harm(
         new: bool,
