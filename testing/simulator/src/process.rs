@@ -138,10 +138,10 @@ mod tests {
             let random = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 1);
             writeln!(std::io::stderr(), "{} {random}", order.lock()).unwrap();
         });
-        let [one, again, other] = [1, 1, 2].map(|seed| test.run(seed, ""));
-        assert!(one.has_passed, "{}", one.output);
-        assert_eq!((one.trace, &one.output), (again.trace, &again.output));
-        assert!(one.trace != other.trace && one.output != other.output);
+        let [first, again, other] = [1, 1, 2].map(|seed| test.run(seed, ""));
+        assert!(first.has_passed, "{}", first.output);
+        assert_eq!((first.trace, &first.output), (again.trace, &again.output));
+        assert!(first.trace != other.trace && first.output != other.output);
     }
 
     #[test]

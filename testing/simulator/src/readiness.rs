@@ -1,5 +1,6 @@
-//! Knows which descriptors can be read. It asks the kernel only after a socket was used, because most wake-ups are for timers
-//! and channels. Only simulated threads use these descriptors, so the result does not depend on real time.
+//! Tracks which descriptors can be read. It asks the kernel only after a socket was used, because most wake-ups
+//! are for timers and channels. Only simulated threads use these descriptors, so the result does not depend on
+//! real time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::RawFd;
@@ -60,7 +61,7 @@ impl Readiness {
         if !polled.is_empty() {
             // SAFETY: the pointer and the length are those of the vector.
             unsafe { libc::poll(polled.as_mut_ptr(), polled.len() as libc::nfds_t, 0) };
-            self.quiet.extend(polled.iter().filter(|one| one.revents == 0).map(|one| one.fd));
+            self.quiet.extend(polled.iter().filter(|entry| entry.revents == 0).map(|entry| entry.fd));
         }
     }
 

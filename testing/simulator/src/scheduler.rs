@@ -98,7 +98,9 @@ pub fn admission(turn: &'static Turn) -> impl FnOnce() {
 pub fn block(wait: Wait, deadline: Option<Duration>) -> bool {
     switch(|scheduler| {
         let own = &mut scheduler.threads[scheduler.running];
-        (own.wait, own.deadline, own.has_timed_out) = (wait, deadline, false);
+        own.wait = wait;
+        own.deadline = deadline;
+        own.has_timed_out = false;
         scheduler.choose()
     });
     with(|scheduler| !scheduler.threads[scheduler.running].has_timed_out).unwrap_or_default()
@@ -114,7 +116,9 @@ pub fn wake(futex: usize, count: usize) -> usize {
         let mut first = None;
         for (index, thread) in scheduler.threads.iter_mut().enumerate() {
             if woken < count && thread.wait == Wait::Futex(futex) {
-                (thread.wait, thread.deadline, woken) = (Wait::Nothing, None, woken + 1);
+                thread.wait = Wait::Nothing;
+                thread.deadline = None;
+                woken += 1;
                 first.get_or_insert(index);
             }
         }
@@ -128,15 +132,17 @@ pub fn exit() {
     let turns = with(|scheduler| {
         let own = scheduler.threads.remove(scheduler.running);
         let ended = Wait::Exit(own.handle);
-        for one in scheduler.threads.iter_mut().filter(|one| one.wait == ended) {
-            one.wait = Wait::Nothing;
+        for thread in scheduler.threads.iter_mut().filter(|thread| thread.wait == ended) {
+            thread.wait = Wait::Nothing;
         }
         let next = scheduler.choose();
         (own.turn, scheduler.run(next))
     });
 
     SCHEDULER.set(std::ptr::null_mut());
-    turns.inspect(|(own, next)| own.leave_to(next));
+    if let Some((own, next)) = turns {
+        own.leave_to(next);
+    }
 }
 
 fn switch(choose: impl FnOnce(&mut Scheduler) -> usize) {
@@ -168,7 +174,9 @@ pub fn pause_group(group: u64, time: Duration) {
 pub fn set_offline(group: u64, is_offline: bool) {
     let set = |scheduler: &mut Scheduler| {
         scheduler.offline.retain(|other| *other != group);
-        scheduler.offline.extend(is_offline.then_some(group));
+        if is_offline {
+            scheduler.offline.push(group);
+        }
     };
     with(set).expect("a simulated thread");
 }
@@ -228,7 +236,10 @@ impl Scheduler {
 
     fn draw(&self) -> Option<usize> {
         let ready = || self.threads.iter().enumerate().filter(|(_, thread)| self.can_run(thread));
-        let count = Some(ready().count() as u64).filter(|count| *count > 0)?;
+        let count = ready().count() as u64;
+        if count == 0 {
+            return None;
+        }
         ready().nth(self.order.below(count) as usize).map(|(index, _)| index)
     }
 
@@ -236,7 +247,9 @@ impl Scheduler {
         self.now = now;
         self.pauses.retain(|(_, until)| *until > now);
         for thread in self.threads.iter_mut().filter(|thread| thread.deadline.is_some_and(|at| at <= now)) {
-            (thread.wait, thread.deadline, thread.has_timed_out) = (Wait::Nothing, None, true);
+            thread.wait = Wait::Nothing;
+            thread.deadline = None;
+            thread.has_timed_out = true;
         }
     }
 
@@ -249,7 +262,8 @@ impl Scheduler {
 
         for thread in &mut self.threads {
             if watched(thread).is_some_and(|descriptor| self.readiness.is_readable(descriptor)) {
-                (thread.wait, thread.deadline) = (Wait::Nothing, None);
+                thread.wait = Wait::Nothing;
+                thread.deadline = None;
             }
         }
     }

@@ -13,7 +13,8 @@ use libc::{c_int, c_void, sockaddr, sockaddr_in, sockaddr_un, socklen_t};
 type UseAddress = unsafe extern "C" fn(c_int, *const sockaddr, socklen_t) -> c_int;
 type GetAddress = unsafe extern "C" fn(c_int, *mut sockaddr, *mut socklen_t) -> c_int;
 
-/// Where the port stands in the name of a Unix socket: behind the zero byte of an abstract name, and the process id.
+/// The offset of the port in the name of a Unix socket: after the zero byte of an abstract name, and the
+/// process id.
 const PORT_OFFSET: usize = 5;
 
 /// Calls `action` with the Unix address for the port of an IP address. Port 0 gets a new number.
