@@ -17,7 +17,7 @@ use test_support::chance::Chance;
 /// Timeout for opening a stream, in addition to one round trip.
 const DIAL_LIMIT: Duration = Duration::from_millis(300);
 
-/// Frames of a stream that travel at once on a link with latency.
+/// Frames of a stream that are in flight concurrently on a link with latency.
 const WINDOW: usize = 64;
 
 #[derive(Clone)]
@@ -82,7 +82,7 @@ impl Net {
         });
     }
 
-    /// Stops all traffic in one direction. What is under way waits, or fails if `breaking` is set.
+    /// Stops all traffic in one direction. Messages in flight wait, or fail if `breaking` is set.
     pub fn cut(&self, from: MemberId, to: MemberId, breaking: bool) {
         self.change(|state| {
             state.cut.insert((from, to));
@@ -92,8 +92,7 @@ impl Net {
         });
     }
 
-    /// Delays each message in one direction by up to so much more.
-    #[allow(dead_code)] // Whole members ask this, Raft groups do not.
+    /// Delays each message in one direction by up to `delay_max` more.
     pub fn slow_down(&self, from: MemberId, to: MemberId, delay_max: Duration) {
         self.change(|state| {
             state.slow.insert((from, to), delay_max);
@@ -123,7 +122,6 @@ impl Net {
     }
 
     /// Returns true if a message would arrive now.
-    #[allow(dead_code)] // Whole members ask this, Raft groups do not.
     pub fn reaches(&self, from: MemberId, to: MemberId) -> bool {
         let state = self.inner.state.lock();
         state.members.contains_key(&to) && !state.cut.contains(&(from, to))
@@ -155,7 +153,7 @@ impl Net {
         self.inner.state.lock().members.get(&to).cloned().ok_or_else(|| unreachable(to))
     }
 
-    /// The threads of a member that has left may still run, but nobody may hear of what they do.
+    /// The threads of a member that has left may still run, but their messages must not be delivered.
     fn has_left(&self, member: MemberId) -> bool {
         let state = self.inner.state.lock();
         state.lives.contains_key(&member) && !state.members.contains_key(&member)
@@ -189,8 +187,10 @@ impl Net {
             tokio::time::sleep(delay).await;
         }
 
-        let pair = if token == self.token(from, to) { (from, to) } else { return Err(unreachable(to)) };
-        while self.inner.state.lock().cut.contains(&pair) {
+        if token != self.token(from, to) {
+            return Err(unreachable(to));
+        }
+        while self.inner.state.lock().cut.contains(&(from, to)) {
             if changed.changed().await.is_err() || token != self.token(from, to) {
                 return Err(unreachable(to));
             }
@@ -228,12 +228,9 @@ impl Net {
             async move {
                 let mut frames = frames?;
                 let passed = async {
-                    match frames.next().await.inspect(|frame| net.count(frame)) {
-                        Some(frame) => {
-                            net.pass_after(Duration::ZERO, from, to, token).await.map(|()| Some(frame))
-                        }
-                        None => Ok(None),
-                    }
+                    let Some(frame) = frames.next().await else { return Ok(None) };
+                    net.count(&frame);
+                    net.pass_after(Duration::ZERO, from, to, token).await.map(|()| Some(frame))
                 };
 
                 let passed = tokio::select! {
@@ -274,14 +271,18 @@ impl Carrier for SimCarrier {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
             net.count(&body);
-            let answer = net.receiver(to)?.call(me, topic, body).await.inspect(|answer| net.count(answer));
+            let response = net.receiver(to)?.call(me, topic, body).await;
+            if let Ok(body) = &response {
+                net.count(body);
+            }
+
             net.pass(to, me, net.token(to, me)).await?;
-            answer.map_err(CarryError::Refused)
+            response.map_err(CarryError::Refused)
         };
 
         Box::pin(async move {
-            let late = CarryError::Timeout { member: to.to_string(), limit };
-            tokio::time::timeout(limit, called).await.unwrap_or(Err(late))
+            let timed_out = CarryError::Timeout { member: to.to_string(), limit };
+            tokio::time::timeout(limit, called).await.unwrap_or(Err(timed_out))
         })
     }
 
@@ -302,15 +303,15 @@ impl Carrier for SimCarrier {
             }
 
             let received = net.carry((me, to), token, sent);
-            let answers = net.receiver(to)?.stream(me, topic, received).await;
+            let responses = net.receiver(to)?.stream(me, topic, received).await;
             let back = net.token(to, me);
             net.pass(to, me, back).await?;
-            Ok(net.carry((to, me), back, answers.map_err(CarryError::Refused)?))
+            Ok(net.carry((to, me), back, responses.map_err(CarryError::Refused)?))
         };
 
         Box::pin(async move {
-            let late = CarryError::Timeout { member: to.to_string(), limit };
-            tokio::time::timeout(limit, opened).await.unwrap_or(Err(late))
+            let timed_out = CarryError::Timeout { member: to.to_string(), limit };
+            tokio::time::timeout(limit, opened).await.unwrap_or(Err(timed_out))
         })
     }
 
@@ -326,13 +327,13 @@ impl Carrier for SimCarrier {
             let token = net.token(me, to);
             net.pass(me, to, token).await?;
             let received = net.carry((me, to), token, sent);
-            let taken = net.receiver(to)?.upload(me, topic, received);
-            let answer = tokio::select! {
-                answer = taken => answer,
+            let uploaded = net.receiver(to)?.upload(me, topic, received);
+            let response = tokio::select! {
+                response = uploaded => response,
                 () = net.clone().broken(me, to, token) => return Err(unreachable(to)),
             };
             net.pass(to, me, net.token(to, me)).await?;
-            answer.map_err(CarryError::Refused)
+            response.map_err(CarryError::Refused)
         })
     }
 }
