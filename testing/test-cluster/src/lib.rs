@@ -1,4 +1,4 @@
-//! What tests of clusters in one process share: a simulated network, and the options of members on real sockets.
+//! Helpers for tests of clusters in one process: a simulated network, and the options of members on real sockets.
 
 pub mod options;
 

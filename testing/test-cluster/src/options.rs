@@ -19,7 +19,7 @@ fn address(member: usize) -> Address {
     (address(), address())
 }
 
-/// Makes the member with a number, from 1, one of those at the addresses.
+/// Configures member `number`, counted from 1, of the cluster at `addresses`.
 pub fn clustered(options: &mut Options, number: usize, addresses: &[Address]) {
     let (gossip, rpc) = addresses[number - 1].clone();
     options.server.server_id = format!("0000000{number}-ac62-4e97-9e1f-aa0b6cfb37a8");
