@@ -1,5 +1,5 @@
 //! The system's allocator, with a count of the allocated bytes. The count covers the whole process, so a test
-//! that installs it with `#[global_allocator]` needs a binary of its own.
+//! that installs it with `#[global_allocator]` needs a separate binary.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering::Relaxed};
@@ -10,6 +10,7 @@ static PEAK: AtomicIsize = AtomicIsize::new(0);
 static TOTAL: AtomicIsize = AtomicIsize::new(0);
 
 /// The allocator.
+#[deprecated = "RENAME Counting CountingAllocator"]
 pub struct Counting;
 
 /// Keeps the other tests of the binary, which must also call this, from running while the guard lives.

@@ -1,5 +1,5 @@
-//! A fake HTTP/1.1 server that records requests and responds as a test tells it, including with malformed
-//! responses. It runs on its own threads, so it serves synchronous and asynchronous tests alike.
+//! A fake HTTP/1.1 server that records requests and sends the responses that a test defines, even malformed
+//! ones. It runs on its own threads, so it serves synchronous and asynchronous tests alike.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -103,7 +103,8 @@ impl Request {
 
         let wanted = format!("name=\"{name}\"");
         parts.into_iter().find(|part| {
-            part.header("content-disposition").is_some_and(|text| text.split("; ").any(|one| one == wanted))
+            part.header("content-disposition")
+                .is_some_and(|text| text.split("; ").any(|parameter| parameter == wanted))
         })
     }
 }
@@ -119,11 +120,11 @@ fn read_line(reader: &mut impl BufRead) -> Option<String> {
 #[derive(Clone)]
 pub struct Response {
     bytes: Vec<u8>,
-    then: Then,
+    then: NextAction,
 }
 
 #[derive(Clone)]
-enum Then {
+enum NextAction {
     KeepAlive,
     Close,
     Hang,
@@ -146,12 +147,12 @@ impl Response {
 
     /// Exactly these bytes.
     pub fn raw(bytes: impl Into<Vec<u8>>) -> Response {
-        Response { bytes: bytes.into(), then: Then::KeepAlive }
+        Response { bytes: bytes.into(), then: NextAction::KeepAlive }
     }
 
     /// No response: the connection stays open until the client closes it.
     pub fn never() -> Response {
-        Response { bytes: Vec::new(), then: Then::Hang }
+        Response { bytes: Vec::new(), then: NextAction::Hang }
     }
 
     /// A well-formed response that announces the end of its connection, and closes it.
@@ -161,22 +162,22 @@ impl Response {
 
     /// Closes the connection after the response.
     pub fn then_close(self) -> Response {
-        Response { then: Then::Close, ..self }
+        Response { then: NextAction::Close, ..self }
     }
 
     /// Sends `bytes` again and again after the response, until the client closes the connection.
     pub fn then_repeat(self, bytes: impl Into<Vec<u8>>, interval: Duration) -> Response {
-        Response { then: Then::Repeat(bytes.into(), interval), ..self }
+        Response { then: NextAction::Repeat(bytes.into(), interval), ..self }
     }
 }
 
 /// Stops accepting connections when it is dropped.
 pub struct Server {
     address: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<ServerState>,
 }
 
-struct Shared {
+struct ServerState {
     respond: Box<dyn Fn(&Request) -> Response + Send + Sync>,
     requests: Mutex<Vec<Request>>,
     stopped: AtomicBool,
@@ -193,7 +194,8 @@ impl Server {
         listener: TcpListener,
         respond: impl Fn(&Request) -> Response + Send + Sync + 'static,
     ) -> Server {
-        let shared = Shared { respond: Box::new(respond), requests: Mutex::default(), stopped: false.into() };
+        let shared =
+            ServerState { respond: Box::new(respond), requests: Mutex::default(), stopped: false.into() };
         let server = Server { address: listener.local_addr().expect("an address"), shared: Arc::new(shared) };
         let shared = server.shared.clone();
         thread::spawn(move || {
@@ -234,7 +236,7 @@ impl Drop for Server {
     }
 }
 
-impl Shared {
+impl ServerState {
     fn serve(&self, mut stream: &TcpStream) -> io::Result<()> {
         let mut reader = BufReader::new(stream);
         while let Some(request) = Request::read(&mut reader) {
@@ -242,10 +244,10 @@ impl Shared {
             let response = (self.respond)(&request);
             stream.write_all(&response.bytes)?;
             match response.then {
-                Then::KeepAlive => {}
-                Then::Close => break,
-                Then::Hang => return reader.read(&mut [0]).map(drop),
-                Then::Repeat(bytes, interval) => loop {
+                NextAction::KeepAlive => {}
+                NextAction::Close => break,
+                NextAction::Hang => return reader.read(&mut [0]).map(drop),
+                NextAction::Repeat(bytes, interval) => loop {
                     thread::sleep(interval);
                     stream.write_all(&bytes)?;
                 },

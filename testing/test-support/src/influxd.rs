@@ -9,11 +9,11 @@ use std::path::Path;
 use std::process::{Child, Command};
 use tempfile::TempDir;
 
-/// An `influxd` with ports and a folder of its own, which ends with the test.
+/// An `influxd` with its own ports and directory, which ends with the test.
 pub struct Influxd {
     process: Child,
     pub url: String,
-    folder: TempDir,
+    directory: TempDir,
     http: &'static str,
 }
 
@@ -23,10 +23,10 @@ impl Influxd {
         Influxd::start_with("")
     }
 
-    /// The same with more settings in its table `[http]`.
+    /// Like [`Self::start`], with more settings in the `[http]` section.
     pub fn start_with(http: &'static str) -> Option<Influxd> {
-        let folder = tempfile::tempdir().expect("a folder");
-        let process = match launch(folder.path(), &format!("127.0.0.1:{}", crate::free_port()), http) {
+        let directory = tempfile::tempdir().expect("a directory");
+        let process = match launch(directory.path(), &format!("127.0.0.1:{}", crate::free_port()), http) {
             Ok(process) => process,
             Err(error) => {
                 crate::skip(&format!(
@@ -35,7 +35,7 @@ impl Influxd {
                 return None;
             }
         };
-        let mut influxd = Influxd { process, url: String::new(), folder, http };
+        let mut influxd = Influxd { process, url: String::new(), directory, http };
         influxd.url = format!("http://{}", influxd.address());
         Some(influxd)
     }
@@ -43,14 +43,14 @@ impl Influxd {
     /// Starts it again after [`Self::stop`], with the same data at the same address.
     pub fn start_again(&mut self) {
         let address = self.url.trim_start_matches("http://");
-        self.process = launch(self.folder.path(), address, self.http).expect("it starts again");
+        self.process = launch(self.directory.path(), address, self.http).expect("it starts again");
         assert_eq!(self.address(), address);
     }
 
     /// Waits until it listens.
     fn address(&self) -> String {
         blocking::until("influxd to listen", || {
-            let text = fs::read_to_string(self.folder.path().join("log")).expect("a log");
+            let text = fs::read_to_string(self.directory.path().join("log")).expect("a log");
             let line = text.lines().find(|line| line.contains("Listening on HTTP"));
             line.and_then(|line| line.split("addr=").nth(1)?.split(' ').next()).map(str::to_owned).ok_or(text)
         })
@@ -63,7 +63,7 @@ impl Influxd {
         let _ = self.process.wait();
     }
 
-    /// Sends a request, which must succeed, and returns the body of the answer.
+    /// Sends a request, which must succeed, and returns the body of the response.
     pub fn post(&self, path: &str, body: &str) -> String {
         self.try_post(path, body).unwrap_or_else(|error| panic!("POST {path}: {error}"))
     }
@@ -74,15 +74,15 @@ impl Influxd {
             stream.set_read_timeout(Some(LIMIT))?;
             let length = body.len();
             write!(stream, "POST {path} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}")?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer)?;
-            Ok(answer)
+            let mut response = String::new();
+            stream.read_to_string(&mut response)?;
+            Ok(response)
         };
-        let answer = exchange().map_err(|error| error.to_string())?;
+        let response = exchange().map_err(|error| error.to_string())?;
 
-        match answer.split_once("\r\n\r\n") {
+        match response.split_once("\r\n\r\n") {
             Some((head, body)) if head.starts_with("HTTP/1.0 20") => Ok(body.to_owned()),
-            _ => Err(answer),
+            _ => Err(response),
         }
     }
 
@@ -94,11 +94,11 @@ impl Influxd {
     /// The rows of all series of a query, each with the tags of its series. Times are in nanoseconds.
     pub fn rows(&self, query: &str) -> Vec<(Value, Vec<Value>)> {
         let escaped: String = query.bytes().map(|byte| format!("%{byte:02X}")).collect();
-        let answer = self.post(&format!("/query?epoch=ns&q={escaped}"), "");
-        let mut answer: Value = serde_json::from_str(&answer).expect("JSON");
-        assert_eq!(answer["results"][0]["error"], Value::Null, "{query}");
+        let response = self.post(&format!("/query?epoch=ns&q={escaped}"), "");
+        let mut response: Value = serde_json::from_str(&response).expect("JSON");
+        assert_eq!(response["results"][0]["error"], Value::Null, "{query}");
 
-        let Value::Array(series) = answer["results"][0]["series"].take() else { return Vec::new() };
+        let Value::Array(series) = response["results"][0]["series"].take() else { return Vec::new() };
         let of_series = |series: &Value| -> Vec<(Value, Vec<Value>)> {
             let rows = series["values"].as_array().expect("rows");
             rows.iter().map(|row| (series["tags"].clone(), row.as_array().expect("a row").clone())).collect()
@@ -107,9 +107,9 @@ impl Influxd {
     }
 }
 
-fn launch(folder: &Path, address: &str, http: &str) -> std::io::Result<Child> {
-    let dir = folder.display();
-    let config = folder.join("influxdb.conf");
+fn launch(directory: &Path, address: &str, http: &str) -> std::io::Result<Child> {
+    let dir = directory.display();
+    let config = directory.join("influxdb.conf");
     let text = format!(
         "reporting-disabled = true\nbind-address = \"127.0.0.1:0\"\n\
          [meta]\ndir = \"{dir}/meta\"\n[data]\ndir = \"{dir}/data\"\nwal-dir = \"{dir}/wal\"\n\
@@ -117,7 +117,7 @@ fn launch(folder: &Path, address: &str, http: &str) -> std::io::Result<Child> {
     );
     fs::write(&config, text)?;
 
-    let output = File::create(folder.join("log"))?;
+    let output = File::create(directory.join("log"))?;
     let program = std::env::var_os("FARAD_INFLUXD").unwrap_or_else(|| "influxd".into());
     Command::new(program).arg("-config").arg(&config).stdout(output.try_clone()?).stderr(output).spawn()
 }

@@ -47,7 +47,7 @@ pub fn database(buckets: Items, leaf_max: usize) -> Vec<u8> {
 impl Pages {
     /// Returns the number of the root page.
     fn tree(&mut self, mut items: Items) -> u64 {
-        items.sort_by(|one, other| one.0.cmp(&other.0));
+        items.sort_by(|left, right| left.0.cmp(&right.0));
         let mut leaves = Vec::new();
         while !items.is_empty() {
             let rest = items.split_off(self.leaf_max.min(items.len()));

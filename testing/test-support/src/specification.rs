@@ -138,10 +138,9 @@ impl Model {
         let has_gap = !endpoint.is_routed && endpoint.disturbed >= incident.at;
         let follows_hold = !endpoint.is_routed && self.recoveries_after_holds.contains(&got.time);
         let was_in_flight = std::mem::replace(&mut incident.is_unreported, got.is_unreported);
-        if !(endpoint.is_in_doubt
-            || was_in_flight
-            || is_new && (has_news || is_reminder_due || has_gap || follows_hold))
-        {
+        let has_reason = has_news || is_reminder_due || has_gap || follows_hold;
+        let is_justified = endpoint.is_in_doubt || was_in_flight || is_new && has_reason;
+        if !is_justified {
             violate(Property::Duplicate);
         }
         if !is_new {
@@ -172,20 +171,20 @@ impl Model {
         incident.open.extend(got.firing.iter().map(|(id, level)| (*id, (*level, alerts[id].occurrence))));
         incident.excused.retain(|id| got.firing.iter().all(|(listed, _)| listed != id));
         incident.is_replaced &= !got.firing.is_empty();
-        (incident.last, incident.at) = (got.firing, now);
+        incident.last = got.firing;
+        incident.at = now;
     }
 
     /// Checks the properties that have a deadline.
     pub fn check(&mut self) {
         let now = self.now;
-        for id in self
-            .alerts
-            .keys()
-            .copied()
-            .filter(|id| self.level(*id) > 0 && self.is_held(*id))
-            .collect::<Vec<_>>()
-        {
-            self.alerts.entry(id).and_modify(|alert| (alert.since, alert.held_at) = (now, Some(now)));
+        let is_held = |id: &AlertId| self.level(*id) > 0 && self.is_held(*id);
+        let held: Vec<AlertId> = self.alerts.keys().copied().filter(is_held).collect();
+        for id in held {
+            if let Some(alert) = self.alerts.get_mut(&id) {
+                alert.since = now;
+                alert.held_at = Some(now);
+            }
         }
 
         for alert in self.alerts.values_mut().filter(|alert| alert.is_replicating) {

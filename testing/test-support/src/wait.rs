@@ -43,8 +43,13 @@ impl<T, E: Debug> Condition for Result<T, E> {
 
 /// Returns `None` if the caller should poll again. Panics after [`LIMIT`].
 fn poll<C: Condition>(what: &str, start: Instant, condition: C) -> Option<C::Value> {
-    let report = |state: &String| assert!(start.elapsed() < LIMIT, "waited {LIMIT:?} for {what}{state}");
-    condition.check().inspect_err(report).ok()
+    match condition.check() {
+        Ok(value) => Some(value),
+        Err(state) => {
+            assert!(start.elapsed() < LIMIT, "waited {LIMIT:?} for {what}{state}");
+            None
+        }
+    }
 }
 
 /// Polls a condition until it holds, and returns its value. Fails the test after [`LIMIT`].

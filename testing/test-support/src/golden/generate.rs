@@ -59,7 +59,10 @@ impl Generator {
         let mut values = Vec::new();
         while let Some(next) = self.plans.pop_front() {
             (self.name, self.plan) = next;
-            (self.chosen, self.path, self.counter) = (Vec::new(), Vec::new(), 0);
+            self.chosen.clear();
+            self.path.clear();
+            self.counter = 0;
+
             let value =
                 T::deserialize(&mut *self).map_err(|error| format!("{error} (at {})", self.place()))?;
             values.push((std::mem::take(&mut self.name), value));
@@ -101,9 +104,9 @@ impl Generator {
     }
 
     /// Chooses a variant, and plans values for the others if the enum is new.
-    fn choose(&mut self, of: &'static str, variants: &'static [&'static str]) -> u32 {
+    fn choose(&mut self, enum_name: &'static str, variants: &'static [&'static str]) -> u32 {
         let is_fixed = self.hints().any(|hint| matches!(hint, Hint::FirstVariant));
-        if !is_fixed && self.explored.insert(of) {
+        if !is_fixed && self.explored.insert(enum_name) {
             let prefix: String = self.path.iter().flat_map(|step| [step.name, "."]).collect();
             for (index, variant) in (0..).zip(variants) {
                 let name = format!("{prefix}{variant}");

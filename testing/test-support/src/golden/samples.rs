@@ -100,8 +100,8 @@ impl Samples {
         self.compare(name, Ok(vec![current.clone()]), &|_| Ok(current.clone()));
     }
 
-    /// Declares bytes that differ each time they are written, because of a random salt or nonce. `read` says whether
-    /// the recorded ones still have the expected content.
+    /// Declares bytes that differ each time they are written, because of a random salt or nonce. `read` returns
+    /// whether the recorded ones still have the expected content.
     pub fn readable(&mut self, name: &str, written: &[u8], read: impl Fn(&[u8]) -> bool) {
         let current = Sample { name: String::new(), value: String::new(), bytes: written.to_vec() };
         let reread =
@@ -154,8 +154,8 @@ impl Samples {
         }
     }
 
-    /// Checks the recorded samples of a format, and notes those of `current` that are not recorded. `reread` says
-    /// what the current code makes of a sample.
+    /// Checks the recorded samples of a format, and notes those of `current` that are not recorded. `reread`
+    /// decodes a sample with the current code.
     fn compare(
         &mut self,
         format: &str,

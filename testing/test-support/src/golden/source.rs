@@ -19,8 +19,8 @@ pub(crate) fn read(path: &Path) -> String {
 fn modules(module: &str) -> Vec<(String, String)> {
     let mut parts = module.split("::");
     let package = parts.next().unwrap_or_default().replace('_', "-");
-    let folder = package_directory(&package).join("src").join(parts.collect::<PathBuf>());
-    let file = if module.contains("::") { folder.with_extension("rs") } else { folder.join("lib.rs") };
+    let directory = package_directory(&package).join("src").join(parts.collect::<PathBuf>());
+    let file = if module.contains("::") { directory.with_extension("rs") } else { directory.join("lib.rs") };
     let code = read(&file);
     let mut found = Vec::new();
     let mut is_test = false;
@@ -97,9 +97,11 @@ pub(crate) fn constants(code: &str) -> Vec<(String, &str)> {
             continue;
         };
         let value = value.trim_end_matches([';', ',']);
-        if let Some((name, of)) = left.strip_prefix("const ").and_then(|rest| rest.split_once(": ")) {
+        if let Some((name, declared_type)) =
+            left.strip_prefix("const ").and_then(|rest| rest.split_once(": "))
+        {
             let is_limit = name.ends_with("_MAX") || name.ends_with("_MIN");
-            if !is_limit && TAG_TYPES.iter().any(|tag| of.starts_with(tag)) {
+            if !is_limit && TAG_TYPES.iter().any(|tag| declared_type.starts_with(tag)) {
                 found.push((name.to_owned(), value));
             }
         } else if let Some(owner) = in_enum.filter(|_| left == identifier(left)) {

@@ -38,18 +38,18 @@ revision!(lost_field { Start { id: String }, Stop { id: String }, Set(Levels<Lev
 revision!(reordered { Start { id: String }, Stop { id: String }, Set(Levels<Level>) } { Ok, Bad } { b: u64, a: u64 });
 revision!(narrowed { Start { id: String }, Stop { id: String }, Set(Levels<Level>) } { Ok, Bad } { a: u32, b: u64 });
 
-struct Recorded {
+struct SampleFile {
     path: PathBuf,
     text: String,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
-impl Recorded {
-    fn new(declare: impl FnOnce(&mut Samples)) -> Recorded {
-        let folder = TempDir::new().unwrap();
-        let path = folder.path().join("samples.txt");
+impl SampleFile {
+    fn new(declare: impl FnOnce(&mut Samples)) -> SampleFile {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("samples.txt");
         check_file(&path, true, declare).unwrap();
-        Recorded { text: fs::read_to_string(&path).unwrap(), path, _folder: folder }
+        SampleFile { text: fs::read_to_string(&path).unwrap(), path, _dir: dir }
     }
 
     /// The check fails with and without the update switch, explains itself and leaves the file alone.
@@ -67,7 +67,7 @@ impl Recorded {
 
 #[test]
 fn every_nested_variant_gets_a_readable_sample() {
-    let recorded = Recorded::new(released::declare);
+    let recorded = SampleFile::new(released::declare);
     let expected = r#"
 sample: command / Start
 value: Start {id: "id"}
@@ -95,7 +95,7 @@ bytes: 80018101
 
 #[test]
 fn incompatible_changes_fail() {
-    let recorded = Recorded::new(released::declare);
+    let recorded = SampleFile::new(released::declare);
     recorded.rejects(swapped::declare, "`command / Start` has another meaning");
     recorded.rejects(removed::declare, "`command / Set.Bad` cannot be read");
     recorded.rejects(inserted::declare, "`command / Set.Bad` has another meaning");
@@ -108,7 +108,7 @@ fn incompatible_changes_fail() {
 
 #[test]
 fn appended_variants_fail_until_their_samples_are_appended() {
-    let Recorded { path, text, _folder } = Recorded::new(released::declare);
+    let SampleFile { path, text, _dir } = SampleFile::new(released::declare);
     let message = check_file(&path, false, appended::declare).unwrap_err();
     assert!(message.contains("`command / End` has no golden sample yet"), "{message}");
     assert!(message.contains("`command / Set.Odd` has no golden sample yet"), "{message}");
@@ -126,11 +126,11 @@ fn a_changed_codec_fails() {
             samples.example("number", &1, |n| encode(*n), |bytes| bytes.try_into().map(decode));
         }
     };
-    let recorded = Recorded::new(declare(u16::to_le_bytes, u16::from_le_bytes));
+    let recorded = SampleFile::new(declare(u16::to_le_bytes, u16::from_le_bytes));
     recorded.rejects(declare(u16::to_be_bytes, u16::from_be_bytes), "`number` has other bytes");
     recorded.rejects(declare(u16::to_le_bytes, u16::from_be_bytes), "`number` decodes to another value");
 
-    let recorded = Recorded::new(|samples| samples.readable("salted", &[1, 7], |bytes| bytes[1] == 7));
+    let recorded = SampleFile::new(|samples| samples.readable("salted", &[1, 7], |bytes| bytes[1] == 7));
     recorded.rejects(|samples| samples.readable("salted", &[7, 2], |bytes| bytes[0] == 7), "cannot be read");
 }
 
@@ -139,7 +139,7 @@ fn changed_removed_and_new_constants_fail() {
     let code = "pub const A: u8 = 1;\nconst B_MAX: u8 = 9;\npub(crate) enum Op {\n    Put = 1,\n}\n";
     let edited =
         |from, to| move |samples: &mut Samples| samples.constants_in("kind", &code.replace(from, to));
-    let recorded = Recorded::new(|samples| samples.constants_in("kind", code));
+    let recorded = SampleFile::new(|samples| samples.constants_in("kind", code));
     recorded.rejects(edited("u8 = 1", "u8 = 2"), "`kind / A` has another meaning");
     recorded.rejects(edited("Put = 1,", ""), "`kind / Op::Put` cannot be read");
     assert_eq!(check_file(&recorded.path, false, edited("9", "8")), Ok(()));
@@ -152,7 +152,7 @@ fn undeclared_types_fail() {
     let code = "#[derive(Clone, Deserialize)]\n#[serde(bound = \"\")]\npub(super) struct A<T>(T);\n\
                 #[derive(Clone)]\nstruct B;\n#[derive(\n    Deserialize,\n)]\nenum C {}\n";
     assert_eq!(source::serialized(code), ["A", "C"]);
-    let recorded = Recorded::new(released::declare);
+    let recorded = SampleFile::new(released::declare);
     recorded.rejects(|samples| samples.require_types("model", &[]), "derives Deserialize, but has no golden");
     recorded.rejects(
         |samples| samples.require_implementors("model::level", "fmt::Display", &[]),
@@ -174,7 +174,7 @@ fn recursive_and_validating_types_have_values() {
         if offset == 0 { Ok(0) } else { Err(serde::de::Error::custom("not zero")) }
     }
 
-    let recorded = Recorded::new(|samples| {
+    let recorded = SampleFile::new(|samples| {
         samples.hint("Tree.offset", Hint::Number(0));
         samples.postcard::<Tree>("tree");
     });
