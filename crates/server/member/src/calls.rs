@@ -103,11 +103,8 @@ impl Calls {
         let handler = move |request: Bytes| {
             let owner = owner.upgrade();
             async move {
-                let response = handle(
-                    owner.ok_or_else(|| transient!("the member is stopping"))?,
-                    decode_request(&request)?,
-                )
-                .await;
+                let owner = owner.ok_or_else(|| transient!("the member is stopping"))?;
+                let response = handle(owner, decode_request(&request)?).await;
                 Ok(encode_response::<C>(&response))
             }
             .boxed()

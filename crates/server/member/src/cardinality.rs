@@ -85,15 +85,16 @@ impl Cardinality {
 
     fn sample(&self, groups: impl Iterator<Item = (Name, u64)>) {
         let mut growth = self.growth.lock();
-        let next = groups.map(|(task, groups)| {
+        let mut next = BTreeMap::new();
+        for (task, groups) in groups {
             let before = growth.get(&task).copied();
             let now = Growth::next(before, groups);
             if now.is_unbounded() && !before.is_some_and(Growth::is_unbounded) {
                 tracing::warn!(task = &*task, groups, "the groups of a task only grow: {GROWTH_ADVICE}");
             }
-            (task, now)
-        });
-        *growth = next.collect();
+            next.insert(task, now);
+        }
+        *growth = next;
     }
 
     /// Samples the groups of the running tasks for the lifetime of the member.

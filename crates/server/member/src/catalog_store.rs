@@ -153,8 +153,8 @@ impl CatalogStore {
         let Positions { applied, saved } = self.positions();
         let index = catalog.applied();
         let version = catalog.version();
-
         drop(catalog);
+
         let mut changes = batch_of(changes, encoding);
         for command in logged.extract_if(.., |command| *command <= index) {
             changes.delete(Family::Raft, command_key(command));

@@ -21,7 +21,7 @@ pub async fn alert_chart(host: &Host, membership: &dyn Membership, topic: &str, 
     let AlertTrace { title, trace } = found?;
     let catalog = host.catalog();
     let changes = catalog.history().of_alert(id).map(|(_, change)| change);
-    let changes = changes.filter(|change| change.topics.iter().any(|one| **one == *topic));
+    let changes = changes.filter(|change| change.topics.iter().any(|name| **name == *topic));
     let mut changes: Vec<Change> =
         changes.map(|change| Change { time: change.time, level: change.level }).collect();
 

@@ -85,7 +85,7 @@ pub struct Member {
     gossip_refusals: Refusals,
     rpc_refusals: Refusals,
     control: Group,
-    held_reports: HeldReports<propose::Unproposed>,
+    held_reports: HeldReports<propose::QueuedProposal>,
     groups: Groups,
     identity: Identity,
     promise: Promise,
@@ -263,7 +263,13 @@ impl Member {
 
     /// Requests a shutdown because the member has left the cluster. Accepted writes are still forwarded.
     fn shut_down(&self, why: String) {
-        self.ended.send_if_modified(|ended| ended.is_none() && ended.replace(why).is_none());
+        self.ended.send_if_modified(|ended| {
+            let is_first = ended.is_none();
+            if is_first {
+                *ended = Some(why);
+            }
+            is_first
+        });
     }
 
     /// Resolves with the reason when this member must shut down.

@@ -19,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// The sections whose overrides this member ignores, with the reasons.
 #[derive(Default)]
-struct Refused {
+struct RefusedSections {
     sections: BTreeMap<String, String>,
     tried: Option<Instant>,
 }
@@ -34,7 +34,7 @@ pub struct Configuration {
     pub current: watch::Sender<Arc<Config>>,
     /// Revision of the last applied overrides.
     revision: Mutex<u64>,
-    refused: Mutex<Refused>,
+    refused: Mutex<RefusedSections>,
     /// The last search for unusable services, and when the next one is due.
     pub(crate) unusable: Mutex<Option<(Vec<ServiceView>, Instant)>>,
 }
@@ -116,16 +116,15 @@ impl Configuration {
             return overrides.clone();
         }
 
-        overrides.sections().fold(Overrides::default(), |accepted, section| {
-            let more = accepted.clone().and(overrides.only(|other| other == section));
-            match self.try_out(&more, section) {
-                Ok(_) => more,
-                Err(why) => {
-                    refused(section, &why.to_string());
-                    accepted
-                }
+        let mut accepted = Overrides::default();
+        for section in overrides.sections() {
+            let candidate = accepted.clone().and(overrides.only(|other| other == section));
+            match self.try_out(&candidate, section) {
+                Ok(_) => accepted = candidate,
+                Err(why) => refused(section, &why.to_string()),
             }
-        })
+        }
+        accepted
     }
 
     /// Validates a configuration and builds its services. `place` names the changed element in errors.

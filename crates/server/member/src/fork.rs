@@ -116,7 +116,9 @@ fn fill(host: &Host, dir: &Path, lost: Duration) -> Result<(), Error> {
     let limits = host.replicated.outbox_limits();
     let results = host.replicated.notifier.results();
     let mut commands = vec![Command::Isolate { member: name, now, limits }];
-    commands.extend((!results.is_empty()).then_some(Command::RecordPlans { member, results, now, limits }));
+    if !results.is_empty() {
+        commands.push(Command::RecordPlans { member, results, now, limits });
+    }
     commands.push(Command::DeliveredAt { ids: delivered.clone(), member, now });
 
     let others = catalog.members().map(|member| member.id).filter(|id| *id != host.replicated.me);

@@ -31,7 +31,7 @@ const WARM_UP: Duration = Duration::from_secs(600);
 /// Minimum time until series are freed again at the memory limit, if that was futile the last time.
 const FUTILE_PAUSE: Duration = Duration::from_secs(60);
 
-/// Series that are remembered to tell whether freeing was futile.
+/// Series that are remembered to detect whether freeing was futile.
 const SAMPLE_SIZE: usize = 32;
 
 /// The time since a shard's series were last freed, or since this member has led it.
@@ -43,10 +43,10 @@ struct Period {
     sample: Vec<Series>,
 }
 
-/// What decides whether a shard frees its series.
+/// The inputs to the decision whether a shard frees its series.
 #[derive(Clone, Copy)]
 struct Evidence {
-    figures: SeriesUse,
+    usage: SeriesUse,
     baseline: Option<u64>,
     is_at_limit: bool,
     /// The time since the series were freed, if nearly all have returned.
@@ -63,42 +63,43 @@ impl Period {
         Period::new(all.iter().step_by(all.len() / SAMPLE_SIZE + 1).cloned().collect())
     }
 
-    fn evidence(&mut self, directory: &Directory, figures: SeriesUse, is_at_limit: bool) -> Evidence {
+    fn evidence(&mut self, directory: &Directory, usage: SeriesUse, is_at_limit: bool) -> Evidence {
         let age = self.since.elapsed();
         if age >= WARM_UP {
-            self.baseline.get_or_insert(figures.series);
+            self.baseline.get_or_insert(usage.series);
         }
-        let returned = self.sample.iter().filter(|one| directory.find(&one.origin, &one.tags).is_some());
+        let returned =
+            self.sample.iter().filter(|series| directory.find(&series.origin, &series.tags).is_some());
         let futile_for = (4 * returned.count() > 3 * self.sample.len()).then_some(age);
-        Evidence { figures, baseline: self.baseline, is_at_limit, futile_for }
+        Evidence { usage, baseline: self.baseline, is_at_limit, futile_for }
     }
 }
 
 /// Whether most series may have no group that needs them.
-fn is_reclaimable(figures: SeriesUse) -> bool {
-    figures.series > 2 * figures.groups
+fn is_reclaimable(usage: SeriesUse) -> bool {
+    usage.series > 2 * usage.groups
 }
 
 impl Evidence {
     fn is_due(self) -> bool {
-        let Evidence { figures, baseline, is_at_limit, futile_for } = self;
-        let SeriesUse { series, orphaned, .. } = figures;
-        let has_doubled = is_reclaimable(figures) && baseline.is_some_and(|baseline| series > 2 * baseline);
+        let Evidence { usage, baseline, is_at_limit, futile_for } = self;
+        let SeriesUse { series, orphaned, .. } = usage;
+        let has_doubled = is_reclaimable(usage) && baseline.is_some_and(|baseline| series > 2 * baseline);
         let is_orphaned = 2 * orphaned >= series && futile_for.is_none();
-        let makes_room = (is_reclaimable(figures) || 16 * orphaned > series)
+        let frees_capacity = (is_reclaimable(usage) || 16 * orphaned > series)
             && futile_for.is_none_or(|age| age >= FUTILE_PAUSE);
-        series >= SERIES_MIN && (has_doubled || is_orphaned) || is_at_limit && makes_room
+        series >= SERIES_MIN && (has_doubled || is_orphaned) || is_at_limit && frees_capacity
     }
 }
 
 /// Runs for the lifetime of the member. Not for an isolated engine, whose log must stay readable for the backfill.
 pub(crate) async fn free_unused_series(host: Arc<Host>) {
     let mut collector = Collector::default();
-    let room = &host.router.memory.series;
+    let quota = &host.router.memory.series;
     loop {
-        let interval = if room.is_at_limit() { CHECK_INTERVAL_MIN } else { CHECK_INTERVAL_MAX };
+        let interval = if quota.is_at_limit() { CHECK_INTERVAL_MIN } else { CHECK_INTERVAL_MAX };
         tokio::select! {
-            () = room.changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
+            () = quota.changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
             () = host.statuses.series_changed.notified() => limits::pulse(CHECK_INTERVAL_MIN).await,
             () = limits::pulse(interval) => {}
         }
@@ -128,10 +129,10 @@ impl Collector {
         let mut due = BTreeMap::new();
         for &shard in &led {
             let Some(directory) = host.directory(shard) else { continue };
-            let figures = host.statuses.series_use(shard);
+            let usage = host.statuses.series_use(shard);
             let directory = directory.lock();
             let period = periods.entry(shard).or_insert_with(|| Period::new(Vec::new()));
-            if period.evidence(&directory, figures, is_at_limit).is_due() {
+            if period.evidence(&directory, usage, is_at_limit).is_due() {
                 due.insert(shard, Period::after_freeing(&directory));
             }
         }
@@ -140,7 +141,7 @@ impl Collector {
         memory.series.set_reclaimable(is_router_unused(host, &led, can_free));
         let is_unused = is_router_unused(host, &led, |shard| due.contains_key(&shard));
 
-        // Refusals depend on the router, so at its limit it makes whatever room it can.
+        // Refusals depend on the router, so at its limit it frees whatever it can.
         let frees_router =
             if due.is_empty() { is_at_limit && is_unused } else { is_unused || memory.series.is_at_limit() };
         if frees_router {
@@ -158,7 +159,7 @@ impl Collector {
 /// Whether most of the router's series are unused if the shards for which `is_freed` holds free theirs. The shards that this
 /// member leads are a sample of all. Series in flight are left out, because their shards may not have them yet.
 fn is_router_unused(host: &Host, led: &[u32], is_freed: impl Fn(u32) -> bool) -> bool {
-    // Read first: a write that ends in between must not count in the router alone.
+    // Read first: a write that ends in between must not count only in the router.
     let settled: u64 =
         host.router.directories().iter().map(|directory| u64::from(directory.lock().settled())).sum();
     let kept = led.iter().filter(|shard| !is_freed(**shard)).filter_map(|shard| host.replica(*shard));
@@ -213,9 +214,9 @@ mod tests {
             ("a few groups have ended at the limit", (50_000, 45_000, 5_000), None, true, true),
             ("an empty shard", (0, 0, 0), None, true, false),
         ] {
-            let figures = SeriesUse { series, groups, orphaned };
+            let usage = SeriesUse { series, groups, orphaned };
             assert_eq!(
-                Evidence { figures, baseline, is_at_limit, futile_for: None }.is_due(),
+                Evidence { usage, baseline, is_at_limit, futile_for: None }.is_due(),
                 expected,
                 "{case}"
             );
@@ -233,11 +234,11 @@ mod tests {
             directory
         };
 
-        let figures = SeriesUse { series: 2000, groups: 0, orphaned: 2000 };
+        let usage = SeriesUse { series: 2000, groups: 0, orphaned: 2000 };
         let mut period = Period::after_freeing(&directory(0..2000));
-        assert!(period.evidence(&directory(1000..3000), figures, false).is_due());
+        assert!(period.evidence(&directory(1000..3000), usage, false).is_due());
 
-        let returned = period.evidence(&directory(0..2000), figures, false);
+        let returned = period.evidence(&directory(0..2000), usage, false);
         let at_limit = |age| Evidence { is_at_limit: true, futile_for: Some(age), ..returned };
         assert!(!returned.is_due() && !at_limit(Duration::ZERO).is_due() && at_limit(FUTILE_PAUSE).is_due());
     }

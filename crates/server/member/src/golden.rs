@@ -6,7 +6,9 @@ use crate::clustered::peers::GetReport;
 use crate::clustered::recovery::GetReplica;
 use crate::clustered::replica::ForceVoter;
 use crate::host::queries::*;
-use crate::wire::{self, Applied, Founder, Join, Joined, Order, Proposed, ReadIndex, Settled};
+use crate::wire::{
+    self, Applied, BootstrapCandidate, Join, JoinResponse, Order, ProposeResponse, ReadIndex, Settled,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use test_support::golden::{self, Hint, Samples};
@@ -35,13 +37,13 @@ fn call<C: Call>(samples: &mut Samples, name: &str) {
 
 /// Named after [`cluster::carrier::kind`]. The request of `PROPOSE` is a command of the catalog.
 fn calls(samples: &mut Samples) {
-    message::<Proposed>(samples, "PROPOSE response");
+    message::<ProposeResponse>(samples, "PROPOSE response");
     message::<Result<Applied, String>>(samples, "result of a command");
     message::<ReadIndex>(samples, "READ_INDEX response");
     message::<(u64, Settled)>(samples, "SETTLE request");
     message::<bool>(samples, "SETTLE and JOIN Founds response");
     message::<Join>(samples, "JOIN request");
-    message::<Joined>(samples, "JOIN response");
+    message::<JoinResponse>(samples, "JOIN response");
     message::<Result<(), String>>(samples, "JOIN WaitFor response");
     message::<Order>(samples, "ORDER request");
     call::<GetTaskStats>(samples, "GetTaskStats");
@@ -79,7 +81,7 @@ fn stored(samples: &mut Samples) {
     samples.constants("control group key", "server/member/src/clustered/machine.rs");
     samples.constants("catalog key", "server/member/src/catalog_store.rs");
     samples.constants("bootstrap key", "server/member/src/clustered/bootstrap.rs");
-    message::<Founder>(samples, "bootstrap promise");
+    message::<BootstrapCandidate>(samples, "bootstrap promise");
     samples.constants("isolation key", "server/member/src/fork.rs");
     message::<crate::fork::Begin>(samples, "start of isolation");
     message::<crate::fork::RecentSeries>(samples, "series before the isolation");

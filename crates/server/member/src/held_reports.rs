@@ -42,7 +42,8 @@ impl<T> HeldReports<T> {
                 state.streak = 0;
             }
             if !is_report {
-                (state.streak, state.until) = (state.streak.saturating_add(1), now + HOLD_MAX);
+                state.streak = state.streak.saturating_add(1);
+                state.until = now + HOLD_MAX;
             }
             (is_report && state.streak >= STREAK_MIN && now < state.until).then_some(state.until)
         };

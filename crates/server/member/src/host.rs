@@ -14,7 +14,7 @@ use crate::options::Options;
 use crate::replica::Replica;
 use crate::replicated::ReplicatedState;
 use crate::router::Router;
-use crate::samples::{Arrivals, Watched};
+use crate::samples::{Arrivals, WatchedNodes};
 use crate::task_stats::{Ingress, TaskStats, Throughput};
 use crate::trends::Trends;
 use crate::wanted::Runs;
@@ -71,7 +71,7 @@ pub struct Host {
     /// Set when the server must restart.
     pub restart: watch::Sender<bool>,
     /// The nodes whose results a user is watching.
-    pub watched: Watched,
+    pub watched: WatchedNodes,
     pub arrivals: Arrivals,
     pub targets: crate::targets::Targets,
     pub calls: Calls,
@@ -105,7 +105,7 @@ impl Host {
 
     /// Whether this member is isolated or still has points to backfill.
     pub fn is_isolated(&self) -> bool {
-        self.isolation.lock().as_ref().is_some_and(|alone| alone.until.is_none())
+        self.isolation.lock().as_ref().is_some_and(|isolation| isolation.until.is_none())
     }
 
     pub fn is_stopping(&self) -> bool {

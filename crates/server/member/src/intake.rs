@@ -1,6 +1,6 @@
 //! Orders the entries of a shard's log and proposes them. The intake is closed while another member leads the shard.
 
-use crate::journal::{Journal, Proposed};
+use crate::journal::{Journal, PendingProposal};
 use cluster::raft::{Proposal, ProposeError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, ready};
@@ -25,7 +25,7 @@ const CLOCK_SKEW_MAX: Time = 1_000_000_000;
 const RESPONSE_BACKOFF: Backoff = Backoff::millis(10, 500);
 
 /// Resolves when a write is committed.
-pub type Pending = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
+pub type PendingCommit = Shared<BoxFuture<'static, Result<(), NotAccepted>>>;
 
 /// The write was not accepted and must be retried, possibly on another leader.
 #[derive(Clone, Debug)]
@@ -33,11 +33,11 @@ pub struct NotAccepted;
 
 pub struct Intake {
     clock: Arc<Clock>,
-    open: Arc<Mutex<Option<Open>>>,
+    open: Arc<Mutex<Option<OpenIntake>>>,
 }
 
 /// The state of an open intake.
-pub struct Open {
+pub struct OpenIntake {
     pub sequencer: Sequencer,
     /// Random, and new each time the intake opens.
     epoch: u64,
@@ -49,7 +49,7 @@ pub struct Open {
     /// The Raft term in which this member leads. In a later term other leaders may have added to the log.
     term: u64,
     /// Proposed writes by identity. A sender may retry one before it is committed.
-    in_flight: BTreeMap<(u64, u64), Pending>,
+    in_flight: BTreeMap<(u64, u64), PendingCommit>,
     /// The revisions of the runs in the shard's log, by task id.
     pub runs: BTreeMap<String, u64>,
     /// The resets that were last logged for the tasks that run.
@@ -76,7 +76,7 @@ impl Session {
     }
 
     fn learn(&mut self, directory: &mut Directory, series: &[Series]) {
-        self.numbers.extend(series.iter().map(|one| directory.number(&one.origin, &one.tags)));
+        self.numbers.extend(series.iter().map(|series| directory.number(&series.origin, &series.tags)));
     }
 }
 
@@ -90,11 +90,11 @@ impl Intake {
     }
 
     /// Accepts task entries while this member leads in `term`, and points after [`Intake::admit_points`]. The shard's series
-    /// count in `room`.
-    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, mut led: Led, room: Arc<Room>) {
+    /// count in `quota`.
+    pub fn open(&self, journal: Arc<dyn Journal>, term: u64, mut led: Led, quota: Arc<Room>) {
         let epoch = random();
-        *self.open.lock() = Some(Open {
-            sequencer: Sequencer::new(epoch, &mut led, room),
+        *self.open.lock() = Some(OpenIntake {
+            sequencer: Sequencer::new(epoch, &mut led, quota),
             epoch,
             sessions: epoch,
             translation: Translation::default(),
@@ -135,11 +135,11 @@ impl Intake {
     }
 
     /// Locks the order of the log. `None` while another member leads.
-    pub fn lock(&self) -> MutexGuard<'_, Option<Open>> {
+    pub fn lock(&self) -> MutexGuard<'_, Option<OpenIntake>> {
         self.open.lock()
     }
 
-    pub fn with<T>(&self, action: impl FnOnce(&mut Open) -> T) -> Option<T> {
+    pub fn with<T>(&self, action: impl FnOnce(&mut OpenIntake) -> T) -> Option<T> {
         self.open.lock().as_mut().map(action)
     }
 
@@ -149,13 +149,13 @@ impl Intake {
     }
 
     /// Proposes the start or the end of a task.
-    pub fn propose_task(&self, entry: Vec<u8>) -> Option<Proposed> {
+    pub fn propose_task(&self, entry: Vec<u8>) -> Option<PendingProposal> {
         let proposal = Proposal { kind: kind::TASK, bytes: entry.into() };
         self.with(|open| open.journal.propose(open.term, proposal))
     }
 
     /// Proposes an entry other than points or a task, ordered by the shard's clock.
-    pub fn propose_other(&self, other: impl FnOnce(Time) -> Other) -> Option<Proposed> {
+    pub fn propose_other(&self, other: impl FnOnce(Time) -> Other) -> Option<PendingProposal> {
         self.with(|open| {
             let other = other(open.sequencer.tick(self.clock.now()));
             open.journal.propose(open.term, Proposal { kind: other.kind(), bytes: other.encode().into() })
@@ -164,11 +164,11 @@ impl Intake {
 
     /// Logs the response to a call. Only the next leader would repeat the call, so a refusal (an expired lease, a leadership
     /// transfer that may fail, a full disk) is retried for as long as the intake is open.
-    pub async fn log_response(&self, answer: &Answer) -> Result<(), ProposeError> {
+    pub async fn log_response(&self, response: &Answer) -> Result<(), ProposeError> {
         let mut backoff = RESPONSE_BACKOFF;
         loop {
             let proposed =
-                self.propose_other(|clock| Other::Answered(Answered { clock, answer: answer.clone() }));
+                self.propose_other(|clock| Other::Answered(Answered { clock, answer: response.clone() }));
             match proposed.ok_or(ProposeError::NotLeader { leader: None })?.await {
                 Err(ProposeError::Retry(_)) => tokio::time::sleep(backoff.fail()).await,
                 logged => return logged.map(drop),
@@ -198,7 +198,7 @@ impl Intake {
         identity: (u64, u64),
         series: &[Series],
         entry: &mut Entry,
-    ) -> Result<Pending, NotAccepted> {
+    ) -> Result<PendingCommit, NotAccepted> {
         self.accept(session.number, identity, entry, |directory, runs| {
             session.learn(directory, series);
             let number = |&series: &u32| session.numbers.get(series as usize).copied();
@@ -213,9 +213,13 @@ impl Intake {
         identity: (u64, u64),
         source: &SharedDirectory,
         entry: &mut Entry,
-    ) -> Result<Pending, NotAccepted> {
+    ) -> Result<PendingCommit, NotAccepted> {
         self.accept(session.number, identity, entry, |directory, runs| {
-            Some(session.translation.columns(source, runs, |one| directory.number(&one.origin, &one.tags)))
+            Some(
+                session
+                    .translation
+                    .columns(source, runs, |series| directory.number(&series.origin, &series.tags)),
+            )
         })
     }
 
@@ -227,7 +231,7 @@ impl Intake {
         identity: (u64, u64),
         entry: &mut Entry,
         translate: impl FnOnce(&mut Directory, &[SourceRun]) -> Option<Vec<Vec<u32>>>,
-    ) -> Result<Pending, NotAccepted> {
+    ) -> Result<PendingCommit, NotAccepted> {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.sessions == session).ok_or(NotAccepted)?;
         let mut columns = translate(&mut open.sequencer.directory.lock(), &entry.runs).ok_or(NotAccepted)?;
@@ -241,16 +245,20 @@ impl Intake {
         swap_series(&mut entry.runs, &mut columns);
         let clock = entry.clock;
         let first_series = entry.first_series;
-        let pending =
-            self.propose(open, identity, clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX)), entry);
-        (entry.clock, entry.first_series, entry.new_series) = (clock, first_series, Vec::new());
+        let clamped_clock = clock.min(self.clock.now().saturating_add(CLOCK_SKEW_MAX));
+        let pending = self.propose(open, identity, clamped_clock, entry);
+
+        // Restore the entry, because the sender may have to offer it to another leader.
+        entry.clock = clock;
+        entry.first_series = first_series;
+        entry.new_series = Vec::new();
         swap_series(&mut entry.runs, &mut columns);
         pending
     }
 
     /// Logs the series that the log lacks. The entry of a duplicate is ignored, so it cannot define those that were freed since
     /// its original.
-    fn define_unlogged(&self, open: &mut Open) -> Result<(), NotAccepted> {
+    fn define_unlogged(&self, open: &mut OpenIntake) -> Result<(), NotAccepted> {
         if open.sequencer.directory.lock().unlogged().is_empty() {
             return Ok(());
         }
@@ -259,22 +267,24 @@ impl Intake {
     }
 
     /// Proposes to free all series of the shard, and ends all sessions. The senders then define those that they still use.
-    pub fn free_series(&self) -> Result<Pending, NotAccepted> {
+    pub fn free_series(&self) -> Result<PendingCommit, NotAccepted> {
         let mut slot = self.open.lock();
         let open = slot.as_mut().filter(|open| open.accepts_points).ok_or(NotAccepted)?;
         let identity = (FREE_SERIES, open.sequencer.last_of(FREE_SERIES) + 1);
         let pending = self.propose(open, identity, self.clock.now(), &mut Entry::default())?;
-        (open.sessions, open.translation) = (random(), Translation::default());
+
+        open.sessions = random();
+        open.translation = Translation::default();
         Ok(pending)
     }
 
     fn propose(
         &self,
-        open: &mut Open,
+        open: &mut OpenIntake,
         identity: (u64, u64),
         clock: Time,
         entry: &mut Entry,
-    ) -> Result<Pending, NotAccepted> {
+    ) -> Result<PendingCommit, NotAccepted> {
         let mut sequenced = open.sequencer.next(identity, clock, entry);
         let proposal = Proposal { kind: kind::POINTS, bytes: std::mem::take(&mut sequenced.bytes).into() };
         let mut proposed = open.journal.propose(open.term, proposal);
@@ -299,7 +309,7 @@ impl Intake {
         Ok(pending)
     }
 
-    fn pending(&self, epoch: u64, proposed: Proposed) -> Pending {
+    fn pending(&self, epoch: u64, proposed: PendingProposal) -> PendingCommit {
         let slot = self.open.clone();
         let pending = async move {
             let why = match proposed.await {
@@ -316,17 +326,17 @@ impl Intake {
     }
 }
 
-impl Open {
-    /// Gives runs with the series numbers of `source` those of the shard.
+impl OpenIntake {
+    /// Converts the series numbers in `runs` from those of `source` to those of the shard.
     pub fn translate(&mut self, source: &SharedDirectory, runs: &mut [SourceRun]) {
         let mut directory = self.sequencer.directory.lock();
         let mut columns =
-            self.translation.columns(source, runs, |one| directory.number(&one.origin, &one.tags));
+            self.translation.columns(source, runs, |series| directory.number(&series.origin, &series.tags));
         swap_series(runs, &mut columns);
     }
 
     /// The result of a duplicate write, whose original is committed or in flight.
-    fn duplicate(&self, identity: (u64, u64)) -> Pending {
+    fn duplicate(&self, identity: (u64, u64)) -> PendingCommit {
         match self.in_flight.get(&identity) {
             Some(pending) => pending.clone(),
             None => async { Ok(()) }.boxed().shared(),
@@ -357,7 +367,7 @@ mod tests {
             ready(Ok(1)).boxed()
         }
 
-        fn propose(&self, term: u64, proposal: Proposal) -> Proposed {
+        fn propose(&self, term: u64, proposal: Proposal) -> PendingProposal {
             if self.is_full.load(Relaxed) {
                 return ready(Err(ProposeError::Retry("the disk is full".into()))).boxed();
             }
@@ -403,7 +413,9 @@ mod tests {
             assert!(matches!(taken.now_or_never(), Some(Ok(()))));
         }
 
-        let (entries, mut chain, mut known) = (log.entries.lock(), Chain::default(), 0);
+        let entries = log.entries.lock();
+        let mut chain = Chain::default();
+        let mut known = 0;
         for proposal in &*entries {
             assert!(chain.take(Header::read(&proposal.bytes).unwrap().chain));
             known += model::codec::decode(&proposal.bytes[HEADER..], known).unwrap().new_series.len() as u32;
@@ -416,9 +428,9 @@ mod tests {
         for stays_leader in [true, false] {
             let log = Arc::new(TestLog { is_full: true.into(), ..TestLog::default() });
             let intake = open(&log);
-            let answer =
+            let response =
                 Answer { task: "t".into(), node: "n".into(), call: (1, 0), last: true, bytes: vec![] };
-            let mut logging = std::pin::pin!(intake.log_response(&answer));
+            let mut logging = std::pin::pin!(intake.log_response(&response));
             assert!(futures::poll!(&mut logging).is_pending());
 
             log.is_full.store(false, Relaxed);

@@ -32,10 +32,11 @@ impl Backfilling {
 
     fn note(self, host: &Host) {
         let since = host.recovery.clock.now().saturating_sub(self.0);
-        host.replicas()
-            .iter()
-            .filter(|replica| replica.intake.is_open())
-            .for_each(|replica| note(replica, since));
+        for replica in host.replicas() {
+            if replica.intake.is_open() {
+                note(&replica, since);
+            }
+        }
     }
 }
 
@@ -53,8 +54,13 @@ pub(crate) async fn log(host: &Host, replica: &Replica) -> bool {
     if !has_deadman(host) {
         return true;
     }
+
     let entry = TaskEntry::Resume { gap: host.recovery.clock.now().saturating_sub(since) };
-    replica.log_task(&entry).await.inspect_err(|_| note(replica, since)).is_ok()
+    let is_logged = replica.log_task(&entry).await.is_ok();
+    if !is_logged {
+        note(replica, since);
+    }
+    is_logged
 }
 
 pub(crate) fn has_deadman(host: &Host) -> bool {

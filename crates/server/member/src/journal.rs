@@ -7,7 +7,7 @@ use limits::Failure;
 use shard::world::Checkpoint;
 
 /// Resolves with the entry's ID once it is committed. The bytes are empty unless it was skipped.
-pub type Proposed = BoxFuture<'static, Result<(EntryId, Bytes), ProposeError>>;
+pub type PendingProposal = BoxFuture<'static, Result<(EntryId, Bytes), ProposeError>>;
 
 pub trait Journal: Send + Sync {
     /// Waits until all of the log is committed, and returns the term in which this member leads.
@@ -15,7 +15,7 @@ pub trait Journal: Send + Sync {
 
     /// Proposes an entry that builds on all earlier ones, while this member leads in `term`. Entries keep the call order.
     /// Committed entries come back through the shard's feed.
-    fn propose(&self, term: u64, proposal: Proposal) -> Proposed;
+    fn propose(&self, term: u64, proposal: Proposal) -> PendingProposal;
 
     /// Whether duplicate writes are logged again (but not run again). An isolated member's log starts with a copy whose tail
     /// the others may lack, and only entries after the copy are backfilled.

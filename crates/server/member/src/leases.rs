@@ -66,10 +66,12 @@ impl Leases {
         match command {
             Command::ReceiveAlerts { alerts, .. } => {
                 // The catalog ignores outdated reports, which must not end a lease.
-                let accepted = alerts.iter().filter(|(event, until)| {
-                    catalog.deadline(&event.state.id).is_none_or(|logged| logged == *until)
-                });
-                accepted.for_each(|(event, _)| _ = self.0.lock().remove(event.state.id.as_str()));
+                for (event, until) in alerts {
+                    let is_accepted = catalog.deadline(&event.state.id).is_none_or(|logged| logged == *until);
+                    if is_accepted {
+                        self.0.lock().remove(event.state.id.as_str());
+                    }
+                }
             }
             Command::RenewReceived { .. } => {
                 self.0.lock().retain(|id, lease| catalog.deadline(id).is_some_and(|logged| logged < *lease));

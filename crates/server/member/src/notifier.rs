@@ -2,7 +2,8 @@
 //! commits the results.
 
 use alert_types::{Delivery, DeliveryId};
-use alerting::plan::Latest;
+use alerting::log::GroupKey;
+use alerting::plan::{Latest, Plan};
 use alerting::planner::{Attempt, Sender};
 use alerting::results::PlanResult;
 use alerting::{Alert, Alerting, Changes, Planner};
@@ -51,6 +52,19 @@ impl Sender for Owner<'_> {
     fn withdraw(&mut self, delivery: &Delivery) -> bool {
         self.notifier.deliverer.withdraw(delivery)
     }
+
+    fn decided(&self, key: &GroupKey, plan: &Plan) {
+        let Some(receiver) = self.catalog.alerting().log.receivers().get(&key.receiver) else { return };
+        tracing::debug!(
+            topic = &*receiver.topic,
+            handler = &*receiver.handler,
+            group = &*key.group,
+            action = plan.action.name(),
+            reason = plan.reason.name(),
+            hold = plan.holds.first().map(tracing::field::debug),
+            "notification decision"
+        );
+    }
 }
 
 impl Notifier {
@@ -75,7 +89,7 @@ impl Notifier {
         self.state.lock().planner.doubt_unrecorded(catalog.alerting(), deliveries);
     }
 
-    /// Passes on what was collected.
+    /// Passes the collected changes to the planner.
     pub fn follow(&self, catalog: &Catalog) {
         self.with_catalog(catalog, |_, _, _| ());
     }

@@ -15,7 +15,7 @@ use crate::options::{self, ClusterOptions, Options};
 use crate::publisher;
 use crate::replicated::ReplicatedState;
 use crate::router::Router;
-use crate::samples::{Arrivals, Watched};
+use crate::samples::{Arrivals, WatchedNodes};
 use crate::standalone::Standalone;
 use crate::task_stats::Throughput;
 use crate::trends::{self, Trends};
@@ -52,7 +52,7 @@ const PEER_THREADS_MAX: usize = 8;
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A running member. Its owner serves `requests`, and at the end closes `host` and joins `threads`.
-pub struct Opened {
+pub struct MemberParts {
     pub host: Arc<Host>,
     pub membership: Arc<dyn Membership>,
     /// For the operations that only a cluster has. `None` on a single server.
@@ -65,12 +65,14 @@ pub struct Opened {
 
 /// Recovers every shard and starts the background tasks. Call this within a multi-threaded runtime, from a thread that may
 /// block.
-pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Error> {
+pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<MemberParts, Error> {
     let cluster = options.cluster.take();
     let is_witness = cluster.as_ref().is_some_and(ClusterOptions::is_witness);
     // A standalone server does not need a valid member ID.
     let me = member_id(&options.server.server_id);
     let me = me.or_else(|error| if cluster.is_some() { Err(error) } else { Ok(0) })?;
+
+    // Open the store.
     migrate::migrate(data_dir, me, &options.server)?;
     let state = Arc::new(State::open(data_dir.state_dir())?);
     let mut catalog = load_catalog(&state)?;
@@ -80,6 +82,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         // The process ended while it discarded damaged checkpoints.
         shard_count::save(&state, cluster.shards)?;
     }
+
     let adopts_shard_count = options.shards == 0;
     options.shards = shard_count::open(&state, options.shards, cluster.as_ref())?;
     let log = open_log(data_dir, &options)?;
@@ -89,6 +92,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     if options.provisional.is_some() && catalog.is_outdated() {
         fork::upgrade(data_dir, &state, &mut catalog)?;
     }
+
+    // Set up the catalog and the deliveries.
     let configuration = Arc::new(Configuration::open(&mut options, catalog.config_overrides()));
     let (deliverer, reports) = deliverer(&mut options);
     let reads_sources = !deliverer.is_disabled("sideload");
@@ -103,6 +108,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         deliverer.clone(),
         options.clock.clone(),
     ));
+
+    // Prepare the recovery of the shards.
     let isolation = options
         .provisional
         .map(|_| fork::isolation(&state).map(Arc::new))
@@ -119,6 +126,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         clock: options.clock.clone(),
         tasks: tasks(&options, &replicated, &configuration, isolation),
     });
+
+    // Create the queues and the router.
     let threads = options.worker_count();
     let burst = usize::try_from(options.memory.max(Share::Events)).unwrap_or(usize::MAX);
     let backlog = Arc::new(Backlog::new(options.queue_bytes_max, threads).with_burst(burst));
@@ -132,6 +141,8 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let for_templates = router.clone();
     let for_effects = router.clone();
     deliverer.set_message_templates(move |task, node| for_templates.message_template(task, node));
+
+    // Connect the side effects of tasks.
     let stopping = watch::Sender::new(false);
     let (to_server, requests) = mpsc::unbounded_channel();
     let find_task = Box::new(move |id: &str| for_effects.task(id));
@@ -142,11 +153,14 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     let gate = deliverer.gate().clone();
     let home = Home { find_table, find_task, gate, stopping: stopping.subscribe(), requests: to_server };
     let effects = Effects::new(shards, bytes_max, (home, outlet), reads_sources, influx, agents, scalers);
+
+    // Start the workers.
     let world: Arc<dyn World> = effects.clone();
     let worker =
         |_| Arc::new(Worker::new(recovery.clone(), world.clone(), backlog.clone(), statuses.clone()));
     let workers: Vec<Arc<Worker>> = (0..threads).map(worker).collect();
     let mut threads = start(&workers)?;
+
     let peers = cluster.is_some().then(peer_runtime).transpose()?;
     let runtime = peers.as_ref().map_or_else(Handle::current, |peers| peers.handle().clone());
     let host = Arc::new(Host {
@@ -165,7 +179,7 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         trends: Trends::default(),
         cardinality: Cardinality::default(),
         evicted_at: Mutex::default(),
-        watched: Watched::default(),
+        watched: WatchedNodes::default(),
         arrivals: Arrivals::default(),
         targets: crate::targets::Targets::default(),
         calls: Calls::default(),
@@ -177,25 +191,31 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
         closed: watch::Sender::new(false),
         restart: watch::Sender::new(false),
     });
+
+    // Register the calls that peers make.
     queries::serve(&host);
     crate::summaries::serve(&host);
     crate::forget::serve(&host);
     crate::interruption::serve(&host);
     crate::renewal::serve(&host);
     crate::trial::serve(&host);
-    let stopped = |_: &Error| {
+
+    // Choose between a cluster and a single server. The workers must not outlive a failure.
+    let stop_host = |_: &Error| {
         host.close();
         host.end_workers();
     };
     let cluster = cluster
         .zip(peers)
         .map(|(options, runtime)| Member::open(&host, options, adopts_shard_count, runtime));
-    let cluster = cluster.transpose().inspect_err(stopped)?;
+    let cluster = cluster.transpose().inspect_err(stop_host)?;
     let membership: Arc<dyn Membership> = match &cluster {
         Some(member) => member.clone(),
-        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).inspect_err(stopped)?,
+        None => Standalone::open(&host, me, data_dir.clone(), &mut threads).inspect_err(stop_host)?,
     };
     chart_source::connect(&host, &membership);
+
+    // Start the background tasks.
     let (reported, flush_requests) = mpsc::channel(1);
     host.spawn(publisher::publish(host.clone(), membership.clone(), messages));
     host.spawn(publisher::run_timers(host.clone(), membership.clone()));
@@ -208,9 +228,14 @@ pub fn open(mut options: Options, data_dir: &Arc<DataDir>) -> Result<Opened, Err
     host.spawn(runs::follow(host.clone()));
     let effects = host.effects.clone();
     host.spawn(async move { effects.agents.ask_all().await });
-    membership.clone().begin().inspect_err(|_| membership.abort()).inspect_err(stopped)?;
+
+    if let Err(error) = membership.clone().begin() {
+        membership.abort();
+        stop_host(&error);
+        return Err(error);
+    }
     start_timers(&host, &membership);
-    Ok(Opened { host, membership, cluster, threads, requests, reported })
+    Ok(MemberParts { host, membership, cluster, threads, requests, reported })
 }
 
 fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
@@ -225,7 +250,7 @@ fn start_timers(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
         host.spawn_on(&runtime, async move { watched.cardinality.watch(&watched.router).await });
     }
 
-    // An isolated member cannot tell which builds the others have.
+    // An isolated member does not know which builds the others have.
     if host.options.provisional.is_none() {
         host.spawn_on(&runtime, version::raise(host.clone(), membership.clone()));
         host.spawn_on(&runtime, freeing::free_unused_series(host.clone()));

@@ -83,6 +83,7 @@ pub struct Options {
     /// `None` for a standalone server.
     pub cluster: Option<ClusterOptions>,
     /// Settings for continuing without quorum. With `None`, the member waits for quorum.
+    #[deprecated = "RENAME alone isolation"]
     pub alone: Option<Alone>,
     /// Set in the inner engine of an isolated member.
     pub provisional: Option<Provisional>,
@@ -106,6 +107,7 @@ pub type MakeOptions = Arc<dyn Fn(&DataDir) -> Result<Options, Failure> + Send +
 
 /// Settings for continuing without quorum.
 #[derive(Clone)]
+#[deprecated = "RENAME Alone IsolationOptions"]
 pub struct Alone {
     /// Time without quorum before isolation. `None`: only on an operator's recovery command.
     pub after: Option<Duration>,
@@ -117,11 +119,12 @@ pub struct Alone {
 
 impl std::fmt::Debug for Alone {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Alone").field("after", &self.after).finish_non_exhaustive()
+        f.debug_struct("IsolationOptions").field("after", &self.after).finish_non_exhaustive()
     }
 }
 
 #[derive(Clone, Copy, Debug)]
+#[deprecated = "RENAME Provisional ProvisionalOptions"]
 pub struct Provisional {
     /// Bytes of checkpointed log to retain.
     pub log_bytes_max: u64,
@@ -150,7 +153,7 @@ pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// A default [`Configure`] that uses only the handler sections.
+/// A default [`ServiceFactory`] that uses only the handler sections.
 fn only_handlers(config: &Config, server: &Server) -> Result<Configured, Failure> {
     let services = handler::Services { config: Arc::new(config.clone()), ..handler::Services::default() };
     let influx = Clusters::default();
@@ -161,7 +164,10 @@ fn only_handlers(config: &Config, server: &Server) -> Result<Configured, Failure
 impl Options {
     pub fn set(&mut self, configured: Configured) {
         let Configured { server, services, influx, scalers } = configured;
-        (self.server, self.services, self.influx, self.scalers) = (server, services, influx, scalers);
+        self.server = server;
+        self.services = services;
+        self.influx = influx;
+        self.scalers = scalers;
     }
 
     /// The per-shard memory limit of a task started here.

@@ -7,11 +7,11 @@ mod expiry;
 use crate::host::Host;
 use crate::membership::Membership;
 use alert_types::HandlerSpec;
+use alerting::MemberKey;
 use alerting::Orphan;
-use alerting::log::MemberKey;
 use alerting::scripts::TaskState;
 use catalog::{Catalog, Command, Duty};
-use evidence::{Candidate, Evidence, Found};
+use evidence::{Candidate, Evidence, Findings};
 use model::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -87,7 +87,7 @@ async fn propose(host: &Host, membership: &dyn Membership, judged: &Definitions,
     }
 }
 
-/// What must change for an alert to lose its source.
+/// The definitions whose changes can leave an alert without a source.
 #[derive(Default, PartialEq)]
 struct Definitions {
     /// Each with the revision of its run.
@@ -136,14 +136,15 @@ impl Timers {
 
         let definitions = Definitions::of(&catalog);
         if definitions != self.definitions {
-            (self.definitions, self.follow_up) = (definitions, now.checked_add(grace));
+            self.definitions = definitions;
+            self.follow_up = now.checked_add(grace);
         } else if self.next.is_none_or(|next| next > now) {
             return None;
         }
 
         self.next = self.follow_up.filter(|at| *at > now);
         let ttls = host.expiry_ttls(&tasks);
-        let Found { candidates, has_detached_copies } =
+        let Findings { candidates, has_detached_copies } =
             block_in_place(|| Evidence::new(&catalog, &tasks, &ttls).orphans(&mut self.converted));
 
         if has_detached_copies || !ttls.is_empty() {

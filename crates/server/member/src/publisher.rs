@@ -39,9 +39,11 @@ pub async fn publish(
             return;
         }
 
-        std::iter::from_fn(|| messages.try_recv().ok())
-            .take(MESSAGES_MAX)
-            .for_each(|message| queue.push(message));
+        for _ in 0..MESSAGES_MAX {
+            let Ok(message) = messages.try_recv() else { break };
+            queue.push(message);
+        }
+
         publish_events(&host, &*membership, Order::Task, queue.take_ahead(turn)).await;
         publish_events(&host, &*membership, Order::Shard, queue.take_oldest(turn)).await;
 
@@ -67,15 +69,15 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
     {
         // After a restart the log is replayed from the last checkpoint, and most of its events are known.
         let catalog = host.catalog();
-        events.retain(|one| !catalog.alerting().marks.is_taken(&one.event));
+        events.retain(|queued| !catalog.alerting().marks.is_taken(&queued.event));
     }
 
-    let alerts = events.iter().filter(|one| one.event.purpose == Purpose::Alert);
-    for one in alerts {
-        log_triggered(&one.event);
+    let alerts = events.iter().filter(|queued| queued.event.purpose == Purpose::Alert);
+    for queued in alerts {
+        log_triggered(&queued.event);
     }
 
-    for events in command_parts(events, |one| &one.event) {
+    for events in command_parts(events, |queued| &queued.event) {
         let applied = retry_until_applied(membership, command(host, order, &events), "alert events").await;
         // A retry after a leader change does not report the inhibitions of the first attempt, so the statistics may count a
         // few inhibited alerts as triggered.
@@ -92,9 +94,9 @@ async fn publish_events(host: &Host, membership: &dyn Membership, order: Order, 
 fn command(host: &Host, order: Order, events: &[RunEvent]) -> Command {
     let now = host.recovery.clock.wall();
     let limits = host.replicated.outbox_limits();
-    let superseded: Vec<u32> = events.iter().map(|one| one.superseded).collect();
+    let superseded: Vec<u32> = events.iter().map(|queued| queued.superseded).collect();
 
-    let events = events.iter().map(|one| (one.event.clone(), one.revision)).collect();
+    let events = events.iter().map(|queued| (queued.event.clone(), queued.revision)).collect();
     if superseded.iter().any(|count| *count > 0) {
         return Command::PublishCountedEvents { order, events, superseded, now, limits };
     }

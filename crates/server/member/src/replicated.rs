@@ -190,14 +190,18 @@ impl ReplicatedState {
         self.deliverer.gate().set_closed(catalog.trial().is_running());
 
         let pending: BTreeSet<(Name, DeliveryId)> =
-            catalog.deliveries().map(|one| (one.topic, one.id)).collect();
-        let gone: Vec<&Delivery> =
-            before.iter().filter(|one| !pending.contains(&(one.topic.clone(), one.id))).collect();
+            catalog.deliveries().map(|delivery| (delivery.topic, delivery.id)).collect();
+        let gone: Vec<&Delivery> = before
+            .iter()
+            .filter(|delivery| !pending.contains(&(delivery.topic.clone(), delivery.id)))
+            .collect();
         self.note_runs(&catalog);
         self.store.set_applied(position);
         drop(catalog);
+
         self.retry(|| self.store.save(&self.catalog));
-        self.deliverer.cancel(gone.iter().map(|one| (&one.topic, &one.handler.id, one.id)));
+        self.deliverer
+            .cancel(gone.iter().map(|delivery| (&delivery.topic, &delivery.handler.id, delivery.id)));
         self.sync_ownership();
         self.defined.send_replace(upto);
         self.applied.send_replace(upto);
@@ -263,7 +267,8 @@ impl ReplicatedState {
         let (mine, others): (Vec<_>, Vec<_>) =
             catalog.deliveries().partition(|delivery| self.owns(&catalog, Duty::Topic(&delivery.topic)));
         drop(catalog);
-        self.deliverer.cancel(others.iter().map(|d| (&d.topic, &d.handler.id, d.id)));
+        self.deliverer
+            .cancel(others.iter().map(|delivery| (&delivery.topic, &delivery.handler.id, delivery.id)));
 
         for delivery in mine {
             self.deliverer.submit(frozen::with_group(delivery));
@@ -309,7 +314,11 @@ impl ReplicatedState {
 
     /// Brings the stored catalog up to date. Blocks until that is durable.
     pub fn save(&self) -> store::Result<()> {
-        self.store.save(&self.catalog).inspect_err(|_| _ = self.failures.fetch_add(1, Relaxed))
+        let saved = self.store.save(&self.catalog);
+        if saved.is_err() {
+            self.failures.fetch_add(1, Relaxed);
+        }
+        saved
     }
 
     /// Like [`Self::save`], for callers that must not block.
@@ -344,18 +353,20 @@ impl ReplicatedState {
 
         follow_ups.changed_handlers.execute(&self.catalog, &self.deliverer);
         for outcome in follow_ups.outcomes {
-            let dropped = match outcome {
+            match outcome {
                 Outcome::Published(published) => {
                     let mine = |topic: &Name| self.owns(&self.catalog.read_recursive(), Duty::Topic(topic));
                     self.handler_warnings.log(&published.decisions, mine);
                     self.submit_owned(published.deliveries);
                     self.report_dropped(&published.dropped);
-                    continue;
                 }
-                Outcome::Dropped(dropped) => dropped,
-                _ => continue,
-            };
-            self.deliverer.cancel(dropped.iter().map(|d| (&d.topic, &d.handler, d.id)));
+                Outcome::Dropped(dropped) => {
+                    self.deliverer.cancel(
+                        dropped.iter().map(|delivery| (&delivery.topic, &delivery.handler, delivery.id)),
+                    );
+                }
+                _ => {}
+            }
         }
 
         for topic in follow_ups.retired {

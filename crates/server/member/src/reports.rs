@@ -149,7 +149,7 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
     let mut applied: Vec<_> =
         stream::iter(refusals).map(commit).buffered(CONCURRENT_COMMANDS_MAX).collect().await;
 
-    let mut made = results.delivered.clone();
+    let mut delivered = results.delivered.clone();
     let commands = results.commands(replicated.me, now);
     applied.extend(
         stream::iter(commands)
@@ -161,14 +161,16 @@ async fn propose(replicated: &ReplicatedState, membership: &dyn Membership, mut 
 
     let last = applied.into_iter().flatten().map(|applied| applied.index).max().unwrap_or_default();
     replicated.wait_applied(last).await;
-    made.sort_unstable();
+    delivered.sort_unstable();
 
-    let late = replicated.deliverer.unreported_of(&made).into_iter();
-    let late = late.map(|one| (one.topic, one.handler, alert_types::proposable(&one.event))).collect();
+    let late = replicated.deliverer.unreported_of(&delivered).into_iter();
+    let late = late
+        .map(|delivery| (delivery.topic, delivery.handler, alert_types::proposable(&delivery.event)))
+        .collect();
     for deliveries in command_parts(late, |(.., event)| event) {
         commit(Command::DeliveredLate { deliveries }).await;
     }
-    replicated.forget_reported(made);
+    replicated.forget_reported(delivered);
 }
 
 #[cfg(test)]
@@ -185,22 +187,22 @@ mod tests {
             error: String::new(),
         };
 
-        let [one, two, three] = [1, 2, 3].map(DeliveryId);
-        let dropped = Report::Dropped { id: three, reason: DropReason::Age, error: String::new() };
-        let reports = vec![failed(one, 1), failed(two, 1), failed(three, 1), failed(one, 2), dropped];
+        let [first, second, third] = [1, 2, 3].map(DeliveryId);
+        let dropped = Report::Dropped { id: third, reason: DropReason::Age, error: String::new() };
+        let reports = vec![failed(first, 1), failed(second, 1), failed(third, 1), failed(first, 2), dropped];
 
         let mut results = Results::default();
         for report in reports {
             results.add(report);
         }
 
-        results.add(Report::Delivered { id: two });
+        results.add(Report::Delivered { id: second });
         let commands = results.commands(1, 0);
         let [Command::DeliveredAt { ids, .. }, failed, dropped] = &commands[..] else {
             panic!("{commands:?}")
         };
-        assert_eq!(*ids, [two]);
-        assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == one));
-        assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == three));
+        assert_eq!(*ids, [second]);
+        assert!(matches!(failed, Command::DeliveryFailed { id, attempts: 2, .. } if *id == first));
+        assert!(matches!(dropped, Command::DropDelivery { id, .. } if *id == third));
     }
 }

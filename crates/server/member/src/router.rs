@@ -39,7 +39,7 @@ pub struct Points {
 type Databases = BTreeMap<(String, String), Arc<Mutex<Database>>>;
 
 #[derive(Default)]
-struct Running {
+struct RunningTasks {
     by_id: BTreeMap<Name, Arc<Task>>,
     /// The sum of their [`Task::bytes`].
     bytes: usize,
@@ -47,7 +47,7 @@ struct Running {
     by_database: BTreeMap<Name, BTreeMap<Name, BTreeSet<Name>>>,
 }
 
-impl Running {
+impl RunningTasks {
     /// Adds, replaces or removes a task, and returns the previous one.
     fn replace(&mut self, id: &Name, task: Option<Arc<Task>>) -> Option<Arc<Task>> {
         let before = self.by_id.remove(id);
@@ -79,7 +79,7 @@ impl Running {
 }
 
 pub struct Router {
-    tasks: RwLock<Running>,
+    tasks: RwLock<RunningTasks>,
     /// The active stream recordings.
     pub taps: watch::Sender<Taps>,
     /// By name and retention policy.
@@ -112,9 +112,9 @@ impl Router {
         let previous = std::mem::replace(&mut *self.directories.write(), directories.clone());
 
         // A slow write must not keep later ones from adding series.
-        let room = Room::new(self.memory.series.bytes_max().saturating_mul(2));
+        let quota = Room::new(self.memory.series.bytes_max().saturating_mul(2));
         for directory in previous.iter() {
-            directory.lock().charge_to(&room);
+            directory.lock().charge_to(&quota);
         }
 
         for database in databases.values_mut() {

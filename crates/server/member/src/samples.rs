@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Maximum nodes watched at once.
+/// Maximum nodes that are watched concurrently.
 const NODES_MAX: usize = 64;
 
 /// How long a node stays watched after a request.
@@ -32,16 +32,17 @@ const SAMPLE_BURST: u32 = 5;
 
 /// The watched nodes, most recent last.
 #[derive(Default)]
-pub struct Watched(Mutex<VecDeque<Arc<NodeStats>>>);
+pub struct WatchedNodes(Mutex<VecDeque<Arc<NodeStats>>>);
 
-impl Watched {
+impl WatchedNodes {
     pub fn watch(&self, stats: &Arc<NodeStats>) {
         let mut watched = self.0.lock();
         watched.retain(|other| !Arc::ptr_eq(other, stats));
         watched.push_back(stats.clone());
-        let unwatched = if watched.len() > NODES_MAX { watched.pop_front() } else { None };
-        for stats in unwatched.iter() {
-            stats.recent.unwatch();
+        if watched.len() > NODES_MAX
+            && let Some(oldest) = watched.pop_front()
+        {
+            oldest.recent.unwatch();
         }
         stats.recent.watch(wall().saturating_add(WATCH_NANOS));
     }
@@ -103,8 +104,8 @@ impl Arrivals {
         let mut known = self.0.lock();
         for run in builder.take().flat_map(|(_, runs)| runs) {
             let place = (db.clone(), rp.clone(), run.origin.name.clone());
-            let has_room = known.len() < MEASUREMENTS_MAX || known.contains_key(&place);
-            if has_room && place.2.len() <= NAME_BYTES_MAX {
+            let has_capacity = known.len() < MEASUREMENTS_MAX || known.contains_key(&place);
+            if has_capacity && place.2.len() <= NAME_BYTES_MAX {
                 known.entry(place).or_default().learn(&run, &router.tags);
             }
         }
@@ -131,8 +132,8 @@ impl Measurement {
 
 /// Inserts a value if the limits allow.
 fn put<V>(known: &mut BTreeMap<Name, V>, max: usize, name: Name, bytes: usize, value: impl FnOnce() -> V) {
-    let has_room = known.len() < max || known.contains_key(&name);
-    if has_room && name.len() <= NAME_BYTES_MAX && bytes <= NAME_BYTES_MAX {
+    let has_capacity = known.len() < max || known.contains_key(&name);
+    if has_capacity && name.len() <= NAME_BYTES_MAX && bytes <= NAME_BYTES_MAX {
         known.insert(name, value());
     }
 }

@@ -91,9 +91,23 @@ pub(crate) fn refusal(cluster: u32, own: u32) -> String {
     )
 }
 
-/// The cluster's number, if that is why it has refused a member.
-pub(crate) fn of_refusal(why: &str) -> Option<u32> {
-    why.strip_prefix(REFUSAL)?.split_once(" shards,")?.0.parse().ok()
+/// Why a cluster has refused a joining member.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum JoinRefusal {
+    /// The cluster has this number of shards, and the member has another.
+    ShardCount(u32),
+    Other,
+}
+
+impl JoinRefusal {
+    /// Decodes a peer's refusal. The released wire format carries only the message of [`refusal`].
+    pub(crate) fn classify(message: &str) -> JoinRefusal {
+        let count = message.strip_prefix(REFUSAL).and_then(|rest| rest.split_once(" shards,"));
+        match count.and_then(|(shards, _)| shards.parse().ok()) {
+            Some(shards) => JoinRefusal::ShardCount(shards),
+            None => JoinRefusal::Other,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -104,7 +118,7 @@ mod tests {
     fn the_number_is_read_from_the_refusals_of_all_releases() {
         let released = "the cluster has 12 shards, this member's data directory 6: set [cluster] shards = 12 and empty the \
                         data directory";
-        let found = [released, &refusal(4, 6), "the cluster has no room"].map(of_refusal);
-        assert_eq!(found, [Some(12), Some(4), None]);
+        let found = [released, &refusal(4, 6), "the cluster has no capacity"].map(JoinRefusal::classify);
+        assert_eq!(found, [JoinRefusal::ShardCount(12), JoinRefusal::ShardCount(4), JoinRefusal::Other]);
     }
 }

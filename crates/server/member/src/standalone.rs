@@ -4,7 +4,7 @@ use crate::clustered::is_clustered;
 use crate::error::{Error, WriteError};
 use crate::held_reports::HeldReports;
 use crate::host::Host;
-use crate::journal::{Journal, Proposed};
+use crate::journal::{Journal, PendingProposal};
 use crate::membership::{Commit, Membership};
 use crate::replica::Replica;
 use crate::replicated::{ReplicatedState, is_alert_traffic};
@@ -189,6 +189,18 @@ impl Standalone {
         Ok((position, written))
     }
 
+    /// Runs the new entries of one of these shards on each of their workers.
+    fn run_entries(&self, shards: &[u32]) {
+        let workers = self.host.workers.len();
+        for (at, &shard) in shards.iter().enumerate() {
+            let is_first_of_worker =
+                shards[..at].iter().all(|other| *other as usize % workers != shard as usize % workers);
+            if is_first_of_worker {
+                self.host.worker(shard).run_entries(shard);
+            }
+        }
+    }
+
     async fn submit(&self, command: Command) -> Option<Result<Applied, Failure>> {
         let changes = self.changes.lock().clone()?;
         let (reply, response) = oneshot::channel();
@@ -306,15 +318,18 @@ impl Journal for LocalJournal {
         ready(Ok(LOCAL_TERM)).boxed()
     }
 
-    fn propose(&self, _term: u64, proposal: Proposal) -> Proposed {
+    fn propose(&self, _term: u64, proposal: Proposal) -> PendingProposal {
         let waits = self.is_sync && proposal.kind == kind::POINTS;
         let appended = append_local(&self.log, &[self.next(proposal.kind, &proposal.bytes)]);
-        let proposed = appended.map(|position| {
-            let committed = self.committed(proposal);
-            let id = committed.id;
-            self.feed.pass(committed);
-            (id, waits.then(|| self.log.durable(position)))
-        });
+        let proposed = match appended {
+            Ok(position) => {
+                let committed = self.committed(proposal);
+                let id = committed.id;
+                self.feed.pass(committed);
+                Ok((id, waits.then(|| self.log.durable(position))))
+            }
+            Err(error) => Err(error),
+        };
 
         async {
             let retry = |error: store::Error| ProposeError::Retry(error.to_string());
@@ -387,17 +402,12 @@ impl Membership for Standalone {
 
     fn write(&self, points: Points, identity: Option<(u64, u64)>) -> Vec<(u32, Commit)> {
         let shards: Vec<u32> = points.lanes.iter().map(|(shard, _)| *shard).collect();
-        let logged = self.log_write(points, identity).map(|(position, shards)| {
-            let workers = self.host.workers.len();
-            // One shard of each worker.
-            for (at, &shard) in shards.iter().enumerate() {
-                if shards[..at].iter().all(|other| *other as usize % workers != shard as usize % workers) {
-                    self.host.worker(shard).run_entries(shard);
-                }
-            }
-            Some(position)
-        });
-        let commit = ready(logged).boxed().shared();
+        let logged = self.log_write(points, identity);
+        if let Ok((_, written)) = &logged {
+            self.run_entries(written);
+        }
+
+        let commit = ready(logged.map(|(position, _)| Some(position))).boxed().shared();
         shards.into_iter().map(|shard| (shard, commit.clone())).collect()
     }
 

@@ -106,7 +106,7 @@ pub fn is_silent(activity: &Activity, at: Time, latency: i64) -> bool {
     }
     // The shortest of the last intervals, because a longer one may have been an outage.
     let starts: Vec<Time> =
-        activity.periods().map(|one| one.start).filter(|start| *start <= at).take(4).collect();
+        activity.periods().map(|period| period.start).filter(|start| *start <= at).take(4).collect();
     let interval = starts.windows(2).map(|pair| pair[0] - pair[1]).min().unwrap_or(0);
     silence > 2 * (interval - SILENCE_MIN)
 }
@@ -127,8 +127,8 @@ struct Rank {
     excess: f32,
 }
 
-fn worst_first(one: &Rank, other: &Rank) -> Ordering {
-    other.partial_cmp(one).unwrap_or(Ordering::Equal)
+fn worst_first(left: &Rank, right: &Rank) -> Ordering {
+    right.partial_cmp(left).unwrap_or(Ordering::Equal)
 }
 
 impl GetSummary {
@@ -184,7 +184,7 @@ impl TaskSummary {
         }
 
         self.groups.extend(other.groups);
-        let rank = |one: &GroupSummary| request.rank(&one.readings, one.state);
+        let rank = |summary: &GroupSummary| request.rank(&summary.readings, summary.state);
         self.groups
             .sort_by(|a, b| worst_first(&rank(a), &rank(b)).then_with(|| a.group.tags.cmp(&b.group.tags)));
         self.groups.truncate(request.limit);
@@ -211,7 +211,9 @@ impl Selection {
     fn has_group(&self, groups: &GroupTable, group: u32) -> bool {
         let tags = |group| groups.get(group).tags;
         let matches = |tags: TagSet| {
-            self.matchers.iter().all(|(tag, one)| tags.get(tag).is_none_or(|value| one.matches_value(value)))
+            self.matchers
+                .iter()
+                .all(|(tag, matcher)| tags.get(tag).is_none_or(|value| matcher.matches_value(value)))
         };
         self.matchers.is_empty() || group < groups.end() && matches(tags(group))
     }

@@ -98,7 +98,8 @@ fn resets_of(host: &Host, task: &Task, resets: &Resets) -> Option<Restored> {
     for alert in &task.alerts {
         // A node follows its first topic.
         let Some(topic) = alert.anonymous.as_deref().or(alert.named.as_deref()) else { continue };
-        let of_topic = resets.range((topic.into(), "".into())..).take_while(|((of, _), _)| **of == *topic);
+        let of_topic =
+            resets.range((topic.into(), "".into())..).take_while(|((name, _), _)| **name == *topic);
         for ((_, id), reset) in of_topic {
             let found = found.get_or_insert_default();
             found.add_reset(&alert.node, (reset.after, id), reset.level, reset.begun);
@@ -209,7 +210,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
 
     let starts =
         join_all(missing.into_iter().map(|(id, run, task)| start(host, replica, id, run, task))).await;
-    let mut all = starts.iter().all(Option::is_some);
+    let mut all_logged = starts.iter().all(Option::is_some);
     entries.extend(starts.into_iter().flatten());
 
     let logged = join_all(entries.iter().map(|(_, _, entry)| replica.log_task(entry))).await;
@@ -227,7 +228,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
                 %error,
                 "cannot log that a task starts or stops; retrying"
             );
-            all = false;
+            all_logged = false;
             continue;
         }
 
@@ -236,7 +237,7 @@ async fn run_tasks(host: &Host, replica: &Replica, changes: &Changes) -> bool {
             None => open.runs.remove(&id),
         });
     }
-    all
+    all_logged
 }
 
 /// Builds a task's start entry with the current content of its sources. `None` if they cannot be read.

@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn statistics_of_members_add_up() {
-        let one = NodeCounters {
+        let counters = NodeCounters {
             collected: 3,
             cardinality: 2,
             counters: vec![5],
@@ -182,8 +182,12 @@ mod tests {
 
         let mut all = TaskStats::default();
         let failed = |shard, since| Some((shard, Failure { why: "a bug".into(), since }));
-        all.add(&TaskStats { throughput: 1.5, nodes: vec![one.clone()], failed: failed(1, 20) });
-        all.add(&TaskStats { throughput: 0.5, nodes: vec![one.clone(), one], failed: failed(2, 10) });
+        all.add(&TaskStats { throughput: 1.5, nodes: vec![counters.clone()], failed: failed(1, 20) });
+        all.add(&TaskStats {
+            throughput: 0.5,
+            nodes: vec![counters.clone(), counters],
+            failed: failed(2, 10),
+        });
         assert_eq!(all.failed, failed(2, 10));
 
         let stats = all.clone().into_stats(3);

@@ -36,7 +36,7 @@ pub fn pending(catalog: &Catalog, now: Time) -> Vec<(Time, Command)> {
     timers
 }
 
-/// Who proposes a timed command.
+/// The duty whose owner proposes a timed command.
 pub fn duty(command: &Command) -> Duty<'_> {
     match command {
         Command::EndReceived { .. } => Duty::Topic(RECEIVED),

@@ -31,9 +31,9 @@ pub struct Trend {
 
 /// The trends of the tasks that run here.
 #[derive(Default)]
-pub struct Trends(Mutex<BTreeMap<String, Counted>>);
+pub struct Trends(Mutex<BTreeMap<String, TrendCounter>>);
 
-struct Counted {
+struct TrendCounter {
     trend: Trend,
     /// All points and errors at the end of the last interval.
     total: (u64, u64),
@@ -74,10 +74,10 @@ impl Trend {
 
         let sum = |interval| match (at(self, interval), at(other, interval)) {
             (None, None) => None,
-            (one, two) => {
-                let one = one.unwrap_or_default();
-                let two = two.unwrap_or_default();
-                Some(Sample { points: one.points + two.points, errors: one.errors + two.errors })
+            (left, right) => {
+                let left = left.unwrap_or_default();
+                let right = right.unwrap_or_default();
+                Some(Sample { points: left.points + right.points, errors: left.errors + right.errors })
             }
         };
         let samples = (first..=last).map(sum).skip_while(Option::is_none).map(Option::unwrap_or_default);
@@ -100,7 +100,9 @@ impl Trends {
                     counted.trend.push(interval, Sample { points, errors });
                     counted.total = total;
                 }
-                None => drop(trends.insert(task.id.to_string(), Counted { trend: Trend::default(), total })),
+                None => {
+                    trends.insert(task.id.to_string(), TrendCounter { trend: Trend::default(), total });
+                }
             }
         }
     }
@@ -166,7 +168,7 @@ mod tests {
         let samples: Vec<(i64, f32)> = (0..1000).map(|interval| (interval, interval as f32)).collect();
         let mut trend = trend(&samples);
         assert_eq!(trend.samples.len(), SAMPLES_MAX);
-        let bytes = size_of::<Counted>() + trend.samples.capacity() * size_of::<Sample>();
+        let bytes = size_of::<TrendCounter>() + trend.samples.capacity() * size_of::<Sample>();
         assert!(bytes <= 1100, "{bytes}");
         trend.push(1002, Sample::default());
         assert_eq!(points(&trend)[SAMPLES_MAX - 4..], [999.0, 0.0, 0.0, 0.0][..], "a gap counts as nothing");

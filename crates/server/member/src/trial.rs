@@ -46,8 +46,10 @@ pub async fn withheld(host: &Host, membership: &dyn Membership) -> (BTreeMap<Kin
 /// The names of the other members that do not confirm that their gates are open.
 pub async fn still_withholding(host: &Host, membership: &dyn Membership) -> Vec<String> {
     let responses = membership.call_all(&GetWithheld).await.received;
-    let is_live =
-        |id| id == host.replicated.me || responses.iter().any(|(of, (_, is_closed))| *of == id && !is_closed);
+    let is_live = |id| {
+        id == host.replicated.me
+            || responses.iter().any(|(member, (_, is_closed))| *member == id && !is_closed)
+    };
     host.catalog()
         .members()
         .filter(|member| !is_live(member.id))

@@ -26,7 +26,7 @@ pub(crate) async fn raise(host: Arc<Host>, membership: Arc<dyn Membership>) {
     };
 
     while host.catalog().version() < SUPPORTED {
-        // The second look is at a catalog that has all members.
+        // Check again after catching up, because a stale catalog may lack members.
         if next().is_some()
             && membership.linearizable().await.is_ok()
             && let Some(version) = next()

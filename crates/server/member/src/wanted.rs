@@ -12,11 +12,11 @@ use tokio::sync::watch;
 const RECENT_MAX: usize = 1024;
 
 /// Tasks by id. `None` for one that should not run.
-pub type Wanted = BTreeMap<Name, Option<(Arc<Run>, Arc<Task>)>>;
+pub type WantedTasks = BTreeMap<Name, Option<(Arc<Run>, Arc<Task>)>>;
 
 #[derive(Default)]
 pub struct Runs {
-    pub known: Mutex<Known>,
+    pub known: Mutex<KnownTasks>,
     /// The runs that fail to build here. Locked during an update.
     pub unbuilt: Mutex<BTreeSet<Name>>,
     /// The catalog's index up to which the router knows the tasks.
@@ -24,7 +24,7 @@ pub struct Runs {
 }
 
 #[derive(Default)]
-pub struct Known {
+pub struct KnownTasks {
     /// The catalog's index.
     pub index: u64,
     pub tasks: BTreeMap<Name, (Arc<Run>, Arc<Task>)>,
@@ -34,17 +34,17 @@ pub struct Known {
     recent: VecDeque<Name>,
 }
 
-/// What a shard must do to run the wanted tasks.
+/// The starts and stops that a shard needs in order to run the wanted tasks.
 pub struct Changes {
     /// The catalog index and the version that they lead to.
     pub index: u64,
     pub version: u64,
-    pub tasks: Wanted,
+    pub tasks: WantedTasks,
     /// `tasks` has all tasks that should run.
     pub is_complete: bool,
 }
 
-impl Known {
+impl KnownTasks {
     /// Replaces or removes a task, and returns its previous run.
     pub fn set(&mut self, id: Name, task: Option<(Arc<Run>, Arc<Task>)>) -> Option<Arc<Run>> {
         if self.recent.len() == RECENT_MAX {
@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn a_supervisor_gets_the_changes_since_its_version_or_all_tasks() {
-        let mut known = Known::default();
+        let mut known = KnownTasks::default();
         let last = RECENT_MAX as u64 + 1;
         for number in 1..=last {
             known.set(format!("t{number}").into(), None);

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The effect of a command on the catalog, for its proposer.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[deprecated = "RENAME Applied AppliedCommand"]
 pub struct Applied {
     /// Index of the command in the control group's log.
     pub index: u64,
@@ -19,7 +20,7 @@ pub struct Applied {
 
 /// The response to a forwarded command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Proposed {
+pub enum ProposeResponse {
     /// It was applied, or rejected by the catalog.
     Done(Result<Applied, String>),
     /// The receiver is not the leader. Carries a leader hint.
@@ -56,14 +57,14 @@ pub enum Join {
         address: String,
     },
     /// Asks the receiver not to bootstrap, and to wait only for this member. The response is a `Result<(), String>`.
-    WaitFor(Founder),
+    WaitFor(BootstrapCandidate),
     /// Asks whether the receiver has begun to bootstrap a cluster, or will because it has data. The response is a `bool`.
     Founds,
 }
 
 /// A member that is about to bootstrap a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founder {
+pub struct BootstrapCandidate {
     pub id: MemberId,
     pub name: String,
     /// Distinguishes its attempts.
@@ -72,7 +73,7 @@ pub struct Founder {
 
 /// The response to [`Join`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Joined {
+pub enum JoinResponse {
     /// The member was admitted. For [`Join::Ask`], identifies the joining member.
     Welcome {
         cluster: String,
@@ -101,6 +102,7 @@ pub enum Order {
 
 /// The state that a change must reach before the caller continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Settled SettleStage"]
 pub enum Settled {
     /// It applies to all points written from now on.
     InForce,

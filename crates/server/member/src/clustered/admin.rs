@@ -4,7 +4,7 @@ use super::Member;
 use super::gather::GetStatus;
 use super::replica::GroupReplica;
 use crate::membership::Responses;
-use crate::wire::{self, Join, Joined, Order};
+use crate::wire::{self, Join, JoinResponse, Order};
 use catalog::{Command, version};
 use cluster::gossip::Seen;
 use cluster::raft::{self, Group};
@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait for a leaving member to give up its shards.
+/// How long to wait for a leaving member to hand over its shards.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -318,12 +318,12 @@ impl Member {
         })?;
 
         match wire::decode(&response).map_err(|why| ClusterError::Unavailable(why.into()))? {
-            Joined::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
+            JoinResponse::Welcome { cluster, .. } if Some(&cluster) != self.cluster_id().as_ref() => {
                 Err(ClusterError::Invalid(format!(
                     "the member at {address} belongs to another cluster, {cluster}, which is in use; to discard its data, start it with an empty data directory and [cluster] bootstrap-expect = 0"
                 )))
             }
-            Joined::Welcome { uuid, .. } => {
+            JoinResponse::Welcome { uuid, .. } => {
                 let view = self.member_views().into_iter().find(|view| view.id == uuid);
                 let joining = MemberView {
                     id: uuid,
@@ -333,12 +333,12 @@ impl Member {
                 };
                 Ok(view.unwrap_or(joining))
             }
-            Joined::NotNow(why) => Err(ClusterError::Unavailable(why)),
-            Joined::Refused(why) => Err(ClusterError::Invalid(why)),
+            JoinResponse::NotNow(why) => Err(ClusterError::Unavailable(why)),
+            JoinResponse::Refused(why) => Err(ClusterError::Invalid(why)),
         }
     }
 
-    /// Removes a member permanently. A reachable member gives up its shards first.
+    /// Removes a member permanently. A reachable member hands over its shards first.
     pub async fn remove_member(&self, text: &str) -> Result<(), ClusterError> {
         let id = self.find_member(text)?;
         if self.catalog().members().count() == 1 {

@@ -15,8 +15,9 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use tokio::sync::oneshot;
 
-/// Maximum number and total bytes of entries in flight.
-const IN_FLIGHT_MAX: (usize, usize) = (256, 8 << 20);
+/// Limits on the entries in flight.
+const IN_FLIGHT_ENTRIES_MAX: usize = 256;
+const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
 
 /// Entries read per batch.
 const READ_BATCH_MAX: usize = 64;
@@ -71,8 +72,8 @@ async fn send_all(
         })?;
 
         if read.is_empty() {
-            while let Some(first) = sent.pop_front() {
-                wait_for_ack(first).await?;
+            while let Some((ack, _)) = sent.pop_front() {
+                wait_for_ack(ack).await?;
             }
             return Ok(points);
         }
@@ -82,16 +83,17 @@ async fn send_all(
             let ack = sender.send(directory.clone(), logged.entry, Some(logged.identity));
             bytes += logged.bytes;
             sent.push_back((ack, logged.bytes));
-            while sent.len() > IN_FLIGHT_MAX.0 || bytes > IN_FLIGHT_MAX.1 {
-                let Some(first) = sent.pop_front() else { break };
-                bytes -= first.1;
-                wait_for_ack(first).await?;
+
+            while sent.len() > IN_FLIGHT_ENTRIES_MAX || bytes > IN_FLIGHT_BYTES_MAX {
+                let Some((oldest, oldest_bytes)) = sent.pop_front() else { break };
+                bytes -= oldest_bytes;
+                wait_for_ack(oldest).await?;
             }
         }
     }
 }
 
-async fn wait_for_ack((ack, _): (oneshot::Receiver<Result<(), WriteError>>, usize)) -> Result<(), Failure> {
+async fn wait_for_ack(ack: oneshot::Receiver<Result<(), WriteError>>) -> Result<(), Failure> {
     match ack.await {
         Ok(ack) => ack.map_err(|error| Failure::new(error.is_transient(), error)),
         Err(_) => Err(transient!("the server is stopping")),
@@ -109,8 +111,10 @@ fn read(
         return Ok(None);
     };
 
-    let header = Some(proposal.kind).filter(|kind| *kind == kind::POINTS);
-    let Some(header) = header.and_then(|_| Header::read(&proposal.bytes)) else { return Ok(None) };
+    if proposal.kind != kind::POINTS {
+        return Ok(None);
+    }
+    let Some(header) = Header::read(&proposal.bytes) else { return Ok(None) };
     if is_loopback(header.sender) {
         return Ok(None);
     }

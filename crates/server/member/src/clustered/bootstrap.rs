@@ -3,7 +3,7 @@
 
 use super::Member;
 use crate::error::Error;
-use crate::wire::{self, Founder, Join};
+use crate::wire::{self, BootstrapCandidate, Join};
 use catalog::Command;
 use cluster::MemberId;
 use cluster::gossip::Seen;
@@ -23,7 +23,7 @@ const PROMISE: &[u8] = b"founder";
 /// The bootstrap candidate that this member waits for, which may be itself. It survives restarts.
 pub struct Promise {
     state: Arc<State>,
-    candidate: Mutex<Option<Founder>>,
+    candidate: Mutex<Option<BootstrapCandidate>>,
 }
 
 impl Promise {
@@ -33,13 +33,13 @@ impl Promise {
         Ok(Promise { state, candidate: Mutex::new(candidate) })
     }
 
-    pub fn candidate(&self) -> Option<Founder> {
+    pub fn candidate(&self) -> Option<BootstrapCandidate> {
         self.candidate.lock().clone()
     }
 
     /// Promises to wait for `to`. Fails if already waiting for another member; one with the same name counts as the same
     /// member with a new disk. Blocks until the promise is durable.
-    pub fn grant(&self, to: &Founder) -> Result<(), Failure> {
+    pub fn grant(&self, to: &BootstrapCandidate) -> Result<(), Failure> {
         let mut candidate = self.candidate.lock();
         if let Some(other) = candidate.as_ref().filter(|other| other.name != to.name) {
             return Err(transient!("{} is about to bootstrap the cluster", other.name));
@@ -52,7 +52,7 @@ impl Promise {
     }
 
     /// Releases the promise, unless it was renewed. Blocks until that is durable.
-    fn release(&self, to: &Founder) -> Result<(), Failure> {
+    fn release(&self, to: &BootstrapCandidate) -> Result<(), Failure> {
         let mut candidate = self.candidate.lock();
         if candidate.as_ref() == Some(to) {
             self.state.delete_prefix(Family::Raft, PROMISE, true).map_err(Failure::transient)?;
@@ -69,7 +69,7 @@ impl Member {
     }
 
     /// The bootstrapping peer that this member is waiting for.
-    fn other_candidate(&self) -> Option<Founder> {
+    fn other_candidate(&self) -> Option<BootstrapCandidate> {
         self.promise.candidate().filter(|candidate| candidate.id != self.me())
     }
 
@@ -98,7 +98,7 @@ impl Member {
         // A sole voter with an earlier promise may have bootstrapped the cluster before a restart.
         let may_have_bootstrapped = self.is_only_voter() && self.is_bootstrapping();
         let attempt = uuid::Uuid::new_v4().as_u64_pair().0;
-        let candidate = Founder { id: self.me(), name: self.options.name.clone(), attempt };
+        let candidate = BootstrapCandidate { id: self.me(), name: self.options.name.clone(), attempt };
         block_in_place(|| self.promise.grant(&candidate))?;
 
         let requests = others.iter().map(|other| async {
@@ -142,7 +142,7 @@ impl Member {
     }
 
     /// Handles a request from a member that is about to bootstrap.
-    pub(super) fn wait_for(&self, candidate: &Founder) -> Result<(), Failure> {
+    pub(super) fn wait_for(&self, candidate: &BootstrapCandidate) -> Result<(), Failure> {
         if !self.identity.cluster.load().is_empty() {
             return Err(permanent!("it belongs to a cluster already"));
         }
@@ -173,7 +173,7 @@ impl Member {
             let empty = DataDir::open(data_dir.alone_dir()).map_err(Failure::transient)?;
             std::fs::create_dir_all(empty.log_dir()).map_err(Failure::transient)?;
             let state = Arc::new(State::open(empty.state_dir()).map_err(Failure::transient)?);
-            let founder = Founder { id, name: address.to_owned(), attempt: 0 };
+            let founder = BootstrapCandidate { id, name: address.to_owned(), attempt: 0 };
             Promise { state, candidate: Mutex::default() }.grant(&founder)?;
             data_dir.replace_at_next_open().map_err(Failure::transient)
         };

@@ -1,7 +1,7 @@
 //! Tests chains of incremental checkpoints in a single-member group.
 
 use super::checkpoint;
-use super::replica::{GroupJournal, GroupReplica, Saved, ShardMachine};
+use super::replica::{GroupJournal, GroupReplica, LocalCheckpoint, ShardMachine};
 use crate::replica::Replica;
 use cluster::raft::{EntryId, Group, Options, PROPOSAL_BYTES_MAX, Position, Timing};
 use cluster::rpc::{Identity, Link, LinkOptions, Security};
@@ -62,7 +62,7 @@ impl Leader {
         let statuses = Arc::new(ShardStatuses::new(4));
         let worker = Arc::new(Worker::new(Arc::new(recovery), Arc::new(Nowhere), backlog.clone(), statuses));
         let feed = Arc::new(Feed::new(SHARD, worker, backlog, 0));
-        let saved = Arc::new(Saved::of(&state, SHARD).unwrap());
+        let saved = Arc::new(LocalCheckpoint::of(&state, SHARD).unwrap());
         let machine =
             ShardMachine { feed: feed.clone(), saved: saved.clone(), log: log.clone(), state: state.clone() };
         let timing = Timing::default();
@@ -104,10 +104,10 @@ impl Leader {
     fn saved(&self) -> (u64, Vec<u64>) {
         let mut entries = Vec::new();
         let prefix = prefix(SHARD);
-        let each = |key: &[u8], _: &[u8]| {
+        let visit = |key: &[u8], _: &[u8]| {
             entries.extend(key[prefix.len()..].try_into().map(u64::from_be_bytes));
         };
-        self.state.scan(Family::Checkpoints, &prefix, each).unwrap();
+        self.state.scan(Family::Checkpoints, &prefix, visit).unwrap();
         (self.replica.saved.get().0, entries)
     }
 }
@@ -128,7 +128,7 @@ async fn checkpoints_after_a_lost_one_are_rejected_until_the_shard_is_restored()
     // The one from 10 to 20 is lost.
     leader.save(1, 20, 30).await;
     assert_eq!(leader.saved(), (10, vec![10]));
-    assert!(!leader.replica.intake.is_open(), "the shard must be led anew");
+    assert!(!leader.replica.intake.is_open(), "the shard must be restored");
     assert!(leader.replica.saved.has_missed_one());
 
     leader.save(1, 10, 30).await;
@@ -136,7 +136,7 @@ async fn checkpoints_after_a_lost_one_are_rejected_until_the_shard_is_restored()
 
     leader.lead().await;
     leader.save(1, 10, 30).await;
-    assert_eq!(leader.saved(), (10, vec![10]), "it was made before the shard was led anew");
+    assert_eq!(leader.saved(), (10, vec![10]), "it was made before the shard was restored");
 
     leader.save(2, 10, 40).await;
     assert_eq!(leader.saved(), (40, vec![10, 40]));
@@ -162,7 +162,7 @@ async fn a_replica_that_missed_a_checkpoint_accepts_a_full_one() {
     assert!(futures::poll!(first.as_mut()).is_pending(), "another checkpoint is on its way");
 
     let second = leader.replica.save_full(&other).now_or_never();
-    assert_eq!(second, Some(Ok(())), "the first serves whoever asks again");
+    assert_eq!(second, Some(Ok(())), "the pending checkpoint also serves later requests");
 
     drop(held);
     first.await.unwrap();

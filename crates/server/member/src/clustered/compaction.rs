@@ -35,11 +35,8 @@ fn wake_idle_shards(member: &Member) {
     let recovery = &member.host.recovery;
     for sender in &member.senders {
         let number = group(sender.shard);
-        if recovery
-            .log
-            .pinning_index(number)
-            .is_some_and(|index| Some(index) == recovery.log.last_index(number))
-        {
+        let pinning_index = recovery.log.pinning_index(number);
+        if pinning_index.is_some() && pinning_index == recovery.log.last_index(number) {
             let directory = member.host.router.directories()[sender.shard as usize].clone();
             let entry = model::Entry { clock: recovery.clock.now(), ..model::Entry::default() };
             let committed = sender.send(directory, entry, None);

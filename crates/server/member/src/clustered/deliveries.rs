@@ -1,6 +1,6 @@
 //! Lets other members make the attempts of deliveries for this one.
 //!
-//! The other member fetches the attempt in a call of its own. A request that a frozen process reads much later is therefore
+//! The other member fetches the attempt in a separate call. A request that a frozen process reads much later is therefore
 //! harmless, and cannot overtake the alert's next notification.
 
 use super::Member;

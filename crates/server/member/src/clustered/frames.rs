@@ -44,7 +44,8 @@ impl Encoder {
             self.known += series.len() as u32;
         }
 
-        (entry.first_series, entry.new_series) = (self.known, last);
+        entry.first_series = self.known;
+        entry.new_series = last;
         swap_series(&mut entry.runs, &mut columns);
         frames.push(frame(*number, *identity, entry));
         swap_series(&mut entry.runs, &mut columns);
@@ -113,7 +114,9 @@ mod tests {
 
             for frame in encoded {
                 let entry = decoder.decode(&frame[HEADER..], defined.len() as u32).unwrap();
-                defined.extend(entry.new_series.iter().map(|one| one.tags.get("host").unwrap().to_owned()));
+                defined.extend(
+                    entry.new_series.iter().map(|series| series.tags.get("host").unwrap().to_owned()),
+                );
                 found.extend(
                     entry.runs.iter().flat_map(|run| &run.series).map(|at| defined[*at as usize].clone()),
                 );

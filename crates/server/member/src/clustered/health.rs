@@ -88,10 +88,11 @@ impl Member {
             return is_open && status.stalled.is_none();
         }
 
-        let now = (status.applied_index, Instant::now());
-        let (applied, since) = waiting.entry(replica.shard).or_insert(now);
-        if *applied != now.0 {
-            (*applied, *since) = now;
+        let now = Instant::now();
+        let (applied, since) = waiting.entry(replica.shard).or_insert((status.applied_index, now));
+        if *applied != status.applied_index {
+            *applied = status.applied_index;
+            *since = now;
         }
         since.elapsed() < STUCK_AFTER
     }
@@ -106,7 +107,11 @@ impl Member {
     /// `None` means that the member did not respond.
     pub(super) fn record_report(&self, id: MemberId, report: Option<Report>) {
         let mut observations = self.observations.lock();
-        let Some(report) = report else { return drop(observations.reports.remove(&id)) };
+        let Some(report) = report else {
+            observations.reports.remove(&id);
+            return;
+        };
+
         observations.accepted.extend(report.accepting.iter().map(|shard| (*shard, Instant::now())));
         observations.reports.insert(id, report);
     }
@@ -116,7 +121,7 @@ impl Member {
         self.observations.lock().reports.get(&id).is_none_or(Report::is_fit_to_lead)
     }
 
-    /// Whether the member has reported that it could serve the shard at once.
+    /// Whether the member has reported that it could serve the shard immediately.
     pub(super) fn is_ready_to_lead(&self, id: MemberId, shard: u32) -> bool {
         self.observations.lock().reports.get(&id).is_some_and(|report| report.works(Some(shard)))
     }
@@ -354,8 +359,8 @@ impl Member {
         }
 
         let relayed = status.details.relays.iter().filter(|(_, via)| **via == uuid);
-        reasons.extend(relayed.map(|((one, other), _)| {
-            format!("{name} relays between {}", list(&[status.name(one), status.name(other)], "and"))
+        reasons.extend(relayed.map(|((from, to), _)| {
+            format!("{name} relays between {}", list(&[status.name(from), status.name(to)], "and"))
         }));
         reasons
     }

@@ -3,8 +3,8 @@
 use super::Member;
 use super::gather::GetStatus;
 use crate::membership::{CALL_TIMEOUT, Responses};
-use crate::shard_count;
-use crate::wire::{self, Join, Joined, ReadIndex, Settled};
+use crate::shard_count::{self, JoinRefusal};
+use crate::wire::{self, Join, JoinResponse, ReadIndex, Settled};
 use catalog::{Command, MemberStatus};
 use cluster::{MemberId, Topic, carrier::kind};
 use limits::{Failure, transient};
@@ -75,16 +75,22 @@ pub async fn join_cluster(member: Weak<Member>, own: String) {
     }
 }
 
+/// The last time that a follower asked its leader whether it has a quorum.
+struct QuorumCheck {
+    at: Instant,
+    has_quorum: bool,
+}
+
 /// Allows writes and deliveries only while the catalog is up to date: a stale task list would misroute points.
 pub async fn monitor_quorum(member: Arc<Member>) {
     let mut lost: Option<Instant> = Some(Instant::now());
-    let mut last_check = (Instant::now(), false);
+    let mut last_check = QuorumCheck { at: Instant::now(), has_quorum: false };
     let mut was_frozen = false;
     let mut was_stalled = false;
     let mut writable_since = Instant::now();
     loop {
-        let leader = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
-        lost = if leader { None } else { lost.or_else(|| Some(Instant::now())) };
+        let has_quorum = member.cluster_id().is_some() && member.leader_has_quorum(&mut last_check).await;
+        lost = if has_quorum { None } else { lost.or_else(|| Some(Instant::now())) };
         let has_disk_failure = member.disk_failure().is_some();
         if has_disk_failure {
             writable_since = Instant::now();
@@ -101,17 +107,16 @@ pub async fn monitor_quorum(member: Arc<Member>) {
             member.replicated().set_delivering(false);
         }
 
-        let has_recovered = std::mem::replace(&mut was_stalled, is_stalled) && !is_stalled;
+        let has_recovered = was_stalled && !is_stalled;
+        was_stalled = is_stalled;
+
         let current = *member.current.borrow();
-        if current
-            && (was_frozen
-                || has_recovered
-                || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT))
-        {
+        let is_leaderless = || lost.is_some_and(|since| since.elapsed() >= LEADERLESS_TIMEOUT);
+        if current && (was_frozen || has_recovered || is_leaderless()) {
             member.current.send_replace(false);
             member.replicated().set_delivering(false);
         } else if !current
-            && leader
+            && has_quorum
             && !member.is_stopping()
             && member.catch_up().await
             && !member.catalog().is_outdated()
@@ -124,7 +129,8 @@ pub async fn monitor_quorum(member: Arc<Member>) {
 
         let slept = Instant::now();
         // A member that is up to date wakes only with the heartbeats.
-        limits::pulse(if current && leader { STATUS_POLL_INTERVAL } else { STATUS_POLL_INTERVAL / 2 }).await;
+        limits::pulse(if current && has_quorum { STATUS_POLL_INTERVAL } else { STATUS_POLL_INTERVAL / 2 })
+            .await;
         was_frozen = slept.elapsed() >= LEADERLESS_TIMEOUT;
     }
 }
@@ -158,21 +164,27 @@ async fn resume_deliveries(member: Arc<Member>) {
 /// True for the status of a member that is isolated or backfilling.
 fn is_isolated(status: Option<ClusterStatus>) -> bool {
     let itself = status.into_iter().flat_map(|status| status.members).find(|member| member.this);
-    itself.and_then(|member| member.alone).is_some_and(|alone| alone.until.is_none())
+    itself.and_then(|member| member.alone).is_some_and(|isolation| isolation.until.is_none())
 }
 
 impl Member {
     /// Whether the control group's leader has a quorum. A leader that lost it may still send heartbeats, so it is asked.
     /// `last` caches the time and result of that check.
-    async fn leader_has_quorum(&self, last: &mut (Instant, bool)) -> bool {
+    async fn leader_has_quorum(&self, last: &mut QuorumCheck) -> bool {
         let status = self.control.status();
         if status.fatal.is_some() || status.confirmed_leader().is_none() {
             return false;
         }
-        if !status.leads() && (!last.1 || last.0.elapsed() >= ANNOUNCE_INTERVAL) {
-            *last = (Instant::now(), matches!(self.read_index().await, ReadIndex::At(_)));
+        if status.leads() {
+            return true;
         }
-        status.leads() || last.1
+
+        if !last.has_quorum || last.at.elapsed() >= ANNOUNCE_INTERVAL {
+            let at = Instant::now();
+            let has_quorum = matches!(self.read_index().await, ReadIndex::At(_));
+            *last = QuorumCheck { at, has_quorum };
+        }
+        last.has_quorum
     }
 
     async fn awaits_backfill(&self) -> bool {
@@ -182,7 +194,10 @@ impl Member {
 
     async fn awaits_merge(&self) -> bool {
         let (mut isolated, is_any_silent) = self.isolated_peers().await;
-        isolated.extend(self.host.is_isolated().then(|| self.me()));
+        if self.host.is_isolated() {
+            isolated.push(self.me());
+        }
+
         let catalog = self.catalog();
         isolated.iter().any(|id| !catalog.is_rejoining(*id))
             || is_any_silent && catalog.deliveries().next().is_some()
@@ -201,7 +216,7 @@ impl Member {
             let is_own = |topic| catalog.is_owner(self.me(), catalog::Duty::Topic(topic));
             let queued = alerting.outbox.lanes.iter().filter(|(_, lane)| !lane.pending.is_empty());
 
-            // What the interim owner has planned is known only to it.
+            // Only the interim owner knows which notifications it has planned.
             let planned = alerting.log.receivers().iter().filter(|(id, _)| alerting.may_need_plans(**id));
             let has_pending = queued
                 .map(|((topic, _), _)| &**topic)
@@ -309,14 +324,14 @@ impl Member {
         let others: Vec<MemberId> =
             self.network.seen().iter().filter(|seen| seen.alive).map(|seen| seen.about.id).collect();
         for id in others {
-            if let Ok(Joined::Refused(why)) = self.request_join(id).await {
+            if let Ok(JoinResponse::Refused(why)) = self.request_join(id).await {
                 self.shut_down(why);
                 return;
             }
         }
     }
 
-    async fn request_join(&self, id: MemberId) -> Result<Joined, Failure> {
+    async fn request_join(&self, id: MemberId) -> Result<JoinResponse, Failure> {
         self.call_join(id, &Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards })
             .await
     }
@@ -380,12 +395,12 @@ impl Member {
         let mut joined = Ok(());
         for id in members {
             joined = match self.request_join(id).await.map(|response| self.follow(response)) {
-                Ok(Joined::Welcome { .. }) => return Ok(()),
-                Ok(Joined::Refused(why)) => {
+                Ok(JoinResponse::Welcome { .. }) => return Ok(()),
+                Ok(JoinResponse::Refused(why)) => {
                     self.shut_down(why.clone());
                     return Err(Failure::Permanent(why));
                 }
-                Ok(Joined::NotNow(why)) => Err(Failure::Transient(why)),
+                Ok(JoinResponse::NotNow(why)) => Err(Failure::Transient(why)),
                 Err(why) => Err(why),
             };
         }
@@ -393,17 +408,17 @@ impl Member {
     }
 
     /// Acts on the response to this member's join request, and returns what remains of it.
-    pub(super) fn follow(&self, response: Joined) -> Joined {
+    pub(super) fn follow(&self, response: JoinResponse) -> JoinResponse {
         match &response {
             // The control group sends the catalog next.
-            Joined::Welcome { cluster, .. } => self.set_cluster_id(cluster),
-            // The only voter has data of its own.
-            Joined::Refused(why) if self.adopts_shard_count && !self.is_only_voter() => {
-                if let Some(shards) = shard_count::of_refusal(why) {
-                    return Joined::NotNow(self.adopt_shard_count(shards));
+            JoinResponse::Welcome { cluster, .. } => self.set_cluster_id(cluster),
+            // A sole voter already has data, which is tied to its number of shards.
+            JoinResponse::Refused(why) if self.adopts_shard_count && !self.is_only_voter() => {
+                if let JoinRefusal::ShardCount(shards) = JoinRefusal::classify(why) {
+                    return JoinResponse::NotNow(self.adopt_shard_count(shards));
                 }
             }
-            Joined::Refused(_) | Joined::NotNow(_) => {}
+            JoinResponse::Refused(_) | JoinResponse::NotNow(_) => {}
         }
         response
     }
@@ -420,11 +435,11 @@ impl Member {
     }
 
     /// Handles a join request. Any member can.
-    pub(super) async fn admit_member(&self, newcomer: catalog::Member, shards: u32) -> Joined {
+    pub(super) async fn admit_member(&self, newcomer: catalog::Member, shards: u32) -> JoinResponse {
         let (cluster, removed, namesake) = {
             let catalog = self.catalog();
             let Some(cluster) = catalog.cluster().cloned() else {
-                return Joined::NotNow("there is no cluster here yet".to_owned());
+                return JoinResponse::NotNow("there is no cluster here yet".to_owned());
             };
             let removed = catalog.removed(newcomer.id).map(|removed| removed.name.to_string());
             let namesake = catalog.member_named(&newcomer.name).map(|member| member.id);
@@ -432,19 +447,19 @@ impl Member {
         };
 
         if let Some(name) = removed {
-            return Joined::Refused(format!(
+            return JoinResponse::Refused(format!(
                 "this member, {name}, was removed from the cluster: empty its data directory to join as a new member"
             ));
         }
 
         if cluster.shards != shards {
-            return Joined::Refused(shard_count::refusal(cluster.shards, shards));
+            return JoinResponse::Refused(shard_count::refusal(cluster.shards, shards));
         }
 
         if let Some(namesake) = namesake
             && self.is_seen(namesake)
         {
-            return Joined::NotNow(format!(
+            return JoinResponse::NotNow(format!(
                 "another member is called {} and is alive: give each its own hostname",
                 newcomer.name
             ));
@@ -453,13 +468,13 @@ impl Member {
         let uuid = newcomer.uuid.clone();
         if self.status_of(newcomer.id) == Some(MemberStatus::Leaving) {
             // It has lost its vote and asks whether it is removed. Registering it again would cancel the removal.
-            return Joined::Welcome { cluster: cluster.id, uuid };
+            return JoinResponse::Welcome { cluster: cluster.id, uuid };
         }
 
         match self.change(&Command::PutMember { member: newcomer, now: wall() }).await {
-            Ok(_) => Joined::Welcome { cluster: cluster.id, uuid },
-            Err(Failure::Permanent(why)) => Joined::Refused(why),
-            Err(Failure::Transient(why)) => Joined::NotNow(why),
+            Ok(_) => JoinResponse::Welcome { cluster: cluster.id, uuid },
+            Err(Failure::Permanent(why)) => JoinResponse::Refused(why),
+            Err(Failure::Transient(why)) => JoinResponse::NotNow(why),
         }
     }
 }

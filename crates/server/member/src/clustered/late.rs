@@ -38,7 +38,7 @@ impl Member {
             };
             let returned = async { while !has_returned() && changes.changed().await.is_ok() {} };
 
-            // Without quorum, this member cannot tell who is gone, nor what receivers have.
+            // Without quorum, this member knows neither which members are down nor what receivers have.
             if tokio::time::timeout(CORRECTION_DELAY, returned).await.is_err() && member.no_quorum().is_none()
             {
                 in_flight.retain(|key, content| {

@@ -87,10 +87,9 @@ async fn reconcile(member: &Arc<Member>, replica: &Arc<GroupReplica>, state: &mu
         replica.step_down();
     }
 
-    // Its followers would keep a leader that accepts no points.
-    if (is_isolated || !member.is_fit_to_lead(member.me()))
-        && replica.group.status().confirmed_leader().is_some()
-    {
+    // Followers would not replace a leader that is alive but accepts no points.
+    let is_unfit = is_isolated || !member.is_fit_to_lead(member.me());
+    if is_unfit && replica.group.status().confirmed_leader().is_some() {
         member.transfer_leadership(&replica.group).await;
     }
 
@@ -187,6 +186,7 @@ async fn request_checkpoint(
     if state.requested_at.is_some_and(|requested_at| requested_at.elapsed() < FULL_CHECKPOINT_INTERVAL) {
         return;
     }
+
     state.requested_at = Some(Instant::now());
     let topic = Topic { kind: carrier::kind::ORDER, group: replica.group.number() };
     if let Err(error) = member.request(leader, topic, &Order::SaveWhole, RESPONSE_TIMEOUT).await {
@@ -263,9 +263,11 @@ async fn change_voters(
 
     // A departing leader transfers leadership first; its successor completes the change.
     if !wanted.contains(&member.me()) {
-        let stay = || wanted.intersection(voters);
-        let next =
-            stay().find(|id| member.is_seen(**id)).or_else(|| stay().next()).or_else(|| wanted.first());
+        let remaining = || wanted.intersection(voters);
+        let next = remaining()
+            .find(|id| member.is_seen(**id))
+            .or_else(|| remaining().next())
+            .or_else(|| wanted.first());
         let Some(&next) = next else { return Ok(()) };
         if !voters.contains(&next) {
             let both = wanted.union(voters).copied().collect();

@@ -89,9 +89,9 @@ impl ControlMachine {
             position.id = entry.id;
             match &entry.content {
                 Content::Proposal(proposal) => {
-                    let command = Command::decode(&proposal.bytes);
-                    commands
-                        .push((entry.id.index, command.map_err(|error| self.halt(entry.id.index, &error))?));
+                    let command = Command::decode(&proposal.bytes)
+                        .map_err(|error| self.halt(entry.id.index, &error))?;
+                    commands.push((entry.id.index, command));
                     offsets.push(offset);
                     bytes += proposal.bytes.len();
                 }
@@ -100,7 +100,7 @@ impl ControlMachine {
             }
         }
 
-        // After a power failure the log is replayed only once a leader says what is committed. A member that restarts in
+        // After a power failure the log is replayed only once a leader reports the commit index. A member that restarts in
         // isolation has no leader, and would drop the points of a task that it lacks.
         let is_migration = entries.first().is_some_and(is_migrated);
         let saves_later = is_alert_traffic(&commands) && !is_migration;

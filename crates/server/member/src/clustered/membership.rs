@@ -77,20 +77,23 @@ impl Membership for Member {
         let is_from_task = identity.is_some_and(|(sender, _)| is_loopback(sender));
         let senders = if is_from_task { &self.loopback_senders } else { &self.senders };
 
-        let sent = lanes.into_iter().map(|(shard, runs)| {
+        let mut commits: Vec<(u32, Commit)> = Vec::with_capacity(lanes.len() + lost.len());
+        for (shard, runs) in lanes {
             let directory = directories[shard as usize].clone();
             directory.lock().note_written(&runs, clock);
             let entry =
                 Entry { clock, runs, named: named.remove(&shard).unwrap_or_default(), ..Entry::default() };
             let ack = senders[shard as usize].send(directory, entry, identity);
             let stopping = move |_| WriteError::Unconfirmed(limit, "the server is stopping".into());
-            (shard, async move { ack.await.map_err(stopping)?.map(|()| None) }.boxed().shared())
-        });
+            let commit = async move { ack.await.map_err(stopping)?.map(|()| None) };
+            commits.push((shard, commit.boxed().shared()));
+        }
 
-        // Last, because the error says that the other shards have accepted their points.
-        let lost =
-            lost.into_iter().map(|(shard, _)| (shard, ready(Err(WriteError::Lost(shard))).boxed().shared()));
-        sent.chain(lost).collect()
+        // These come last, because their error states that the other shards have accepted their points.
+        for (shard, _) in lost {
+            commits.push((shard, ready(Err(WriteError::Lost(shard))).boxed().shared()));
+        }
+        commits
     }
 
     fn explain_timeout(&self, shard: u32) -> String {
@@ -130,8 +133,9 @@ impl Membership for Member {
 
     fn peers(&self) -> Vec<(MemberId, String)> {
         let catalog = self.catalog();
-        let live =
-            catalog.members().filter(|one| one.id != self.me() && one.status == catalog::MemberStatus::Alive);
+        let live = catalog
+            .members()
+            .filter(|member| member.id != self.me() && member.status == catalog::MemberStatus::Alive);
         live.map(|member| (member.id, member.name.to_string())).collect()
     }
 

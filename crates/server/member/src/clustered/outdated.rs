@@ -47,7 +47,7 @@ impl Member {
         recovery.state.delete_prefix(store::Family::Checkpoints, crate::shard_count::KEY, true)
     }
 
-    /// Says which members an outdated cluster waits for. `None` if it is not outdated, or about to raise its version.
+    /// Names the members that an outdated cluster waits for. `None` if it is not outdated, or about to raise its version.
     pub(super) fn awaited_upgrade(&self) -> Option<String> {
         if !self.catalog().is_outdated() {
             return None;

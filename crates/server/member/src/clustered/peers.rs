@@ -25,7 +25,7 @@ const DIRECT_RESPONSES_MIN: u32 = 5;
 #[derive(Serialize, Deserialize)]
 pub struct GetReport;
 
-/// What a member says about itself.
+/// A member's report on its own health.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// The shards that it leads and commits points for.

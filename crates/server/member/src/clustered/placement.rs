@@ -201,9 +201,9 @@ impl Member {
 
     /// Proposes without forwarding. If leadership was lost, the next leader makes the change.
     async fn propose_as_leader(&self, command: &Command) -> Result<(), Failure> {
-        use crate::wire::Proposed;
+        use crate::wire::ProposeResponse;
         match self.propose_here(command.encode().into()).await {
-            Proposed::Done(done) => done.map(drop).map_err(Failure::Permanent),
+            ProposeResponse::Done(done) => done.map(drop).map_err(Failure::Permanent),
             other => Err(transient!("{other:?}")),
         }
     }

@@ -4,7 +4,7 @@
 use super::Member;
 use super::machine::proposal;
 use crate::catalog_store;
-use crate::wire::{self, Applied, Proposed, ReadIndex};
+use crate::wire::{self, Applied, ProposeResponse, ReadIndex};
 use bytes::Bytes;
 use catalog::Command;
 use cluster::raft::ProposeError;
@@ -25,11 +25,11 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Short, because a read index request is safe to retry.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A larger report is worth a round of its own.
+/// A larger report is proposed immediately, instead of sharing a round with the next command.
 const REPORT_BYTES_MAX: usize = 2 << 10;
 
 /// An encoded command, and the caller that waits for it to be proposed.
-pub(super) type Unproposed = (Bytes, oneshot::Sender<crate::journal::Proposed>);
+pub(super) type QueuedProposal = (Bytes, oneshot::Sender<crate::journal::PendingProposal>);
 
 fn control(kind: u32) -> Topic {
     Topic { kind, group: 0 }
@@ -42,18 +42,18 @@ impl Member {
         let mut last = String::new();
         while begun.elapsed() < REQUEST_TIMEOUT {
             match self.propose_once(command).await {
-                Proposed::Done(Ok(applied)) => {
+                ProposeResponse::Done(Ok(applied)) => {
                     self.wait_applied(applied.index, RESPONSE_TIMEOUT).await;
                     return Ok(applied);
                 }
-                Proposed::Done(Err(rejection)) => return Err(Failure::Permanent(rejection)),
-                Proposed::Unknown(why) => {
+                ProposeResponse::Done(Err(rejection)) => return Err(Failure::Permanent(rejection)),
+                ProposeResponse::Unknown(why) => {
                     return Err(transient!(
                         "the leader did not finish the change ({why}): it may have been applied, check before you try again"
                     ));
                 }
-                Proposed::Retry(why) => last = why,
-                Proposed::NotLeader(_) => {}
+                ProposeResponse::Retry(why) => last = why,
+                ProposeResponse::NotLeader(_) => {}
             }
 
             self.leader_changed(RETRY_DELAY).await;
@@ -72,7 +72,7 @@ impl Member {
 
             let leader = self.control_leader();
             tokio::select! {
-                proposed = self.propose_once(command) => if let Proposed::Done(done) = proposed {
+                proposed = self.propose_once(command) => if let ProposeResponse::Done(done) = proposed {
                     return done.map_err(Failure::Permanent);
                 },
                 // An unresponsive leader is replaced long before the request times out.
@@ -82,13 +82,13 @@ impl Member {
         }
     }
 
-    async fn propose_once(&self, command: &Command) -> Proposed {
+    async fn propose_once(&self, command: &Command) -> ProposeResponse {
         if !command.is_about_membership() && self.catalog().is_outdated() {
-            return Proposed::Retry(self.why_not_current());
+            return ProposeResponse::Retry(self.why_not_current());
         }
 
         let Some(leader) = self.control_leader() else {
-            return Proposed::Retry("the control group has no leader".into());
+            return ProposeResponse::Retry("the control group has no leader".into());
         };
         let encoding = catalog_store::encoding(&self.catalog());
         let body: Bytes = encoding(command.encode()).into();
@@ -97,21 +97,23 @@ impl Member {
         }
 
         match self.carrier.call(leader, control(kind::PROPOSE), body, RESPONSE_TIMEOUT).await {
-            Ok(response) => wire::decode(&response).unwrap_or_else(|why| Proposed::Unknown(why.into())),
+            Ok(response) => {
+                wire::decode(&response).unwrap_or_else(|why| ProposeResponse::Unknown(why.into()))
+            }
             Err(
                 error @ (CarryError::Unreachable { .. } | CarryError::Denied { .. } | CarryError::Refused(_)),
-            ) => Proposed::Retry(error.to_string()),
-            Err(error @ CarryError::Timeout { .. }) => Proposed::Unknown(error.to_string()),
+            ) => ProposeResponse::Retry(error.to_string()),
+            Err(error @ CarryError::Timeout { .. }) => ProposeResponse::Unknown(error.to_string()),
         }
     }
 
     /// Proposes to the local control group. Fails unless this member leads it.
-    pub async fn propose_here(&self, command: Bytes) -> Proposed {
+    pub async fn propose_here(&self, command: Bytes) -> ProposeResponse {
         let is_report = command.len() <= REPORT_BYTES_MAX
             && Command::decode(&command).is_ok_and(|command| command.is_report());
         let (submitted, proposed) = oneshot::channel();
         for (command, submitted) in self.held_reports.batch((command, submitted), is_report).await {
-            // A caller that has given up may have proposed its command elsewhere since.
+            // A caller that has stopped waiting may have proposed its command elsewhere since.
             if !submitted.is_closed() {
                 let _ = submitted.send(self.control.propose(proposal(command)).boxed());
             }
@@ -120,18 +122,20 @@ impl Member {
         let proposed = async { proposed.await.map_err(|_| ProposeError::Stopped)?.await };
         // A leader without quorum would otherwise block until quorum returns.
         let Ok(proposed) = tokio::time::timeout(RESPONSE_TIMEOUT, proposed).await else {
-            return Proposed::Unknown(format!("no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"));
+            return ProposeResponse::Unknown(format!(
+                "no quorum has confirmed it within {RESPONSE_TIMEOUT:?}"
+            ));
         };
 
         match proposed {
             Ok((_, response)) => match wire::decode(&response) {
-                Ok(done) => Proposed::Done(done),
-                Err(why) => Proposed::Unknown(why.into()),
+                Ok(done) => ProposeResponse::Done(done),
+                Err(why) => ProposeResponse::Unknown(why.into()),
             },
-            Err(ProposeError::NotLeader { leader }) => Proposed::NotLeader(leader),
-            Err(ProposeError::Unknown(why)) => Proposed::Unknown(why),
-            Err(error @ ProposeError::TooLarge { .. }) => Proposed::Done(Err(error.to_string())),
-            Err(error) => Proposed::Retry(error.to_string()),
+            Err(ProposeError::NotLeader { leader }) => ProposeResponse::NotLeader(leader),
+            Err(ProposeError::Unknown(why)) => ProposeResponse::Unknown(why),
+            Err(error @ ProposeError::TooLarge { .. }) => ProposeResponse::Done(Err(error.to_string())),
+            Err(error) => ProposeResponse::Retry(error.to_string()),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::checkpoint::{self, End, FULL};
 use crate::error::needs_newer_build;
-use crate::journal::{Journal, Proposed};
+use crate::journal::{Journal, PendingProposal};
 use crate::replica::Replica;
 use bytes::Bytes;
 use cluster::raft::{Committed, Content, Group, Machine, Position, Proposal, SnapshotSource};
@@ -37,7 +37,7 @@ const VALUE_MAX: u32 = 1 << 30;
 pub struct GroupReplica {
     pub replica: Arc<Replica>,
     pub group: Group,
-    pub saved: Arc<Saved>,
+    pub saved: Arc<LocalCheckpoint>,
     /// Set when the replica must restart as the only voter.
     pub forced: OnceLock<ForceVoter>,
     /// Held from the request for a full checkpoint until it is sent. One checkpoint serves all replicas.
@@ -55,14 +55,14 @@ pub struct ForceVoter {
 }
 
 /// The local checkpoint.
-pub struct Saved {
-    at: Mutex<SavedAt>,
+pub struct LocalCheckpoint {
+    at: Mutex<CheckpointState>,
     /// Incremented for each saved checkpoint.
     pub changed: watch::Sender<u64>,
 }
 
 #[derive(Default)]
-struct SavedAt {
+struct CheckpointState {
     position: Position,
     /// The last applied entry that is not part of a checkpoint.
     last_change: u64,
@@ -71,12 +71,12 @@ struct SavedAt {
     missed: bool,
 }
 
-impl Saved {
+impl LocalCheckpoint {
     /// Loads a shard's checkpoint position from the store.
-    pub fn of(state: &State, shard: u32) -> Result<Saved, cluster::raft::Error> {
+    pub fn of(state: &State, shard: u32) -> Result<LocalCheckpoint, cluster::raft::Error> {
         let position = SavedShard::new(state, shard).position()?.unwrap_or_default();
-        let at = Mutex::new(SavedAt { position, ..SavedAt::default() });
-        Ok(Saved { at, changed: watch::Sender::new(0) })
+        let at = Mutex::new(CheckpointState { position, ..CheckpointState::default() });
+        Ok(LocalCheckpoint { at, changed: watch::Sender::new(0) })
     }
 
     fn position(&self) -> Position {
@@ -86,7 +86,8 @@ impl Saved {
     fn set(&self, position: Position) {
         let mut saved = self.at.lock();
         saved.outdated_since = (saved.last_change > position.id.index).then(Instant::now);
-        (saved.position, saved.missed) = (position, false);
+        saved.position = position;
+        saved.missed = false;
         drop(saved);
         self.changed.send_modify(|changed| *changed += 1);
     }
@@ -130,7 +131,7 @@ impl Journal for GroupJournal {
         .boxed()
     }
 
-    fn propose(&self, term: u64, proposal: Proposal) -> Proposed {
+    fn propose(&self, term: u64, proposal: Proposal) -> PendingProposal {
         self.0.propose_in(term, proposal).boxed()
     }
 
@@ -146,7 +147,7 @@ impl Journal for GroupJournal {
 /// The group's state machine: keeps the checkpoint, and feeds the pipeline while this member leads.
 pub struct ShardMachine {
     pub feed: Arc<Feed>,
-    pub saved: Arc<Saved>,
+    pub saved: Arc<LocalCheckpoint>,
     pub log: Arc<Log>,
     pub state: Arc<State>,
 }
@@ -230,7 +231,8 @@ impl Machine for ShardMachine {
                         true
                     }
                 };
-                responses.push(if self.feed.pass(entry) && accepted { Bytes::new() } else { SKIPPED });
+                let is_passed = self.feed.pass(entry);
+                responses.push(if is_passed && accepted { Bytes::new() } else { SKIPPED });
             }
             Ok(responses)
         }
@@ -300,7 +302,7 @@ pub fn write_pair(out: &mut impl Write, key: &[u8], value: &[u8]) -> io::Result<
 }
 
 /// Reads pairs written by [`write_pair`] until EOF.
-pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -> io::Result<()> {
+pub fn read_pairs(mut from: impl Read, mut visit: impl FnMut(Vec<u8>, Vec<u8>)) -> io::Result<()> {
     fn next(from: &mut impl Read) -> io::Result<Option<Vec<u8>>> {
         let mut length = [0; 4];
         match from.read_exact(&mut length) {
@@ -323,7 +325,7 @@ pub fn read_pairs(mut from: impl Read, mut each: impl FnMut(Vec<u8>, Vec<u8>)) -
 
     while let Some(key) = next(&mut from)? {
         let value = next(&mut from)?.ok_or(io::ErrorKind::UnexpectedEof)?;
-        each(key, value);
+        visit(key, value);
     }
     Ok(())
 }
@@ -337,7 +339,7 @@ impl Deref for GroupReplica {
 }
 
 impl GroupReplica {
-    pub fn new(replica: Arc<Replica>, group: Group, saved: Arc<Saved>) -> GroupReplica {
+    pub fn new(replica: Arc<Replica>, group: Group, saved: Arc<LocalCheckpoint>) -> GroupReplica {
         GroupReplica {
             replica,
             group,

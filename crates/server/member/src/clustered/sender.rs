@@ -4,7 +4,7 @@
 use super::Member;
 use super::frames::{Encoder, HEADER};
 use super::unsent::{Sender, Write};
-use crate::intake::{NotAccepted, Pending, Session};
+use crate::intake::{NotAccepted, PendingCommit, Session};
 use crate::membership::WriteTarget;
 use crate::replica::Replica;
 use bytes::Bytes;
@@ -30,7 +30,7 @@ const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const FRAMES_MAX: usize = 64;
 
 /// Why a session with a leader has ended.
-enum Ended {
+enum SessionEnd {
     /// The member is not the leader. Carries a leader hint.
     NotLeading(Option<MemberId>),
     /// The connection was lost, or must be replaced.
@@ -52,11 +52,11 @@ impl Sender {
             let target = write_target.borrow_and_update().clone();
             let ended = tokio::select! {
                 ended = self.send_to_target(member, &target, hint, &mut unacked) => ended,
-                _ = write_target.changed() => Ended::NotLeading(None),
+                _ = write_target.changed() => SessionEnd::NotLeading(None),
             };
             hint = match ended {
-                Ended::NotLeading(leader) => leader,
-                Ended::Lost => None,
+                SessionEnd::NotLeading(leader) => leader,
+                SessionEnd::Lost => None,
             };
             unacked.retain(|write| !write.is_abandoned());
 
@@ -80,7 +80,7 @@ impl Sender {
         write_target: &WriteTarget,
         hint: Option<MemberId>,
         unacked: &mut VecDeque<Write>,
-    ) -> Ended {
+    ) -> SessionEnd {
         let own = match write_target {
             WriteTarget::Paused => std::future::pending().await,
             WriteTarget::Isolated(host) => host.replica(self.shard),
@@ -89,7 +89,7 @@ impl Sender {
                     return tokio::select! {
                         ended = self.remote(member, leader, unacked) => ended,
                         // An unresponsive leader is replaced long before its connection breaks.
-                        next = self.replaced(member, leader) => Ended::NotLeading(next),
+                        next = self.replaced(member, leader) => SessionEnd::NotLeading(next),
                     };
                 }
                 leader => leader.and(member.replica(self.shard)).map(|replica| replica.replica.clone()),
@@ -98,22 +98,22 @@ impl Sender {
 
         match own {
             Some(replica) => self.local(&replica, unacked).await,
-            None => Ended::NotLeading(None),
+            None => SessionEnd::NotLeading(None),
         }
     }
 
     /// Sends to this member's own replica.
-    async fn local(&self, replica: &Replica, unacked: &mut VecDeque<Write>) -> Ended {
-        let Some(mut session) = replica.intake.session() else { return Ended::NotLeading(None) };
+    async fn local(&self, replica: &Replica, unacked: &mut VecDeque<Write>) -> SessionEnd {
+        let Some(mut session) = replica.intake.session() else { return SessionEnd::NotLeading(None) };
         let backlog = &replica.feed.backlog;
-        let mut pending: FuturesOrdered<Pending> = FuturesOrdered::new();
+        let mut pending: FuturesOrdered<PendingCommit> = FuturesOrdered::new();
         let mut offered = 0;
         loop {
             while offered < unacked.len() {
                 let Write { identity, directory, entry, .. } = &mut unacked[offered];
                 match replica.intake.offer_own(&mut session, *identity, directory, entry) {
                     Ok(response) => pending.push_back(response),
-                    Err(NotAccepted) => return Ended::NotLeading(None),
+                    Err(NotAccepted) => return SessionEnd::NotLeading(None),
                 }
                 offered += 1;
             }
@@ -125,7 +125,7 @@ impl Sender {
                         offered -= 1;
                         acknowledge(unacked.pop_front());
                     }
-                    Err(NotAccepted) => return Ended::Lost,
+                    Err(NotAccepted) => return SessionEnd::Lost,
                 },
                 // Committed writes are acknowledged even while the next one waits for capacity.
                 () = async { self.wait_for_write().await; backlog.wait_for_room().await }, if offered < IN_FLIGHT_MAX => {
@@ -136,14 +136,14 @@ impl Sender {
     }
 
     /// Sends to another member.
-    async fn remote(&self, member: &Member, leader: MemberId, unacked: &mut VecDeque<Write>) -> Ended {
+    async fn remote(&self, member: &Member, leader: MemberId, unacked: &mut VecDeque<Write>) -> SessionEnd {
         let (frames, outgoing) = mpsc::channel(FRAMES_MAX);
         let topic = Topic { kind: kind::INGEST, group: shard::entry::group(self.shard) };
         let stream = member.carrier.stream(leader, topic, ReceiverStream::new(outgoing).boxed());
         let mut acks = match stream.await {
             Ok(acks) => acks,
-            Err(CarryError::Refused(text)) => return Ended::NotLeading(read_hint(&text)),
-            Err(_) => return Ended::Lost,
+            Err(CarryError::Refused(text)) => return SessionEnd::NotLeading(read_hint(&text)),
+            Err(_) => return SessionEnd::Lost,
         };
 
         let mut encoder = Encoder::default();
@@ -152,7 +152,7 @@ impl Sender {
             while sent < unacked.len() {
                 for frame in encoder.encode(&mut unacked[sent]) {
                     if frames.send(frame).await.is_err() {
-                        return Ended::Lost;
+                        return SessionEnd::Lost;
                     }
                 }
                 sent += 1;
@@ -161,9 +161,9 @@ impl Sender {
             tokio::select! {
                 biased;
                 ack = acks.next() => {
-                    let Some(Ok(ack)) = ack else { return Ended::Lost };
+                    let Some(Ok(ack)) = ack else { return SessionEnd::Lost };
                     let Some(number) = ack.first_chunk().map(|bytes| u64::from_le_bytes(*bytes)) else {
-                        return Ended::NotLeading(None);
+                        return SessionEnd::NotLeading(None);
                     };
                     let mut is_outdated = false;
                     while let Some(write) = unacked.front().filter(|write| write.number <= number && sent > 0) {
@@ -172,7 +172,7 @@ impl Sender {
                         acknowledge(unacked.pop_front());
                     }
                     if is_outdated {
-                        return Ended::Lost;
+                        return SessionEnd::Lost;
                     }
                 }
                 () = self.wait_for_write(), if sent < IN_FLIGHT_MAX => unacked.extend(self.next()),
@@ -215,6 +215,7 @@ pub fn not_leading(leader: Option<MemberId>) -> String {
     }
 }
 
+/// Decodes [`not_leading`]. On the wire, the refusal of a stream is only a string.
 fn read_hint(text: &str) -> Option<MemberId> {
     text.strip_prefix(HINT)?.parse().ok()
 }
@@ -244,7 +245,7 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
             }
             () = replica.feed.backlog.wait_for_room(), if next.is_some() => {
                 let frame = next.take().unwrap_or_default();
-                match take(&replica, &mut session, &mut decoder, &frame) {
+                match accept_frame(&replica, &mut session, &mut decoder, &frame) {
                     Ok(Some((number, response))) => pending.push_back(async move { (number, response.await) }),
                     Ok(None) => {}
                     Err(why) if why.is_transient() => return,
@@ -259,12 +260,12 @@ pub async fn receive(replica: Arc<Replica>, mut frames: cluster::Frames, acks: m
 }
 
 /// Returns `None` if the frame only defines series.
-fn take(
+fn accept_frame(
     replica: &Replica,
     session: &mut Session,
     decoder: &mut Decoder,
     frame: &[u8],
-) -> Result<Option<(u64, Pending)>, Failure> {
+) -> Result<Option<(u64, PendingCommit)>, Failure> {
     let word = |at: usize| Some(u64::from_le_bytes(*frame.get(at * 8..)?.first_chunk()?));
     let (Some(number), Some(sender), Some(own)) = (word(0), word(1), word(2)) else {
         return Err(permanent!("a frame is too short"));

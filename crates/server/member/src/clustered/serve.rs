@@ -4,7 +4,7 @@ use super::Member;
 use super::replica::GroupReplica;
 use super::sender::{not_leading, receive};
 use crate::host::SETTLE_TIMEOUT;
-use crate::wire::{self, Founder, Join, Joined, Order, Settled};
+use crate::wire::{self, BootstrapCandidate, Join, JoinResponse, Order, Settled};
 use bytes::Bytes;
 use cluster::raft::{Group, Groups};
 use cluster::{Frames, MemberId, Receiver, Topic, carrier::kind};
@@ -135,7 +135,7 @@ impl Member {
         match topic.kind {
             kind::JOIN => match wire::decode(body)? {
                 Join::TakeIn { member: catalog::Member { id, .. }, .. }
-                | Join::WaitFor(Founder { id, .. })
+                | Join::WaitFor(BootstrapCandidate { id, .. })
                     if id != from =>
                 {
                     Err(permanent!("a member can only ask for itself"))
@@ -208,12 +208,12 @@ impl Member {
     }
 
     /// Joins the cluster of the member at `address`, on an operator's request.
-    async fn join_via(&self, from: MemberId, address: &str) -> Joined {
+    async fn join_via(&self, from: MemberId, address: &str) -> JoinResponse {
         if from != self.me() && self.has_unused_cluster() {
-            return Joined::NotNow(self.abandon_cluster(from, address));
+            return JoinResponse::NotNow(self.abandon_cluster(from, address));
         }
         if let Some(cluster) = self.cluster_id() {
-            return Joined::Welcome { cluster, uuid: self.uuid.clone() };
+            return JoinResponse::Welcome { cluster, uuid: self.uuid.clone() };
         }
 
         let join = Join::TakeIn { member: self.catalog_entry(), shards: self.host.options.shards };
@@ -221,7 +221,7 @@ impl Member {
         let response = self.network.call_address(address, topic, wire::encode(&join), SETTLE_TIMEOUT).await;
         match response.map_err(Failure::transient).and_then(|response| wire::decode(&response)) {
             Ok(joined) => self.follow(joined),
-            Err(why) => Joined::NotNow(why.into()),
+            Err(why) => JoinResponse::NotNow(why.into()),
         }
     }
 

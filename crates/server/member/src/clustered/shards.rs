@@ -2,7 +2,7 @@
 
 use super::Member;
 use super::leadership::supervise;
-use super::replica::{ForceVoter, GroupJournal, GroupReplica, Saved, ShardMachine};
+use super::replica::{ForceVoter, GroupJournal, GroupReplica, LocalCheckpoint, ShardMachine};
 use crate::replica::Replica;
 use crate::wire::{self, Order};
 use catalog::{MemberStatus, ShardPlace};
@@ -91,7 +91,7 @@ async fn start(member: &Arc<Member>, shard: u32, joins: bool) {
 async fn open(member: &Member, shard: u32, joins: bool) -> Result<Arc<GroupReplica>, Failure> {
     let host = &member.host;
     let recovery = &member.host.recovery;
-    let saved = Arc::new(Saved::of(&recovery.state, shard).map_err(Failure::transient)?);
+    let saved = Arc::new(LocalCheckpoint::of(&recovery.state, shard).map_err(Failure::transient)?);
     let worker = host.worker(shard).clone();
     let backlog = host.backlog.clone();
     let feed = Arc::new(Feed::new(shard, worker, backlog, saved.get().0));

@@ -8,8 +8,9 @@ use shard::directory::SharedDirectory;
 use std::collections::VecDeque;
 use tokio::sync::{Notify, oneshot};
 
-/// A write below both this number of points and this many string bytes cannot be too large.
-const LARGE: (usize, usize) = (10_000, 1 << 20);
+/// A write below both of these limits cannot be too large, and need not be encoded to find out.
+const LARGE_POINTS: usize = 10_000;
+const LARGE_STRING_BYTES: usize = 1 << 20;
 
 pub struct Sender {
     pub shard: u32,
@@ -106,13 +107,13 @@ impl Sender {
 /// Raft rejects oversized entries, so they are not sent.
 fn too_large(entry: &Entry) -> Option<WriteError> {
     let columns = entry.runs.iter().flat_map(|run| &run.fields);
-    let texts = columns.map(|(_, column)| match &column.data {
-        Data::Str(texts) => texts.parts().0.len(),
+    let string_bytes = columns.map(|(_, column)| match &column.data {
+        Data::Str(strings) => strings.parts().0.len(),
         Data::Mixed(values) => values.iter().map(text_bytes).sum(),
         _ => 0,
     });
 
-    if entry.points() < LARGE.0 && texts.sum::<usize>() < LARGE.1 {
+    if entry.points() < LARGE_POINTS && string_bytes.sum::<usize>() < LARGE_STRING_BYTES {
         return None;
     }
 

@@ -112,7 +112,7 @@ impl Call for GetLive {
 const LIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Host {
-    /// What `read` finds in each shard that runs here, with the shard's number. A worker that is busy for longer than `limit`
+    /// The result of `read` for each local shard, with the shard's number. A worker that is busy for longer than `limit`
     /// is left out.
     pub(crate) async fn read_shards<T: Send + 'static>(
         &self,
@@ -141,9 +141,9 @@ impl Host {
     }
 
     pub(crate) async fn live(&self, GetLive(alerts, search): &GetLive) -> Vec<(u32, AlertIds)> {
-        let asked = alerts.clone();
+        let candidates = alerts.clone();
         let search = *search;
-        let mut shards = self.read_shards(LIVE_TIMEOUT, move |shard| shard.live(&asked, search)).await;
+        let mut shards = self.read_shards(LIVE_TIMEOUT, move |shard| shard.live(&candidates, search)).await;
         if let Some((_, live)) = shards.first_mut() {
             live.extend(self.possibly_evicted(alerts));
         }

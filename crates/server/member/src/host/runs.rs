@@ -1,7 +1,7 @@
 //! Builds the tasks that the catalog lists as running, for the router and the shards.
 
 use super::Host;
-use crate::wanted::Wanted;
+use crate::wanted::WantedTasks;
 use model::Name;
 use shard::definition::Run;
 use std::collections::BTreeSet;
@@ -60,15 +60,15 @@ impl Host {
     }
 
     /// Builds the current runs of these tasks. Adds those that fail to `unbuilt`.
-    fn build(&self, ids: BTreeSet<Name>, unbuilt: &mut BTreeSet<Name>) -> Wanted {
+    fn build(&self, ids: BTreeSet<Name>, unbuilt: &mut BTreeSet<Name>) -> WantedTasks {
         let runs: Vec<Option<Run>> = {
             let catalog = self.catalog();
-            let of = |run: &catalog::Run| Run {
+            let to_run = |run: &catalog::Run| Run {
                 revision: run.revision,
                 since: run.since,
                 definition: run.definition.to_vec(),
             };
-            ids.iter().map(|id| catalog.run(id).map(of)).collect()
+            ids.iter().map(|id| catalog.run(id).map(to_run)).collect()
         };
 
         if runs.len() >= PARALLEL_MIN {
@@ -76,24 +76,31 @@ impl Host {
             std::thread::scope(|scope| {
                 for part in runs.chunks(runs.len().div_ceil(self.workers.len())) {
                     scope.spawn(|| {
-                        part.iter().flatten().for_each(|run| drop(self.recovery.tasks.build(&run.encode())))
+                        for run in part.iter().flatten() {
+                            drop(self.recovery.tasks.build(&run.encode()));
+                        }
                     });
                 }
             });
         }
 
-        let build = |(id, run): (Name, Option<Run>)| {
-            let task = run.and_then(|run| {
-                let task = self.recovery.tasks.build_or_log(&run.encode());
-                unbuilt.extend(task.is_none().then(|| id.clone()));
-                Some((Arc::new(run), task?))
-            });
-            (id, task)
-        };
-        ids.into_iter().zip(runs).map(build).collect()
+        let mut tasks = WantedTasks::new();
+        for (id, run) in ids.into_iter().zip(runs) {
+            let Some(run) = run else {
+                tasks.insert(id, None);
+                continue;
+            };
+
+            let task = self.recovery.tasks.build_or_log(&run.encode());
+            if task.is_none() {
+                unbuilt.insert(id.clone());
+            }
+            tasks.insert(id, task.map(|task| (Arc::new(run), task)));
+        }
+        tasks
     }
 
-    fn set_tasks(&self, tasks: Wanted) {
+    fn set_tasks(&self, tasks: WantedTasks) {
         for (id, task) in &tasks {
             self.router.set_task(id, task.as_ref().map(|(_, task)| task.clone()));
             if task.is_none() {
@@ -102,11 +109,16 @@ impl Host {
         }
 
         let mut known = self.runs.known.lock();
-        let replace = |(id, task): (Name, Option<(Arc<Run>, _)>)| {
+        let mut ended: Vec<Arc<Run>> = Vec::new();
+        for (id, task) in tasks {
             let revision = task.as_ref().map(|(run, _)| run.revision);
-            known.set(id, task).filter(|before| Some(before.revision) != revision)
-        };
-        let ended: Vec<Arc<Run>> = tasks.into_iter().filter_map(replace).collect();
+            if let Some(previous) = known.set(id, task)
+                && Some(previous.revision) != revision
+            {
+                ended.push(previous);
+            }
+        }
+
         self.recovery.tasks.forget(&ended, known.tasks.len(), |task| {
             known.tasks.get(&task.id).is_some_and(|(_, wanted)| Arc::ptr_eq(wanted, task))
         });

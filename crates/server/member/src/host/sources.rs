@@ -50,17 +50,17 @@ impl Host {
         node: &Sideload,
         bytes: Vec<u8>,
     ) -> Result<(), Failure> {
-        let answer =
+        let response =
             Answer { task: task.id.clone(), node: node.node.clone(), call: (0, 0), last: true, bytes };
         self.restored_replica(shard)
             .await?
-            .log_other(|clock| Other::Answered(Answered { clock, answer }))
+            .log_other(|clock| Other::Answered(Answered { clock, answer: response }))
             .await
     }
 
     /// Logs the response to an external call in a shard that this member leads.
-    pub async fn log_response(&self, shard: u32, answer: Answer) -> Result<(), Failure> {
-        self.restored_replica(shard).await?.intake.log_response(&answer).await.map_err(Failure::transient)
+    pub async fn log_response(&self, shard: u32, response: Answer) -> Result<(), Failure> {
+        self.restored_replica(shard).await?.intake.log_response(&response).await.map_err(Failure::transient)
     }
 
     async fn restored_replica(&self, shard: u32) -> Result<Arc<Replica>, Failure> {

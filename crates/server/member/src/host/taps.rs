@@ -26,12 +26,16 @@ impl Host {
         let taps = self.router.taps();
 
         let is_same = |tap: &Arc<Tap>, wanted: &Arc<Recording>| tap.recording == *wanted;
-        if wanted().count() == taps.len() && taps.iter().zip(wanted()).all(|(tap, one)| is_same(tap, one)) {
+        if wanted().count() == taps.len()
+            && taps.iter().zip(wanted()).all(|(tap, recording)| is_same(tap, recording))
+        {
             return;
         }
 
         let known = |wanted: &Arc<Recording>| taps.iter().find(|tap| is_same(tap, wanted)).cloned();
-        self.router.set_taps(wanted().map(|one| known(one).unwrap_or_else(|| self.new_tap(one))).collect());
+        self.router.set_taps(
+            wanted().map(|recording| known(recording).unwrap_or_else(|| self.new_tap(recording))).collect(),
+        );
     }
 
     fn new_tap(&self, recording: &Arc<Recording>) -> Arc<Tap> {

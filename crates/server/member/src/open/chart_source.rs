@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 pub(super) fn connect(host: &Arc<Host>, membership: &Arc<dyn Membership>) {
     // The host owns the deliverer, so strong references would form a cycle.
-    let weak = (Arc::downgrade(host), Arc::downgrade(membership));
+    let host_ref = Arc::downgrade(host);
+    let membership_ref = Arc::downgrade(membership);
     host.replicated.deliverer.set_chart_source(move |(topic, id)| {
-        let host = weak.0.upgrade();
-        let membership = weak.1.upgrade();
+        let host = host_ref.upgrade();
+        let membership = membership_ref.upgrade();
         Box::pin(async move {
             let host = host?;
             let membership = membership?;

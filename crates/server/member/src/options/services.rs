@@ -9,6 +9,7 @@ use pipeline::Server;
 use std::sync::Arc;
 
 /// The part of the configuration that tasks and alerts use. It may change while the server runs.
+#[deprecated = "RENAME Configured ConfiguredServices"]
 pub struct Configured {
     pub server: Server,
     pub services: Services,
@@ -16,11 +17,12 @@ pub struct Configured {
     pub scalers: Scalers,
 }
 
-type Make = dyn Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync;
+type BuildFn = dyn Fn(&Config, &Server) -> Result<Configured, Failure> + Send + Sync;
 
 /// Builds the services that a configuration describes.
 #[derive(Clone)]
-pub struct Configure(Arc<Make>);
+#[deprecated = "RENAME Configure ServiceFactory"]
+pub struct Configure(Arc<BuildFn>);
 
 impl Configure {
     pub fn new(
@@ -36,6 +38,6 @@ impl Configure {
 
 impl std::fmt::Debug for Configure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Configure").finish_non_exhaustive()
+        f.debug_struct("ServiceFactory").finish_non_exhaustive()
     }
 }

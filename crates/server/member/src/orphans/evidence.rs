@@ -1,7 +1,7 @@
 //! Finds the firing alerts that nothing can report any more. In doubt, an alert has a source.
 
 use alert_types::{Handler, Role};
-use alerting::log::MemberKey;
+use alerting::MemberKey;
 use alerting::record::Origin;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::{Alert, Orphan};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 #[derive(Default)]
-pub struct Found {
+pub struct Findings {
     pub candidates: Vec<Candidate>,
     /// Some copies become orphans without another edit, when their originals recover.
     pub has_detached_copies: bool,
@@ -50,7 +50,7 @@ pub fn feeding_handlers(catalog: &Catalog) -> impl Iterator<Item = (&Name, &Hand
     handlers.filter(|(_, handler)| !matches!(handler.role, Role::Deliver | Role::Route))
 }
 
-/// Whether the `publish` or `escalate` handler that brought an alert to a topic is gone, so that no recovery can follow it.
+/// Whether the `publish` or `escalate` handler that forwarded an alert to a topic is gone, so that no recovery can follow it.
 fn is_detached(topic: &str, upstream: &BTreeSet<&str>, alert: &Alert) -> bool {
     let is_its_origin = |name: &&str| **name == *alert.source.topic || task_of_topic(name).is_some();
     !topic.starts_with(DELETED) && !upstream.iter().any(is_its_origin)
@@ -81,7 +81,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// `converted` collects the summaries from before the upgrade that were seen with a source.
-    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Found {
+    pub fn orphans(&self, converted: &mut BTreeSet<MemberKey>) -> Findings {
         let mut topics: Vec<_> = self
             .catalog
             .alerting()
@@ -92,7 +92,7 @@ impl<'a> Evidence<'a> {
 
         // A recovery also ends the alert's copies, which would get two if they came first.
         topics.sort_by_key(|(.., upstream)| upstream.len());
-        let mut found = Found::default();
+        let mut found = Findings::default();
         for (name, topic, upstream) in topics {
             for (id, alert) in topic.firing() {
                 let key = MemberKey { topic: name.clone(), id: id.clone(), task: alert.source.task.clone() };
@@ -100,7 +100,9 @@ impl<'a> Evidence<'a> {
                 let mut reason = if alert.source.via.is_empty() {
                     self.judge(name, &upstream, alert)
                 } else if self.has_aggregate(&upstream, alert) {
-                    converted.extend(is_converted.then(|| key.clone()));
+                    if is_converted {
+                        converted.insert(key.clone());
+                    }
                     None
                 } else {
                     (!is_converted || converted.contains(&key))
@@ -114,7 +116,7 @@ impl<'a> Evidence<'a> {
                         .then_some("it has ended in a topic that no longer forwards it");
                 }
 
-                let expiry = reason.is_none().then(|| self.expiry(alert)).flatten();
+                let expiry = if reason.is_none() { self.expiry(alert) } else { None };
                 if let Some(reason) = reason.or(expiry.as_ref().map(|_| GROUP_EXPIRED)) {
                     let orphan = Orphan { key, revision: alert.revision, reason: reason.into() };
                     found.candidates.push(Candidate { orphan, expiry });

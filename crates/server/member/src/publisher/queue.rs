@@ -20,12 +20,12 @@ pub struct RunEvent {
 impl RunEvent {
     /// Whether it is a later state of the same alert. Backfilled points can make an older event follow a newer one.
     fn repeats(&self, earlier: &RunEvent) -> bool {
-        let one = &self.event;
+        let event = &self.event;
         let other = &earlier.event;
         self.revision == earlier.revision
-            && one.state.time >= other.state.time
-            && (&one.task, &one.node, &one.topics) == (&other.task, &other.node, &other.topics)
-            && (&one.state.id, &one.group, &one.tags) == (&other.state.id, &other.group, &other.tags)
+            && event.state.time >= other.state.time
+            && (&event.task, &event.node, &event.topics) == (&other.task, &other.node, &other.topics)
+            && (&event.state.id, &event.group, &event.tags) == (&other.state.id, &other.group, &other.tags)
     }
 }
 
@@ -120,9 +120,9 @@ impl Queue {
     pub fn take_ahead(&mut self, count: usize) -> Vec<RunEvent> {
         let Some(last_in_order) = self.events.keys().nth(count).copied() else { return Vec::new() };
         let behind = || self.by_task.values().filter(|numbers| numbers.front() >= Some(&last_in_order));
-        let each = (count / behind().take(count).count().max(1)).max(1);
+        let per_task = (count / behind().take(count).count().max(1)).max(1);
         let may_overtake = |number: &&u64| self.may_overtake(**number);
-        let numbers = behind().flat_map(|numbers| numbers.iter().take(each).take_while(may_overtake));
+        let numbers = behind().flat_map(|numbers| numbers.iter().take(per_task).take_while(may_overtake));
         let numbers = numbers.take(count).copied().collect();
         self.take(numbers)
     }
@@ -175,7 +175,8 @@ mod tests {
             let state = EventState { id, message, details, time: 0, duration: 0, level: Level::Critical };
             let event = catalog::received::event(state, Level::Ok, TagSet::empty(), Vec::new());
             let topics = vec![if task == 'y' { 'x' } else { task }.to_string().into()];
-            let (task, category) = (task.to_string().into(), if task == 'i' { "c" } else { "" }.into());
+            let category = if task == 'i' { "c" } else { "" }.into();
+            let task = task.to_string().into();
             let event = Arc::new(Event { task, category, topics, ..event });
             queue.push_event(RunEvent { event, revision: at, superseded: 0 });
         }
@@ -183,7 +184,7 @@ mod tests {
     }
 
     fn positions(events: Vec<RunEvent>) -> Vec<u64> {
-        events.into_iter().map(|one| one.revision).collect()
+        events.into_iter().map(|queued| queued.revision).collect()
     }
 
     #[test]
@@ -213,7 +214,7 @@ mod tests {
             refreshes.push_refresh(RunEvent { revision: 1, ..refresh });
         }
         let left = refreshes.take_oldest(8);
-        let left: Vec<_> = left.iter().map(|one| (&*one.event.task, one.superseded)).collect();
+        let left: Vec<_> = left.iter().map(|queued| (&*queued.event.task, queued.superseded)).collect();
         assert_eq!(left, [("a", 2), ("x", 0), ("y", 0), ("x", 0), ("b", 1)]);
         assert!(refreshes.by_task.is_empty() && refreshes.by_alert.is_empty());
     }

@@ -12,7 +12,7 @@ const DELAY_MAX: Duration = Duration::from_secs(1);
 /// Waiting events count in the write queue.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// So many are not delayed, so that a person who tries a rule sees each one immediately.
+/// This many refreshes are not delayed, so that a user who tries a rule sees each one immediately.
 const BURST: u32 = 20;
 
 /// After a pause of this length, a new burst begins.
