@@ -49,8 +49,9 @@ pub struct Backup {
 impl Engine {
     /// Writes a backup without pausing the server. Returns `None` while another one is being written.
     pub async fn backup(&self) -> Option<Backup> {
-        let only = self.backing_up.clone().try_lock_owned().ok()?;
+        let guard = self.backing_up.clone().try_lock_owned().ok()?;
         self.membership.save_all().await;
+
         let host = &self.host;
         let (sender, chunks) = mpsc::channel(CHUNKS_MAX);
         let missing = (0..host.options.shards).filter(|shard| host.replica(*shard).is_none()).collect();
@@ -58,7 +59,7 @@ impl Engine {
         let shards = host.options.shards;
         let replicated = host.replicated.clone();
 
-        let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: only };
+        let out = Chunks { sender, runtime: Handle::current(), chunk: Vec::new(), _guard: guard };
         tokio::task::spawn_blocking(move || write(&state, shards, &replicated, out));
         Some(Backup { chunks, missing })
     }
@@ -111,11 +112,11 @@ fn write_all(
 fn scan(
     state: &State,
     family: Family,
-    mut each: impl FnMut(&[u8], &[u8]) -> io::Result<()>,
+    mut visit: impl FnMut(&[u8], &[u8]) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut written = Ok(());
     let scanned = state.scan_from(family, b"", b"", |key, value| {
-        written = each(key, value);
+        written = visit(key, value);
         if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
     scanned.map_err(io::Error::other)?;
@@ -150,7 +151,7 @@ impl Checksum {
     }
 }
 
-/// Sends what is written to a client that may be slow.
+/// Streams the backup to a client that may be slow.
 struct Chunks {
     sender: mpsc::Sender<io::Result<Bytes>>,
     runtime: Handle,

@@ -15,7 +15,7 @@ impl Builders {
         self.0.lock().pop().unwrap_or_default()
     }
 
-    pub fn give(&self, builder: Builder) {
+    pub fn recycle(&self, builder: Builder) {
         let mut kept = self.0.lock();
         if kept.len() < BUILDERS_KEPT_MAX {
             kept.push(builder);

@@ -20,22 +20,22 @@ fn description(share: Share) -> &'static str {
 }
 
 impl Engine {
-    /// Rejects a definition of `now` bytes if those of its kind would exceed their memory share. `existing` has their names
-    /// and sizes. The new one replaces `before` bytes of them.
+    /// Rejects a definition of `new_bytes` bytes if those of its kind would exceed their memory share. `existing` has their names
+    /// and sizes. The new one replaces `old_bytes` bytes of them.
     pub fn check_memory<N: Display>(
         &self,
         share: Share,
         existing: impl Iterator<Item = (N, usize)>,
-        before: usize,
-        now: usize,
+        old_bytes: usize,
+        new_bytes: usize,
     ) -> Result<(), TaskError> {
-        if now <= before {
+        if new_bytes <= old_bytes {
             return Ok(());
         }
 
         let all = description(share);
         let max = self.memory_for(share);
-        let mut bytes = now;
+        let mut bytes = new_bytes;
         let mut longest = None;
         for (name, length) in existing {
             bytes += length;
@@ -44,7 +44,7 @@ impl Engine {
             }
         }
 
-        bytes -= before;
+        bytes -= old_bytes;
         if bytes as u64 <= max {
             return Ok(());
         }
@@ -64,10 +64,10 @@ impl Engine {
         if share == Share::CompiledTasks { plan.max(share) } else { plan.limit(share) }
     }
 
-    /// Whether definitions of `total` bytes still fit if `now` bytes replace `before` bytes. It spares numerous definitions
+    /// Whether definitions of `total` bytes still fit if `new_bytes` bytes replace `old_bytes` bytes. It spares numerous definitions
     /// the listing for [`Self::check_memory`].
-    pub(crate) fn has_memory(&self, share: Share, total: usize, before: usize, now: usize) -> bool {
-        (total + now).saturating_sub(before) as u64 <= self.memory_for(share)
+    pub(crate) fn has_memory(&self, share: Share, total: usize, old_bytes: usize, new_bytes: usize) -> bool {
+        (total + new_bytes).saturating_sub(old_bytes) as u64 <= self.memory_for(share)
     }
 
     /// Rejects starts that would make the running tasks exceed their memory share.
@@ -76,14 +76,14 @@ impl Engine {
         tasks: impl IntoIterator<Item = &'t Arc<Task>>,
     ) -> Result<(), TaskError> {
         let router = &self.host.router;
-        let mut before = 0;
-        let mut now = 0;
+        let mut old_bytes = 0;
+        let mut new_bytes = 0;
         for task in tasks {
-            now += task.bytes;
-            before += router.task(&task.id).map_or(0, |running| running.bytes);
+            new_bytes += task.bytes;
+            old_bytes += router.task(&task.id).map_or(0, |running| running.bytes);
         }
 
-        if self.has_memory(Share::CompiledTasks, router.task_bytes(), before, now) {
+        if self.has_memory(Share::CompiledTasks, router.task_bytes(), old_bytes, new_bytes) {
             return Ok(());
         }
 
@@ -91,8 +91,8 @@ impl Engine {
         self.check_memory(
             Share::CompiledTasks,
             running.iter().map(|task| (&task.id, task.bytes)),
-            before,
-            now,
+            old_bytes,
+            new_bytes,
         )
     }
 }

@@ -6,9 +6,9 @@ use tokio::sync::watch;
 
 /// The stopped tasks whose last events are not published yet.
 #[derive(Default)]
-pub struct Ending(watch::Sender<BTreeSet<Name>>);
+pub struct EndingTasks(watch::Sender<BTreeSet<Name>>);
 
-impl Ending {
+impl EndingTasks {
     /// Waits until the task's previous run has published all its events.
     pub async fn ended(&self, id: &str) {
         // The sender lives as long as `self`.

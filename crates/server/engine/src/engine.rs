@@ -1,11 +1,11 @@
 //! The engine of one member: its state, cluster operations and shutdown.
 
 use crate::builders::Builders;
-use crate::ending::Ending;
+use crate::ending::EndingTasks;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
-use crate::unread::Unread;
+use crate::unread::UnreadPoints;
 use catalog::{Catalog, Duty};
 use handler::Deliverer;
 use limits::Failure;
@@ -49,12 +49,12 @@ pub struct Engine {
     pub(crate) scripts: ScriptQueue,
     /// Locked while a backup is written.
     pub(crate) backing_up: Arc<tokio::sync::Mutex<()>>,
-    pub(crate) ending: Ending,
+    pub(crate) ending: EndingTasks,
     pub inputs: Inputs,
     /// Writes rejected because the tasks did not keep up.
     pub(crate) refused: AtomicU64,
     /// Accepted points that no task reads.
-    pub(crate) unread: Unread,
+    pub(crate) unread: UnreadPoints,
     pub(crate) started: Instant,
     /// The nested engine that runs while this member is isolated.
     pub(crate) isolated: watch::Sender<Option<Arc<Engine>>>,
@@ -187,6 +187,7 @@ impl Engine {
     }
 
     /// The nested engine that runs while this member is isolated. It holds the state that only this member has.
+    #[deprecated = "RENAME alone isolated_engine"]
     pub fn alone(&self) -> Option<Arc<Engine>> {
         self.isolated.borrow().clone()
     }
@@ -257,7 +258,11 @@ impl Engine {
         self.host.end_workers();
 
         let threads = std::mem::take(&mut *self.threads.lock());
-        let joined = tokio::task::spawn_blocking(|| threads.into_iter().for_each(join));
+        let joined = tokio::task::spawn_blocking(move || {
+            for thread in threads {
+                join(thread);
+            }
+        });
         let _ = tokio::time::timeout(left(limit).max(STEP_TIMEOUT_MIN), joined).await;
 
         // This only shortens the next start.
@@ -304,7 +309,11 @@ impl Drop for Engine {
 
         let deliverer = self.deliverer.clone();
         self.runtime.spawn(async move { deliverer.drain(Duration::ZERO).await });
-        std::mem::take(&mut *self.threads.lock()).into_iter().for_each(join);
+
+        let threads = std::mem::take(&mut *self.threads.lock());
+        for thread in threads {
+            join(thread);
+        }
     }
 }
 

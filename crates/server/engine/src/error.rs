@@ -4,13 +4,13 @@ use limits::Failure;
 use shard::definition::DefinitionError;
 use std::fmt::Display;
 
-/// A task is not defined, changed or started.
+/// Why a task could not be defined, changed or started.
 #[derive(Debug, thiserror::Error)]
 pub enum TaskError {
     /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// The script is invalid; the diagnostic says where.
+    /// The script is invalid. The diagnostic has the position.
     #[error("invalid TICKscript: {line}")]
     Script {
         /// Kapacitor's one-line form.
@@ -27,7 +27,7 @@ pub enum TaskError {
     NoTemplate,
     #[error("recording not found: no recording exists")]
     NoRecording,
-    /// It is stored, but does not start.
+    /// The task is stored, but does not start.
     #[error("{0}")]
     Start(String),
     /// The server cannot do it now.

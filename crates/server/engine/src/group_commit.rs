@@ -81,11 +81,11 @@ struct OpenBatch {
     bytes: u64,
     writes: u32,
     wait: Wait,
-    submit: oneshot::Sender<Arc<Submitted>>,
-    submitted: Shared<oneshot::Receiver<Arc<Submitted>>>,
+    submit: oneshot::Sender<Arc<ShardCommits>>,
+    submitted: Shared<oneshot::Receiver<Arc<ShardCommits>>>,
 }
 
-/// What a batch waits for.
+/// The event that triggers the submission of a batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wait {
     Window(Duration),
@@ -97,7 +97,7 @@ pub struct Request<'g> {
     group_commit: &'g GroupCommit,
     client: Option<Client>,
     pace: Pace,
-    /// It counts in [`GroupCommit::concurrent`].
+    /// Whether the write counts in [`GroupCommit::concurrent`].
     is_counted: bool,
 }
 
@@ -119,8 +119,8 @@ impl Drop for Request<'_> {
     }
 }
 
-/// Counts as in flight until it is dropped.
-pub struct Submitted {
+/// The commits of one submission, which counts as in flight until this is dropped.
+pub struct ShardCommits {
     /// The commit of each shard. A write awaits only its own shards, so that it does not share the fate of the others.
     pub commits: Vec<(u32, Commit)>,
     _permit: Option<OwnedSemaphorePermit>,
@@ -128,15 +128,15 @@ pub struct Submitted {
 
 /// A write that was submitted, or waits in a batch.
 pub enum Submission {
-    Alone(Arc<Submitted>),
-    Batched(Shared<oneshot::Receiver<Arc<Submitted>>>),
+    Direct(Arc<ShardCommits>),
+    Batched(Shared<oneshot::Receiver<Arc<ShardCommits>>>),
 }
 
 impl Submission {
     /// `None` if the engine was dropped.
-    pub async fn submitted(self) -> Option<Arc<Submitted>> {
+    pub async fn submitted(self) -> Option<Arc<ShardCommits>> {
         match self {
-            Submission::Alone(submitted) => Some(submitted),
+            Submission::Direct(submitted) => Some(submitted),
             Submission::Batched(submitted) => submitted.await.ok(),
         }
     }
@@ -177,7 +177,7 @@ impl GroupCommit {
         if needs_own_entry || bytes > WRITE_BYTES_MAX || self.window_max.is_zero() {
             self.flush(&mut state, None);
             drop(state);
-            return Submission::Alone(self.write(points, identity, None));
+            return Submission::Direct(self.write(points, identity, None));
         }
 
         if state.open.as_ref().is_some_and(|open| !open.batch.accepts(&points)) {
@@ -185,7 +185,9 @@ impl GroupCommit {
         }
 
         let wait = self.choose_wait(&mut state, request);
-        if let Some(wait) = wait.filter(|_| state.open.is_none()) {
+        if let Some(wait) = wait
+            && state.open.is_none()
+        {
             state.batches += 1;
             state.open = Some(self.open(state.batches, &points, wait));
         }
@@ -193,8 +195,9 @@ impl GroupCommit {
         let Some(open) = &mut state.open else {
             drop(state);
             tracing::trace!("submitted a small write alone");
-            return Submission::Alone(self.write(points, identity, self.try_permit()));
+            return Submission::Direct(self.write(points, identity, self.try_permit()));
         };
+
         open.batch.add(points.lanes, identity.map(|(name, _)| name), recycle);
         open.writes += 1;
         open.bytes += bytes;
@@ -213,13 +216,14 @@ impl GroupCommit {
         Submission::Batched(submitted)
     }
 
-    /// What a small write may wait for. `None` if it must be submitted immediately.
+    /// Decides how long a small write may be delayed. `None` if it must be submitted immediately.
     fn choose_wait(&self, state: &mut State, request: &mut Request<'_>) -> Option<Wait> {
         if request.pace == Pace::Scheduled
             && let Some(length) = state.window.on_write(Instant::now())
         {
             return Some(Wait::Window(length));
         }
+
         request.is_counted = true;
         let is_overloaded = self.concurrent.fetch_add(1, Relaxed) >= CONCURRENT_MAX;
         (is_overloaded && self.in_flight.available_permits() == 0).then_some(Wait::EarlierSubmissions)
@@ -262,7 +266,8 @@ impl GroupCommit {
                 Wait::EarlierSubmissions => tracing::trace!(writes, "merged writes under overload"),
             }
         }
-        // All clients may have gone.
+
+        // All receivers may have been dropped.
         let _ = submit.send(self.write(batch.into_points(), None, permit.or_else(|| self.try_permit())));
     }
 
@@ -275,8 +280,8 @@ impl GroupCommit {
         points: Points,
         identity: Option<(u64, u64)>,
         permit: Option<OwnedSemaphorePermit>,
-    ) -> Arc<Submitted> {
-        Arc::new(Submitted { commits: self.membership.write(points, identity), _permit: permit })
+    ) -> Arc<ShardCommits> {
+        Arc::new(ShardCommits { commits: self.membership.write(points, identity), _permit: permit })
     }
 }
 

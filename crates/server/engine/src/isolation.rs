@@ -12,7 +12,7 @@ use limits::{Failure, transient};
 use member::fork;
 use member::membership::WriteTarget;
 use member::options::{Alone, Provisional};
-use rejoin::{REJOIN_ABORT_AFTER, Rejoined};
+use rejoin::{REJOIN_ABORT_AFTER, RejoinSummary};
 use shard::clock::wall;
 use shard::entry::group;
 use std::path::Path;
@@ -63,6 +63,7 @@ pub fn hold_writes(engine: &Engine) {
 }
 
 impl Engine {
+    /// Makes the transition that is due, if any: into isolation, or back into the cluster.
     async fn step(&self, settings: &Alone) -> Result<(), Failure> {
         // An old build could not read the data of an isolation, and may still have to take the directory back.
         if self.catalog().is_outdated() && !*self.force_standalone.borrow() {
@@ -71,51 +72,76 @@ impl Engine {
 
         let isolated = self.alone();
         let after = if *self.force_standalone.borrow() { Some(Duration::ZERO) } else { settings.after };
-        match self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after)) {
-            // After a restart, open the shard replicas first, or their tasks would start from scratch.
-            Some(lost)
-                if isolated.is_none() && lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() => {}
-            Some(lost) if isolated.is_none() => {
-                self.enter_isolation(settings).await?;
-                tracing::error!(
-                    "no quorum for {lost:.0?}: this member continues without quorum. It sends notifications, marked as provisional, based on the points that it receives itself"
-                );
+        let lost = self.membership.lost().filter(|lost| after.is_some_and(|after| *lost >= after));
+        if let Some(lost) = lost {
+            if isolated.is_some() {
+                self.membership.set_isolated(true);
+                return Ok(());
             }
-            Some(_) => self.membership.set_isolated(true),
-            None if !fork::exists(&self.data_dir.alone_dir()) => {
-                // The data from an isolation was deleted during the rejoin, which nothing else would end.
-                let is_rejoining = self.catalog().is_rejoining(self.host.replicated.me);
-                if is_rejoining && self.is_caught_up().await {
-                    self.wait_for_events().await;
-                    self.correct().await?;
-                }
-            }
-            None if self.is_caught_up().await => {
-                let isolated = match isolated {
-                    Some(isolated) => isolated,
-                    // Left over from before a restart.
-                    None => {
-                        let opened = self.open_isolated(settings, true).await;
-                        opened.inspect_err(|_| self.resume_without_isolation())?
-                    }
-                };
+            return self.isolate_when_ready(settings, lost).await;
+        }
 
-                let rejoined = tokio::select! {
-                    rejoined = self.rejoin(&isolated) => rejoined,
-                    () = self.wait_for_quorum_loss(settings.after.unwrap_or(REJOIN_ABORT_AFTER)) => Err(transient!("quorum was lost again")),
-                };
+        if !fork::exists(&self.data_dir.alone_dir()) {
+            return self.end_abandoned_rejoin().await;
+        }
 
-                match rejoined {
-                    Ok(rejoined) => self.end_isolation(isolated, rejoined).await?,
-                    Err(why) => {
-                        self.abort_rejoin(isolated).await;
-                        return Err(why);
-                    }
-                }
-            }
-            None => {}
+        if self.is_caught_up().await {
+            self.attempt_rejoin(settings, isolated).await?;
         }
         Ok(())
+    }
+
+    /// `lost` is the time since quorum was lost.
+    async fn isolate_when_ready(&self, settings: &Alone, lost: Duration) -> Result<(), Failure> {
+        // After a restart, open the shard replicas first, or their tasks would start from scratch.
+        if lost < REPLICA_OPEN_TIMEOUT && !self.has_opened_replicas() {
+            return Ok(());
+        }
+
+        self.enter_isolation(settings).await?;
+        tracing::error!(
+            "no quorum for {lost:.0?}: this member continues without quorum. It sends notifications, marked as provisional, based on the points that it receives itself"
+        );
+        Ok(())
+    }
+
+    /// Ends a rejoin whose data was deleted while it was in progress. Nothing else would end it.
+    async fn end_abandoned_rejoin(&self) -> Result<(), Failure> {
+        let is_rejoining = self.catalog().is_rejoining(self.host.replicated.me);
+        if is_rejoining && self.is_caught_up().await {
+            self.wait_for_events().await;
+            self.correct().await?;
+        }
+        Ok(())
+    }
+
+    /// Backfills and ends the isolation. After a failed backfill, the data is kept for the next attempt.
+    async fn attempt_rejoin(&self, settings: &Alone, isolated: Option<Arc<Engine>>) -> Result<(), Failure> {
+        let isolated = match isolated {
+            Some(isolated) => isolated,
+            // The data is left over from before a restart.
+            None => match self.open_isolated(settings, true).await {
+                Ok(isolated) => isolated,
+                Err(why) => {
+                    self.resume_without_isolation();
+                    return Err(why);
+                }
+            },
+        };
+
+        let abort_after = settings.after.unwrap_or(REJOIN_ABORT_AFTER);
+        let rejoined = tokio::select! {
+            rejoined = self.rejoin(&isolated) => rejoined,
+            () = self.wait_for_quorum_loss(abort_after) => Err(transient!("quorum was lost again")),
+        };
+
+        match rejoined {
+            Ok(rejoined) => self.end_isolation(isolated, rejoined).await,
+            Err(why) => {
+                self.abort_rejoin(isolated).await;
+                Err(why)
+            }
+        }
     }
 
     fn has_opened_replicas(&self) -> bool {
@@ -155,10 +181,12 @@ impl Engine {
     }
 
     /// Ends the isolation after a complete backfill.
-    async fn end_isolation(&self, isolated: Arc<Engine>, rejoined: Rejoined) -> Result<(), Failure> {
-        let Rejoined { points, differing } = rejoined;
+    async fn end_isolation(&self, isolated: Arc<Engine>, rejoined: RejoinSummary) -> Result<(), Failure> {
+        let RejoinSummary { points, differing } = rejoined;
         if let Some(view) = &mut *self.host.isolation.lock() {
-            (view.until, view.points, view.differing) = (Some(wall() / 1_000_000_000), points, differing);
+            view.until = Some(wall() / 1_000_000_000);
+            view.points = points;
+            view.differing = differing;
         }
 
         self.isolated.send_replace(None);
@@ -184,10 +212,15 @@ impl Engine {
         self.membership.set_write_target(WriteTarget::Paused);
         self.membership.hold_deliveries().await;
 
-        let isolated = self.open_isolated(settings, false).await.inspect_err(|_| {
-            self.membership.set_isolated(false);
-            self.resume_without_isolation();
-        })?;
+        let isolated = match self.open_isolated(settings, false).await {
+            Ok(isolated) => isolated,
+            Err(why) => {
+                self.membership.set_isolated(false);
+                self.resume_without_isolation();
+                return Err(why);
+            }
+        };
+
         self.membership.set_write_target(WriteTarget::Isolated(isolated.host.clone()));
         self.isolated.send_replace(Some(isolated));
         Ok(())
@@ -211,7 +244,8 @@ impl Engine {
             let mut options = (settings.options)(&data_dir)?;
             options.shards = host.options.shards;
             options.server.clone_from(&host.options.server);
-            (options.cluster, options.alone) = (None, None);
+            options.cluster = None;
+            options.alone = None;
             options.deliveries.provisional = true;
 
             let log_bytes_max = log_capacity(&dir, settings.log_bytes_max);

@@ -1,15 +1,15 @@
 //! Opens an engine on a data directory.
 
 use crate::builders::Builders;
-use crate::ending::Ending;
+use crate::ending::EndingTasks;
 use crate::engine::Engine;
 use crate::group_commit::GroupCommit;
 use crate::inputs::Inputs;
 use crate::script_queue::ScriptQueue;
-use crate::unread::Unread;
+use crate::unread::UnreadPoints;
 use crate::{effect_requests, isolation, trial};
 use member::error::Error;
-use member::open::Opened;
+use member::open::MemberParts;
 use member::options::Options;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ impl Engine {
     /// Recovers every shard and starts working. Call this within a multi-threaded runtime, from a thread that may block.
     pub fn open(options: Options, data_dir: DataDir) -> Result<Arc<Engine>, Error> {
         let data_dir = Arc::new(data_dir);
-        let Opened { host, membership, cluster, threads, requests, reported } =
+        let MemberParts { host, membership, cluster, threads, requests, reported } =
             member::open::open(options, &data_dir)?;
         let engine = Arc::new_cyclic(|weak| Engine {
             weak: weak.clone(),
@@ -36,10 +36,10 @@ impl Engine {
             changing: tokio::sync::Mutex::default(),
             defining: tokio::sync::Mutex::default(),
             backing_up: Arc::default(),
-            ending: Ending::default(),
+            ending: EndingTasks::default(),
             inputs: Inputs::default(),
             refused: AtomicU64::new(0),
-            unread: Unread::default(),
+            unread: UnreadPoints::default(),
             started: Instant::now(),
             isolated: watch::Sender::default(),
             on_call: tokio::sync::Mutex::default(),

@@ -40,15 +40,15 @@ impl Engine {
         let configuration = &self.host.configuration;
         let server = configuration.server.load_full();
         let unusable_before = self.host.unusable_services();
-        let one = self.changing.lock().await;
+        let guard = self.changing.lock().await;
         let replicated = self.catalog().config_overrides().clone();
         let mut overrides = configuration.overrides(&replicated).unwrap_or_default();
-        let there: Vec<(String, usize)> = overrides.sizes().collect();
+        let old_sizes: Vec<(String, usize)> = overrides.sizes().collect();
 
         overrides.change(&configuration.base, section, element, change).map_err(TaskError::Invalid)?;
-        let before = there.iter().map(|(_, bytes)| bytes).sum();
+        let before = old_sizes.iter().map(|(_, bytes)| bytes).sum();
         let now = overrides.sizes().map(|(_, bytes)| bytes).sum();
-        self.check_memory(limits::Share::Overrides, there.into_iter(), before, now)?;
+        self.check_memory(limits::Share::Overrides, old_sizes.into_iter(), before, now)?;
 
         let element = element.unwrap_or_default();
         block_in_place(|| self.host.try_overrides(&overrides, section, element))?;
@@ -64,7 +64,7 @@ impl Engine {
         }
 
         self.enforce(Command::SetConfigOverrides { before: replicated.revision, json }).await?;
-        drop(one);
+        drop(guard);
         let nodes = nodes_that_read(&server, &configuration.server.load());
         if let Some(engine) = self.weak.upgrade().filter(|_| !nodes.is_empty()) {
             let restarted = tokio::spawn(async move { engine.restart_tasks_with(&nodes).await });
@@ -77,7 +77,7 @@ impl Engine {
     }
 }
 
-/// The nodes that are built with what has changed.
+/// The kinds of nodes that depend on the changed settings.
 fn nodes_that_read(before: &Server, now: &Server) -> Vec<&'static str> {
     let mut nodes = Vec::new();
     if before.endpoints != now.endpoints {

@@ -7,10 +7,11 @@ use pipeline::nodes::alert::Alert;
 use std::any::Any;
 use std::collections::BTreeSet;
 
-/// Alert nodes that are asked at a time.
+/// Maximum alert nodes that are queried concurrently.
 const CONCURRENT_NODES_MAX: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[deprecated = "RENAME Pending PendingAlert"]
 pub struct Pending {
     /// When it fires if its condition still holds, in the time of the data.
     pub due: Time,
@@ -28,11 +29,13 @@ impl Engine {
         for task in self.host.router.tasks().iter() {
             for (at, node) in task.graph.nodes.iter().enumerate() {
                 let period = (&*node.definition as &dyn Any).downcast_ref().map_or(0, Alert::pending_period);
-                nodes.extend((period > 0).then(|| (task.id.clone(), at, period)));
+                if period > 0 {
+                    nodes.push((task.id.clone(), at, period));
+                }
             }
         }
 
-        let asked = nodes.into_iter().map(|(task, node, period)| async move {
+        let queries = nodes.into_iter().map(|(task, node, period)| async move {
             let (rows, missing) = self.shown(&task, node).await;
             let pending = rows.into_iter().flatten().filter_map(|row| match &row.values.first()?[..] {
                 [Some(Value::Time(since)), Some(Value::Str(id)), Some(Value::Str(level))] => Some(Pending {
@@ -49,7 +52,7 @@ impl Engine {
         });
 
         let (pending, missing): (Vec<_>, Vec<_>) =
-            stream::iter(asked).buffer_unordered(CONCURRENT_NODES_MAX).unzip().await;
+            stream::iter(queries).buffer_unordered(CONCURRENT_NODES_MAX).unzip().await;
         let mut pending = pending.concat();
         pending.sort();
         (pending, missing.into_iter().flatten().collect())

@@ -44,6 +44,7 @@ pub struct EngineStats {
 
 /// Queued bytes, by stage between a write and the handlers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Waiting QueuedBytes"]
 pub struct Waiting {
     /// Points, for the tasks.
     pub points: usize,
@@ -67,12 +68,12 @@ impl Engine {
     pub async fn ingress(&self) -> Vec<Ingress> {
         let mut all = Vec::<Ingress>::new();
         let mut positions = BTreeMap::new();
-        for one in self.ingress_by_member().await.into_iter().flat_map(|(_, ingress)| ingress) {
-            let key = (one.db.clone(), one.rp.clone(), one.measurement.clone());
+        for ingress in self.ingress_by_member().await.into_iter().flat_map(|(_, ingress)| ingress) {
+            let key = (ingress.db.clone(), ingress.rp.clone(), ingress.measurement.clone());
             let position = *positions.entry(key).or_insert(all.len());
             match all.get_mut(position) {
-                Some(sum) => sum.points += one.points,
-                None => all.push(one),
+                Some(sum) => sum.points += ingress.points,
+                None => all.push(ingress),
             }
         }
         all

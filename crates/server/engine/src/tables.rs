@@ -1,4 +1,4 @@
-//! The tables that `sideload` nodes read: changes them, and finds what no node reads.
+//! Changes the tables that `sideload` nodes read, and warns about rows and keys that no node reads.
 
 use crate::engine::Engine;
 use crate::error::TaskError;
@@ -90,7 +90,7 @@ impl Engine {
             row.is_null()
                 || row
                     .as_object()
-                    .is_some_and(|row| row.values().all(|one| !one.is_array() && !one.is_object()))
+                    .is_some_and(|row| row.values().all(|value| !value.is_array() && !value.is_object()))
         };
 
         if let Some((row, _)) = rows.iter().find(|(_, row)| !is_flat(row)) {

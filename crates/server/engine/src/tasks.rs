@@ -1,5 +1,5 @@
-//! The task master: defines, starts, stops and shows tasks. The catalog says what should run; the
-//! shards' logs say from which point on it does.
+//! The task master: defines, starts, stops and shows tasks. The catalog records which tasks should run, and each
+//! shard's log records the entry at which they start.
 
 mod before;
 mod change;
@@ -22,7 +22,7 @@ pub use view::node_counters_of;
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::tasks::before::{Before, not_started};
+use crate::tasks::before::{PreviousRun, not_started};
 use catalog::{Command, Status, TaskStart};
 use cluster::raft::PROPOSAL_BYTES_MAX;
 use handler::failed_to_create;
@@ -77,7 +77,7 @@ impl Engine {
 
         for task in starts {
             // The request that enabled it may start it concurrently; it must not lose its state again.
-            let started = self.start_task(&task, Before::Same).await;
+            let started = self.start_task(&task, PreviousRun::Same).await;
             // It may have been disabled or deleted meanwhile.
             let is_enabled = self.catalog().task(&task.id).is_some_and(|now| now.status == Status::Enabled);
             if let Err(error) = started
@@ -112,7 +112,7 @@ impl Engine {
     }
 
     /// Starts a task in every shard. A failure is recorded in the task.
-    async fn start_task(&self, task: &catalog::Task, before: Before<'_>) -> Result<(), TaskError> {
+    async fn start_task(&self, task: &catalog::Task, before: PreviousRun<'_>) -> Result<(), TaskError> {
         // It continues from the levels of its previous run.
         self.last_run_ended(&task.id).await;
         let started = self.try_start(task, before).await.map(drop);
@@ -129,15 +129,15 @@ impl Engine {
         Ok(())
     }
 
-    /// Starts a task as it is now defined. If it runs already, `before` says what keeps its state.
-    async fn try_start(&self, task: &catalog::Task, before: Before<'_>) -> Result<Arc<Task>, TaskError> {
+    /// Starts a task as it is now defined. If it runs already, `before` determines which nodes keep their state.
+    async fn try_start(&self, task: &catalog::Task, before: PreviousRun<'_>) -> Result<Arc<Task>, TaskError> {
         let (built, start) = self.prepare(task, before).await?;
         self.check_start(&built)?;
         self.check_disk_space()?;
         self.commit_start(&task.id, start).await?;
         self.break_cycle(&built).await?;
         match self.newer(task) {
-            Some(newer) => Box::pin(self.try_start(&newer, Before::Same)).await,
+            Some(newer) => Box::pin(self.try_start(&newer, PreviousRun::Same)).await,
             None => Ok(built),
         }
     }
@@ -184,7 +184,7 @@ impl Engine {
         Definition { deadman, time_zone, memory_max, ..view::definition(task, functions) }
     }
 
-    /// Builds a task for a recording or a replay, which runs it in one shard of its own. Also returns what it was built of.
+    /// Builds a task for a recording or a replay, which runs it in a single, separate shard. Also returns its definition.
     pub async fn build_for_replay(
         &self,
         task: &catalog::Task,
@@ -200,7 +200,7 @@ impl Engine {
     async fn prepare(
         &self,
         task: &catalog::Task,
-        before: Before<'_>,
+        before: PreviousRun<'_>,
     ) -> Result<(Arc<Task>, TaskStart), TaskError> {
         let (built, start) = self.prepare_as(self.definition(task).await, before).await?;
         match self.missing_endpoints(&built).pop() {
@@ -212,7 +212,7 @@ impl Engine {
     async fn prepare_as(
         &self,
         mut definition: Definition,
-        before: Before<'_>,
+        before: PreviousRun<'_>,
     ) -> Result<(Arc<Task>, TaskStart), TaskError> {
         let built = self.compile(|| self.build_placed(&mut definition, &before)).await?;
         self.check_handlers(&built)?;
@@ -222,9 +222,9 @@ impl Engine {
         self.host.effects.read_sources(&built).await.map_err(|why| TaskError::Start(why.into()))?;
         let topics = topics(&built).map(|(name, handlers)| (name.into(), handlers)).collect();
         let continues = match before {
-            Before::Nothing => None,
-            Before::Same => Some(Vec::new()),
-            Before::Defined(before) => Some(reload::successors(before, &built)),
+            PreviousRun::Nothing => None,
+            PreviousRun::Same => Some(Vec::new()),
+            PreviousRun::Defined(before) => Some(reload::successors(before, &built)),
         };
         Ok((built, TaskStart { continues, definition: definition.encode(), topics }))
     }
@@ -256,8 +256,8 @@ impl Engine {
 
     /// Fails if the shard logs have no disk space for the change. The catalog must not change if the shards cannot follow.
     fn check_disk_space(&self) -> Result<(), TaskError> {
-        let room = self.membership.check_disk_space();
-        room.map_err(|error| TaskError::Unavailable(format!("cannot log the task's change: {error}")))
+        let checked = self.membership.check_disk_space();
+        checked.map_err(|error| TaskError::Unavailable(format!("cannot log the task's change: {error}")))
     }
 
     fn check_handlers(&self, task: &Task) -> Result<(), TaskError> {

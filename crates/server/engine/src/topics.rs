@@ -1,4 +1,4 @@
-//! Topics: what the API may change of them and of their handlers.
+//! Changes to topics and their handlers through the API.
 
 use crate::engine::Engine;
 use crate::error::TaskError;

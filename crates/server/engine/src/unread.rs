@@ -1,4 +1,4 @@
-//! Accepted points that reach no task, probably by mistake. They are counted by database and reason, and logged.
+//! Accepted points that reach no task, probably because of a misconfiguration. They are counted by database and reason, and logged.
 
 use limits::LogThrottle;
 use member::cardinality::REFUSAL_ADVICE;
@@ -37,14 +37,14 @@ impl fmt::Display for Reason {
 
 /// The counts.
 #[derive(Default)]
-pub struct Unread(Mutex<BTreeMap<(Name, Reason), Count>>);
+pub struct UnreadPoints(Mutex<BTreeMap<(Name, Reason), Count>>);
 
 struct Count {
     points: u64,
     warnings: LogThrottle,
 }
 
-impl Unread {
+impl UnreadPoints {
     /// Counts points. Returns true if a warning is due.
     pub fn add(&self, db: &Name, reason: Reason, points: u64) -> bool {
         let mut counts = self.0.lock();

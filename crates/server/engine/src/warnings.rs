@@ -68,8 +68,10 @@ impl Engine {
             let open = topics
                 .into_iter()
                 .filter_map(|name| Some((name, catalog.topic(name).filter(|topic| topic.is_open())?)));
-            open.flat_map(|(name, topic)| topic.handlers().iter().map(move |one| (name, one.spec.clone())))
-                .collect()
+            open.flat_map(|(name, topic)| {
+                topic.handlers().iter().map(move |handler| (name, handler.spec.clone()))
+            })
+            .collect()
         };
 
         let warnings = handlers.into_iter().flat_map(|(topic, spec)| {

@@ -19,6 +19,7 @@ const READY_TIMEOUT_MAX: Duration = Duration::from_secs(15);
 
 /// The outcome of a write that was logged.
 #[derive(Clone, Copy, Debug)]
+#[deprecated = "RENAME Accepted WriteReceipt"]
 pub struct Accepted {
     pub summary: Summary,
     /// Points that do not reach every task that reads them, because there is no memory for their new series.
@@ -38,7 +39,7 @@ pub struct Write<'e> {
     destination: u64,
     /// The size of the body so far.
     bytes: u64,
-    /// It names no retention policy, and has the default one.
+    /// The request named no retention policy, so the default applies.
     lacks_policy: bool,
     /// The part of the write timeout that was spent before the write began.
     waited: Duration,
@@ -140,6 +141,7 @@ impl Write<'_> {
             parsed @ (Ok(_) | Err(line::Error::Partial { .. })) => parsed,
             Err(error) => return Err(error.into()),
         };
+
         let counts = self.builder.counts_by_plan().collect();
         let position = self.admit().await?;
         let refused = self.count(counts);
@@ -157,25 +159,28 @@ impl Write<'_> {
         let Engine { host, membership, group_commit, .. } = self.engine;
         let limit = host.options.write_timeout;
         let deadline = tokio::time::Instant::now() + limit.saturating_sub(self.waited);
-        self.wait_for_room(deadline).await?;
+        self.wait_for_capacity(deadline).await?;
 
         let mut lanes: Lanes = self.builder.take().collect();
         let recorded = lanes.split_off(lanes.partition_point(|(lane, _)| *lane < host.options.shards));
         self.engine.drop_far_ahead(&mut lanes);
 
         let shards: Vec<u32> = lanes.iter().map(|(shard, _)| *shard).collect();
-        let submission = (!lanes.is_empty()).then(|| {
+        let submission = if lanes.is_empty() {
+            None
+        } else {
             let points = Points {
                 lanes,
                 directories: self.database.lock().directories().clone(),
                 named: Default::default(),
             };
             let recycle = |run| self.builder.recycle(run);
-            group_commit.submit(&mut self.request, points, self.key, self.bytes, recycle)
-        });
+            Some(group_commit.submit(&mut self.request, points, self.key, self.bytes, recycle))
+        };
 
         // The next write can use the builder while this one waits.
-        self.engine.builders.give(std::mem::take(&mut self.builder));
+        self.engine.builders.recycle(std::mem::take(&mut self.builder));
+
         let mut position = None;
         if let Some(submission) = submission {
             let submitted = submission.submitted().await.ok_or(WriteError::Stopping)?;
@@ -189,16 +194,16 @@ impl Write<'_> {
         Ok(position)
     }
 
-    async fn wait_for_room(&self, deadline: tokio::time::Instant) -> Result<(), WriteError> {
+    async fn wait_for_capacity(&self, deadline: tokio::time::Instant) -> Result<(), WriteError> {
         let host = &self.engine.host;
         // Loopback writes drain the queue, so waiting here would deadlock.
         let must_wait = !matches!(self.key, Some(Key::Sequence(_))) && !host.is_stopping();
-        let room = async {
+        let capacity = async {
             host.effects.wait_for_room().await;
             host.backlog.wait_for_room().await;
         };
 
-        if must_wait && timeout_at(deadline, room).await.is_err() {
+        if must_wait && timeout_at(deadline, capacity).await.is_err() {
             self.engine.refused.fetch_add(1, Relaxed);
             return Err(WriteError::Busy(host.options.write_timeout, host.backlog.bytes()));
         }
@@ -208,13 +213,13 @@ impl Write<'_> {
     /// Counts the accepted points. Returns the number of those whose series were refused.
     fn count(&self, counts: Vec<(u32, u64)>) -> u64 {
         let mut database = self.database.lock();
-        let mut all = 0;
-        let mut without_number = 0;
+        let mut total = 0;
+        let mut refused = 0;
         for (plan, points) in counts {
             if !database.count(plan, points) {
-                without_number += points;
+                refused += points;
             }
-            all += points;
+            total += points;
         }
 
         let db = database.name().clone();
@@ -222,16 +227,16 @@ impl Write<'_> {
         drop(database);
 
         let router = &self.engine.host.router;
-        let missed = (self.lacks_policy && all > 0).then(|| router.policy_read(&db, &default)).flatten();
-        if without_number > 0 {
-            self.engine.unread.of_new_series(&db, without_number);
+        let missed = if self.lacks_policy && total > 0 { router.policy_read(&db, &default) } else { None };
+        if refused > 0 {
+            self.engine.unread.of_new_series(&db, refused);
             self.engine.host.cardinality.note_refusal(&db);
         }
 
         if let Some(policy) = missed {
-            self.engine.unread.without_policy(&db, &default, &policy, all);
+            self.engine.unread.without_policy(&db, &default, &policy, total);
         }
-        without_number
+        refused
     }
 
     fn end(&mut self) -> Result<Summary, line::Error> {

@@ -1,5 +1,5 @@
-//! A member alone becomes the first member of a cluster and keeps all it has; there is no way back,
-//! because others may have gone on from there.
+//! A single server becomes the first member of a cluster and keeps all its data. It cannot become standalone
+//! again, because the cluster may have moved on.
 
 use crate::support;
 use crate::support::receivers::{CRITICAL, Receivers, alert_script, point};
@@ -48,7 +48,7 @@ fn clustered(options: &mut Options) {
     });
 }
 
-/// Opens as a member of a cluster, and waits until its shards take writes and the task runs.
+/// Opens as a member of a cluster, and waits until its shards accept writes and the task runs.
 async fn open_clustered(dir: &Path) -> Member {
     let member = Member::open_with(dir, clustered).await;
     until_async("the cluster to run the task", async || {
@@ -65,28 +65,28 @@ async fn open_clustered(dir: &Path) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_member_alone_has_becomes_its_cluster() {
+async fn a_single_server_keeps_its_data_when_it_becomes_a_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let whole = tempfile::tempdir().unwrap();
     let never = Member::open(whole.path()).await;
     never.define("t", COUNT).await;
 
-    let alone = Member::open_with(dir.path(), identity).await;
-    alone.define("t", COUNT).await;
+    let standalone = Member::open_with(dir.path(), identity).await;
+    standalone.define("t", COUNT).await;
 
     // Some of it in a checkpoint, some only in the log.
     for (from, checkpoint) in [(0, true), (12, false)] {
-        for member in [&alone, &never] {
+        for member in [&standalone, &never] {
             member.write(&points(from..from + 12)).await;
         }
         if checkpoint {
-            alone.checkpoint().await;
+            standalone.checkpoint().await;
         }
     }
 
-    alone.crash().await;
+    standalone.crash().await;
     for from in [24, 48] {
-        // Once adopted, once found as it was left.
+        // The first start converts the data, and the second finds it converted.
         let member = open_clustered(dir.path()).await;
         for member in [&member, &never] {
             member.write(&points(from..from + 24)).await;
@@ -100,7 +100,7 @@ async fn what_a_member_alone_has_becomes_its_cluster() {
     assert!(refused.contains("[cluster] enabled = true"), "{refused}");
 }
 
-/// Brings a backup of a member into an empty directory.
+/// Restores a backup of a member into an empty directory.
 async fn restore(member: &Member, dir: &Path) {
     let mut backup = member.engine.backup().await.expect("it is the only one");
     assert!(backup.missing.is_empty(), "{:?}", backup.missing);
@@ -121,7 +121,7 @@ async fn restore(member: &Member, dir: &Path) {
 async fn a_backup_has_the_shards_that_other_members_lead() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let members = support::three(&dirs, |_| {}).await;
-    // The founder has all shards at first. A backup lacks those of which its member has no replica yet.
+    // The first member has all shards at first. A backup lacks those of which its member has no replica yet.
     for member in &members {
         let placed =
             || member.engine.local_status().shards.iter().filter(|s| s.group.voters.len() == 3).count();
@@ -191,7 +191,7 @@ async fn open_clustered_without_tasks(dir: &Path) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_backup_goes_on_as_a_cluster_and_alone() {
+async fn a_backup_is_restored_as_a_cluster_and_as_a_single_server() {
     let dirs = [(); 4].map(|()| tempfile::tempdir().unwrap());
     let never = Member::open(dirs[0].path()).await;
     let mut member = Member::open_with(dirs[1].path(), identity).await;
@@ -218,7 +218,7 @@ async fn a_backup_goes_on_as_a_cluster_and_alone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let addresses = support::cluster::three();
     let open = |number: usize, shards: u32| {
         let addresses = &addresses;

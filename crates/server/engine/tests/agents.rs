@@ -16,7 +16,7 @@ async fn open(dir: &Path) -> Member {
             options.functions.insert(kind.into(), function(kind, Duration::from_secs(20)));
         }
 
-        // They answer the first requests. Then one falls silent, and the other prints text.
+        // They respond to the first requests. Then one falls silent, and the other prints text.
         for (name, then) in [("hang", ""), ("talk", "echo Loading the model;")] {
             let script = format!(r"printf '\2\12\0\4\22\2\10\1'; {then} exec sleep 60");
             let function = udf::Function {
@@ -31,7 +31,7 @@ async fn open(dir: &Path) -> Member {
     .await
 }
 
-/// The last point that came of the agent: its number, the agent's process, and how many have come.
+/// The agent's last output point: its number, the agent's process ID, and the count so far.
 async fn last(member: &Member, task: &str) -> Option<[i64; 3]> {
     member.engine.settle().await;
     let (shown, _) = member.engine.endpoint(task, "n").await?;
@@ -46,7 +46,7 @@ async fn last(member: &Member, task: &str) -> Option<[i64; 3]> {
     Some([value("number")?, value("pid")?, value("state_count")?])
 }
 
-/// Waits until `number` points have come of the agent, each once. Returns the agent's process.
+/// Waits until the agent has emitted `number` points, each once. Returns its process ID.
 async fn has_numbered(member: &Member, task: &str, number: i64) -> i64 {
     until_async(&format!("{number} points"), async || {
         let [got, pid, count] = last(member, task).await.ok_or(0)?;
@@ -68,12 +68,12 @@ fn view(member: &Member, task: &str) -> engine::TaskView {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_goes_on_where_its_output_ends_whatever_crashes() {
+async fn an_agent_resumes_where_its_output_ends_whatever_crashes() {
     if !has_python() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = open(dir.path()).await;
     member.define("t", SCRIPT).await;
     for round in 0..6 {
@@ -116,7 +116,7 @@ async fn agents_that_hang_or_talk_nonsense_fail_their_task_and_no_other() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     member.define("t", SCRIPT).await;
     for (agent, expected) in [
@@ -136,12 +136,12 @@ async fn agents_that_hang_or_talk_nonsense_fail_their_task_and_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_agent_without_snapshots_begins_anew() {
+async fn an_agent_without_snapshots_starts_from_scratch() {
     if !has_python() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     member.define("t", &SCRIPT.replace("number", "forget")).await;
     write(&member, 0..10).await;
@@ -164,7 +164,7 @@ async fn an_agent_that_keeps_a_batch_open_gets_further_input() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let log = dir.path().join("log");
     let member = Member::open_with(&dir.path().join("data"), |options| {
         let mut pairs = function("pairs", Duration::from_secs(20));
@@ -192,14 +192,14 @@ async fn an_agent_that_keeps_a_batch_open_gets_further_input() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_function_whose_agent_is_away_is_asked_when_a_task_needs_it() {
+async fn an_agent_that_was_down_is_queried_when_a_task_needs_it() {
     if !has_python() {
         return;
     }
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let socket = dir.path().join("agent.sock").to_str().expect("a path in UTF-8").to_owned();
     let data = dir.path().join("data");
-    std::fs::create_dir(&data).expect("a folder");
+    std::fs::create_dir(&data).expect("a directory");
     let behind_socket =
         |timeout| udf::Function { socket: socket.clone(), timeout, ..udf::Function::default() };
     let member = Member::open_with(&data, |options| {
@@ -221,7 +221,7 @@ async fn a_function_whose_agent_is_away_is_asked_when_a_task_needs_it() {
     member.define("t", SCRIPT).await;
     write(&member, 0..10).await;
     has_numbered(&member, "t", 10).await;
-    // However long it is away: the points wait.
+    // The points stay queued however long the agent is down.
     agent.kill().expect("it runs");
     agent.wait().expect("it ends");
     write(&member, 10..20).await;
@@ -237,14 +237,14 @@ async fn a_function_whose_agent_is_away_is_asked_when_a_task_needs_it() {
     agent.wait().expect("it ends");
 }
 
-/// Whoever changes an agent need not restart the server.
+/// Changing an agent does not require a restart of the server.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_options_are_those_of_the_agent_as_it_is_now() {
     if !has_python() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let program = dir.path().join("agent.sh");
     let become_agent = |kind: &str| {
         let args = function(kind, Duration::ZERO).args.join(" ");
@@ -253,7 +253,7 @@ async fn the_options_are_those_of_the_agent_as_it_is_now() {
     become_agent("number");
 
     let data = dir.path().join("data");
-    std::fs::create_dir(&data).expect("a folder");
+    std::fs::create_dir(&data).expect("a directory");
     let member = Member::open_with(&data, |options| {
         let args = vec![program.display().to_string()];
         let timeout = Duration::from_secs(20);

@@ -20,7 +20,7 @@ async fn open(dir: &Path, kubernetes: &Kubernetes) -> Member {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_is_made_and_counted_once_and_its_cooldown_outlives_the_process() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let kubernetes = Kubernetes::start(1);
     let member = open(dir.path(), &kubernetes).await;
     member.define("t", SCRIPT).await;
@@ -57,7 +57,7 @@ async fn until_shown(member: &Member, row: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_for_a_cluster_that_is_not_configured_does_not_start() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), &Kubernetes::start(1)).await;
     for (id, node, expected) in [
         (

@@ -1,4 +1,4 @@
-//! A data directory that is not right: the error says what and what to do, and nothing is changed.
+//! An unusable data directory is left unchanged, and the error names the problem and the remedy.
 
 use crate::support;
 use crate::support::Member;
@@ -12,7 +12,7 @@ async fn refused(dir: &std::path::Path, change: impl FnOnce(&mut engine::Options
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_use() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let error = refused(dir.path(), |_| {}).await;
     assert!(error.contains(&format!("is in use by process {}", std::process::id())), "{error}");
@@ -24,7 +24,7 @@ async fn in_use() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_number_of_shards() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     Member::open(dir.path()).await.stop().await;
     let error = refused(dir.path(), |options| options.shards = 8).await;
     assert_eq!(error, "the data directory has 4 shards, the configuration says 8: set [cluster] shards = 4");
@@ -34,7 +34,7 @@ async fn other_number_of_shards() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_version() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     Member::open(dir.path()).await.stop().await;
     std::fs::write(dir.path().join("FORMAT"), "farad 99\n").expect("written");
     let error = refused(dir.path(), |_| {}).await;
@@ -44,17 +44,17 @@ async fn other_version() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn something_else() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     std::fs::write(dir.path().join("state"), "x").expect("written");
     let error = refused(dir.path(), |_| {}).await;
     assert!(error.contains("cannot be the data directory: it holds \"state\" of another program"), "{error}");
-    let left: Vec<_> = std::fs::read_dir(dir.path()).expect("the folder").collect();
+    let left: Vec<_> = std::fs::read_dir(dir.path()).expect("the directory").collect();
     assert_eq!(left.len(), 1, "{left:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damaged() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", "stream|from().measurement('m')|window().period(1h).every(1h)|httpOut('n')").await;
     for at in 0..50 {

@@ -1,4 +1,4 @@
-//! A disk that takes no more: writes are refused whole, and work again when there is space. The
+//! A full disk: writes are refused whole, and work again when there is space. The
 //! disk is filled by a limit on the size of this process's files, so this test has a program to
 //! itself.
 
@@ -32,15 +32,15 @@ async fn counts(member: &Member) -> Vec<String> {
     member.engine.settle().await;
     let mut rows = member.rows("t", "n").await;
     rows.sort();
-    let of = |row: &String| {
+    let parse_row = |row: &String| {
         row.split("Z\",").nth(1).and_then(|rest| rest.split(',').next()).unwrap_or("").to_owned()
     };
-    rows.iter().map(of).collect()
+    rows.iter().map(parse_row).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_refuses_whole_writes_until_there_is_space() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", COUNT).await;
     limit_files(3_000_000);
@@ -56,7 +56,7 @@ async fn a_full_disk_refuses_whole_writes_until_there_is_space() {
     assert!(matches!(&refusal, WriteError::Log(error) if error.is_retriable()), "{refusal:?}");
     assert!(refusal.to_string().contains("no space left"), "{refusal}");
     assert_eq!(counts(&member).await, vec![taken.to_string(); 8], "a refused write reaches no shard");
-    // What is smaller still fits, for a while.
+    // Smaller writes still fit for a while.
     let mut small = 0;
     while member.try_write("m,host=h0 v=1 1\n").await.is_ok() {
         small += 1;
@@ -66,7 +66,7 @@ async fn a_full_disk_refuses_whole_writes_until_there_is_space() {
     assert!(refused.starts_with("cannot log the task's change: no space left"), "{refused}");
     let refused = member.engine.delete_task("t").await.expect_err("its stop cannot be logged").to_string();
     assert!(refused.starts_with("cannot log the task's change: no space left"), "{refused}");
-    assert!(member.engine.task("t").await.is_some_and(|view| view.executing()), "it goes on");
+    assert!(member.engine.task("t").await.is_some_and(|view| view.executing()), "the task keeps running");
 
     limit_files(libc::RLIM_INFINITY);
     member.write(&body(taken)).await;

@@ -31,8 +31,8 @@ async fn write_events(member: &Member, from: i64, count: i64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replayed_event_is_taken_once() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_replayed_event_is_accepted_once() {
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
@@ -48,7 +48,7 @@ async fn a_replayed_event_is_taken_once() {
     member.crash().await;
     let member = Member::open(&data).await;
     member.delivered().await;
-    assert_eq!(lines(&file).len(), 40, "nothing is told twice");
+    assert_eq!(lines(&file).len(), 40, "nothing is sent twice");
 
     {
         let catalog = member.engine.catalog();
@@ -69,8 +69,8 @@ async fn a_replayed_event_is_taken_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn deliveries_go_on_after_a_crash() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn deliveries_resume_after_a_crash() {
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(503);
     let member = Member::open(dir.path()).await;
     member.define("t", &alert(&format!(".post('http://{}')", sink.address))).await;
@@ -89,7 +89,7 @@ async fn deliveries_go_on_after_a_crash() {
         "attempts are remembered"
     );
 
-    sink.answer(200);
+    sink.set_status(200);
     member.delivered().await;
     let accepted = sink.accepted();
     let keys: BTreeSet<&String> = accepted.iter().map(|(key, _)| key).collect();
@@ -108,10 +108,10 @@ async fn deliveries_go_on_after_a_crash() {
     member.stop().await;
 }
 
-/// A power failure may take the end of a shard's log, but not what came of it.
+/// A power failure may truncate a shard's log, while the events of the lost entries survive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_entries_in_the_places_of_lost_ones_have_events() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(503);
     let member = Member::open(dir.path()).await;
     member.define("t", &alert(&format!(".post('http://{}')", sink.address))).await;
@@ -129,7 +129,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
         vec![Command::PublishEvents { events, now: 0, limits: OutboxLimits::default() }]
     });
 
-    sink.answer(200);
+    sink.set_status(200);
     let member = Member::open(dir.path()).await;
     write_events(&member, 5, 5).await;
     member.delivered().await;
@@ -139,7 +139,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 20)).await;
@@ -158,18 +158,18 @@ async fn topics_forget_the_oldest_alerts_when_they_are_too_many() {
 
     member.write("m,host=h0 v=1 5000\n").await;
     member.delivered().await;
-    let told = lines(&file);
+    let notified = lines(&file);
     assert!(
-        told.len() == 5001 && told[5000].contains("OK"),
-        "its end is told all the same: {:?}",
-        told.last()
+        notified.len() == 5001 && notified[5000].contains("OK"),
+        "its recovery is still sent: {:?}",
+        notified.last()
     );
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dead_receiver_holds_nothing_up() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let sink = Sink::start(SILENT);
@@ -178,7 +178,7 @@ async fn a_dead_receiver_holds_nothing_up() {
     member.define("alive", &alert(&log_to(&file))).await;
     write_events(&member, 0, 100).await;
     member.engine.settle().await;
-    until("the dead receiver to be asked", || sink.asked() > 0).await;
+    until("a request to the dead receiver", || sink.request_count() > 0).await;
     until("the other handler to have all", || lines(&file).len() == 100).await;
 
     // The request times out after an hour, so the stop must end while it is still pending.
@@ -186,7 +186,7 @@ async fn a_dead_receiver_holds_nothing_up() {
     assert_eq!(sink.accepted(), []);
 
     member.crash().await;
-    sink.answer(200);
+    sink.set_status(200);
     let member = Member::open(&data).await;
     member.delivered().await;
     assert_eq!(sink.accepted().len(), 100, "they were waiting in the outbox");
@@ -196,7 +196,7 @@ async fn a_dead_receiver_holds_nothing_up() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopping_delivers_what_was_written_just_before() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     for round in 1..=3 {
@@ -216,7 +216,7 @@ async fn stopping_delivers_what_was_written_just_before() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_started_again_finds_the_levels_it_left() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
@@ -247,15 +247,15 @@ async fn a_task_started_again_finds_the_levels_it_left() {
     member.write("m,host=a v=1 101\n").await;
     member.delivered().await;
 
-    let told = lines(&file);
-    assert_eq!(told.len(), 12);
-    assert!(told[11].contains("\"previousLevel\":\"CRITICAL\""), "{}", told[11]);
+    let notified = lines(&file);
+    assert_eq!(notified.len(), 12);
+    assert!(notified[11].contains("\"previousLevel\":\"CRITICAL\""), "{}", notified[11]);
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_is_on_the_platter_before_the_events_it_led_to() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn the_log_is_durable_before_the_events_it_led_to() {
+    let dir = tempfile::tempdir().expect("a directory");
     let late =
         |options: &mut engine::Options| options.sync = store::Sync::Interval(Duration::from_secs(3600));
     let member = Member::open_with(dir.path(), late).await;

@@ -68,7 +68,7 @@ fn last_message(run: &FluxRun) -> &str {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     let influxdb = FakeInfluxdb::start();
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let (task, _) = member.jobs.create_flux_task(task("every: 1s", "x()")).await.expect("a task");
     until("three runs", || influxdb.times().len() >= 3).await;
@@ -84,7 +84,7 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
     let first = influxdb.state().queries[0].clone();
     assert_eq!((first.query, &*first.authorization), (task.flux.clone(), "Token of the server"));
 
-    // What it missed while nobody was there is made up for, and what it missed while it was inactive is not.
+    // Runs missed during downtime are caught up. Those missed while the task was inactive are not.
     member.crash().await;
     tokio::time::sleep(Duration::from_millis(1100)).await;
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
@@ -104,7 +104,7 @@ async fn a_task_runs_on_its_schedule_until_it_is_inactive() {
 async fn runs_fail_are_tried_again_and_are_canceled() {
     let influxdb = FakeInfluxdb::start();
     let named = FakeInfluxdb::start();
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let jobs = &member.jobs;
     let script = format!(
@@ -114,8 +114,8 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
     let new = NewFluxTask { active: false, ..task("every: 1h, retry: 2", &script) };
     let (task, _) = jobs.create_flux_task(new).await.expect("a task");
 
-    // A refusal is final, and secrets are not told.
-    named.state().answers = vec![(400, r#"{"code":"invalid","message":"hush: no bucket"}"#.into())];
+    // A refusal is final, and secrets are redacted.
+    named.state().responses = vec![(400, r#"{"code":"invalid","message":"hush: no bucket"}"#.into())];
     let run = jobs.run_flux_task(task.id, 1_800_000_000_000_000_000).await.expect("a run");
     let run = ended(&member, task.id, run.id).await;
     assert_eq!((run.status, run.log.len()), (FluxStatus::Failed, 3), "{run:?}");
@@ -129,13 +129,13 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
     assert_eq!(influxdb.times().len(), 0);
 
     // Another attempt may help when InfluxDB is overloaded.
-    named.state().answers = vec![(503, String::new())];
+    named.state().responses = vec![(503, String::new())];
     let run = jobs.retry_flux_run(task.id, run.id).await.expect("a run");
     let run = ended(&member, task.id, run.id).await;
     assert_eq!((run.status, run.scheduled_for), (FluxStatus::Success, 1_800_000_000_000_000_000));
     assert!(run.log[1].message.starts_with("Attempt 1 of 2 failed: "), "{run:?}");
 
-    // A canceled run ends at once, and lets the next one begin.
+    // A canceled run ends immediately, and lets the next one begin.
     named.state().silent = true;
     let stuck = jobs.run_flux_task(task.id, 1).await.expect("a run");
     until("the query", || named.times().len() == 4).await;
@@ -152,10 +152,10 @@ async fn runs_fail_are_tried_again_and_are_canceled() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_answer_without_end_fails_its_run_and_no_other() {
+async fn an_endless_response_fails_its_run_and_no_other() {
     let influxdb = FakeInfluxdb::start();
     for (memory, why) in [(1 << 30, "one row has more than 16 MB"), (8 << 20, "no memory for the response")] {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let with_memory = |options: &mut Options| {
             with(&influxdb.url, None)(options);
             options.influx.answers = MemoryBudget::new(memory);
@@ -181,7 +181,7 @@ async fn an_influxdb_that_hangs_stops_no_tasks_of_others() {
     let hanging = FakeInfluxdb::start();
     hanging.state().silent = true;
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let script = format!("from(bucket: \"b\", host: \"{}\", token: \"t\")", hanging.url);
     for _ in 0..60 {
@@ -195,7 +195,7 @@ async fn an_influxdb_that_hangs_stops_no_tasks_of_others() {
     member.crash().await;
 }
 
-/// A table as InfluxDB answers, with a tag that is in the group key and one that is not.
+/// A table as InfluxDB returns it, with a tag that is in the group key and one that is not.
 const RESULT: &str = "\
 #datatype,string,long,dateTime:RFC3339,dateTime:RFC3339,double,string,string,string,string\r
 #group,false,false,true,false,false,true,true,true,false\r
@@ -208,7 +208,7 @@ const RESULT: &str = "\
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn results_are_written_for_an_influxdb_that_cannot() {
     let influxdb = FakeInfluxdb::start();
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxdb.url, None)).await;
     let script = "from(bucket: \"a/b\") |> mean() |> to(bucket: \"hourly/autogen\")";
     let new = NewFluxTask { active: false, ..task("every: 1h", script) };
@@ -219,8 +219,8 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
         ("1.11.8", "to(bucket: \"hourly/autogen\")", vec![]),
         ("v2.7.1", "to(bucket: \"hourly/autogen\")", vec![]),
     ] {
-        let answers = vec![(200, RESULT.to_owned())];
-        *influxdb.state() = State { version: version.to_owned(), answers, ..State::default() };
+        let responses = vec![(200, RESULT.to_owned())];
+        *influxdb.state() = State { version: version.to_owned(), responses, ..State::default() };
         let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
         let run = ended(&member, task.id, run.id).await;
         assert_eq!(run.status, FluxStatus::Success, "{run:?}");
@@ -240,7 +240,7 @@ async fn results_are_written_for_an_influxdb_that_cannot() {
 async fn older_runs_are_read_back_from_a_real_influxdb() {
     let Some(history) = Influxd::start() else { return };
     let influxdb = FakeInfluxdb::start();
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxdb.url, Some(&history.url))).await;
     let jobs = &member.jobs;
     let new = NewFluxTask { active: false, ..task("every: 1h, concurrency: 5", "x(a: \"b\\\\\")") };
@@ -268,7 +268,7 @@ async fn older_runs_are_read_back_from_a_real_influxdb() {
     member.stop().await;
 }
 
-/// A run in the history, as InfluxDB 2 answers.
+/// A run in the history, as InfluxDB 2 returns it.
 const HISTORY: &str = "\
 #datatype,string,long,dateTime:RFC3339,string,string,string,string,string,string,string,string\r
 #group,false,false,false,false,false,false,false,false,false,false,false\r
@@ -282,7 +282,7 @@ const HISTORY: &str = "\
 async fn the_history_can_be_a_bucket_of_an_organisation() {
     let influxdb = FakeInfluxdb::start();
     let history = FakeInfluxdb::start();
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let in_org = |options: &mut Options| {
         with(&influxdb.url, Some(&history.url))(options);
         let mut config = Config::clone(&options.services.config);
@@ -294,8 +294,8 @@ async fn the_history_can_be_a_bucket_of_an_organisation() {
     let (task, _) = member.jobs.create_flux_task(new).await.expect("a task");
     // The bucket is missing, and is made.
     let missing = r#"{"code":"not found","message":"bucket \"logs\" not found"}"#;
-    let answers = [(404, missing), (200, r#"{"orgs":[{"id":"07"}]}"#), (201, "{}")];
-    history.state().others = answers.map(|(status, body)| (status, body.to_owned())).into();
+    let responses = [(404, missing), (200, r#"{"orgs":[{"id":"07"}]}"#), (201, "{}")];
+    history.state().others = responses.map(|(status, body)| (status, body.to_owned())).into();
     let run = member.jobs.run_flux_task(task.id, 0).await.expect("a run");
     ended(&member, task.id, run.id).await;
     until("the run to be written", || history.state().writes.len() == 4).await;
@@ -307,22 +307,22 @@ async fn the_history_can_be_a_bucket_of_an_organisation() {
     let line = format!("runs,status=success,taskID={:016x} runID=\"{:016x}\",startedAt=\"", task.id, run.id);
     assert!(writes[3].1.starts_with(&line), "{}", writes[3].1);
 
-    history.state().answers = vec![(200, HISTORY.to_owned()); 2];
+    history.state().responses = vec![(200, HISTORY.to_owned()); 2];
     let filter = FluxFilter { limit: 10, ..FluxFilter::default() };
     let (runs, missing) = member.jobs.flux_runs(task.id, &filter).await.expect("runs");
     assert_eq!((runs.iter().map(|run| run.id).collect::<Vec<_>>(), missing), (vec![255, run.id], None));
     let old = member.jobs.flux_run(task.id, 255).await.expect("the run");
     assert_eq!((old.status, old.requested, last_message(&old)), (FluxStatus::Success, None, "a"));
-    let asked = history.state().queries[1].clone();
-    assert_eq!(asked.path, "/api/v2/query?org=o");
-    assert!(asked.query.contains("r.runID == \"00000000000000ff\""), "{asked:?}");
+    let request = history.state().queries[1].clone();
+    assert_eq!(request.path, "/api/v2/query?org=o");
+    assert!(request.query.contains("r.runID == \"00000000000000ff\""), "{request:?}");
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_run_is_made_by_one_member_and_others_take_over() {
     let influxdb = FakeInfluxdb::start();
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let mut members = three(&dirs, with(&influxdb.url, None)).await;
     let mut tasks = Vec::new();
     for number in 0..6 {
@@ -334,7 +334,7 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
         tasks.push(task);
     }
 
-    // What each task was asked for, in seconds.
+    // The times that each task has queried, in seconds.
     let times = |number: usize| -> Vec<i64> {
         let state = influxdb.state();
         let own = state.queries.iter().filter(|query| query.query.ends_with(&format!("x{number}()")));
@@ -351,9 +351,9 @@ async fn each_run_is_made_by_one_member_and_others_take_over() {
     // One of the three had some of the tasks.
     members.remove(0).crash().await;
     let before: Vec<usize> = (0..6).map(|number| times(number).len()).collect();
-    let go_on = || (0..6).all(|number| times(number).len() >= before[number] + 4);
+    let have_continued = || (0..6).all(|number| times(number).len() >= before[number] + 4);
     until("all tasks to continue", || {
-        go_on().then_some(()).ok_or_else(|| (&before, (0..6).map(times).collect::<Vec<_>>()))
+        have_continued().then_some(()).ok_or_else(|| (&before, (0..6).map(times).collect::<Vec<_>>()))
     })
     .await;
 

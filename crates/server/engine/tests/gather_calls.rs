@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use test_support::golden;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum Question {
+enum GatherRequest {
     Figures { tasks: Vec<String> },
     Endpoint { task: String, node: usize },
     EndpointBytes { task: String, node: usize },
@@ -36,7 +36,7 @@ enum Question {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Answer {
+struct GatherResponse {
     figures: BTreeMap<String, TaskStats>,
     ingress: Vec<Ingress>,
     shown: Vec<Shown>,
@@ -55,24 +55,25 @@ struct Answer {
 #[test]
 fn the_released_formats_are_unchanged() {
     golden::check("gather", |samples| {
-        samples.generated("GATHER request", wire::encode::<Question>, wire::decode::<Question>);
-        samples.generated("GATHER response", wire::encode::<Answer>, wire::decode::<Answer>);
+        samples.generated("GATHER request", wire::encode::<GatherRequest>, wire::decode::<GatherRequest>);
+        samples.generated("GATHER response", wire::encode::<GatherResponse>, wire::decode::<GatherResponse>);
     });
 }
 
 /// Passes the released request with this variant name, and a released response, through the typed call.
-fn check<C: Call>(name: &str, fill: impl Fn(&mut Answer, Answer)) {
-    let is_named = |question: &Question| format!("{question:?}").split([' ', '(']).next() == Some(name);
-    let request = wire::encode(&golden::values::<Question>().into_iter().find(is_named).expect("a variant"));
+fn check<C: Call>(name: &str, fill: impl Fn(&mut GatherResponse, GatherResponse)) {
+    let is_named = |request: &GatherRequest| format!("{request:?}").split([' ', '(']).next() == Some(name);
+    let request =
+        wire::encode(&golden::values::<GatherRequest>().into_iter().find(is_named).expect("a variant"));
     assert!(matches!(C::ENVELOPE, Envelope::Gather { variant, .. } if variant == request[1]), "{name}");
     assert_eq!(encode_request(&decode_request::<C>(&request).unwrap()), request, "{name}");
 
-    let mut answer = Answer::default();
-    fill(&mut answer, golden::values().swap_remove(0));
-    let released = wire::encode(&answer);
-    assert_ne!(released, wire::encode(&Answer::default()), "{name}");
+    let mut response = GatherResponse::default();
+    fill(&mut response, golden::values().swap_remove(0));
+    let released = wire::encode(&response);
+    assert_ne!(released, wire::encode(&GatherResponse::default()), "{name}");
     let typed = encode_response::<C>(&decode_response::<C>(&released).unwrap());
-    assert_eq!(wire::encode(&wire::decode::<Answer>(&typed).unwrap()), released, "{name}");
+    assert_eq!(wire::encode(&wire::decode::<GatherResponse>(&typed).unwrap()), released, "{name}");
 }
 
 #[test]

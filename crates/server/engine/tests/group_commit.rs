@@ -49,7 +49,7 @@ async fn write_as_a_fleet(members: Vec<Member>) {
             }
 
             while pending.next().await.is_some() {}
-            // Alone, each write would have an entry in several shards.
+            // Without batching, each write would have an entry in several shards.
             if entries(&members) - before < 200 {
                 break;
             }
@@ -67,12 +67,12 @@ async fn write_as_a_fleet(members: Vec<Member>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn on_a_single_server() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     write_as_a_fleet(vec![Member::open(dir.path()).await]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_a_cluster() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     write_as_a_fleet(support::three(&dirs, |_| {}).await).await;
 }

@@ -25,7 +25,7 @@ async fn define(member: &Member, id: &str) {
     member.define(id, &script).await;
 }
 
-/// Writes a point for each of these services, from a pod of its own.
+/// Writes a point for each of these services, from a separate pod.
 async fn write(member: &Member, services: std::ops::Range<usize>, time: usize) {
     member
         .write(&services.map(|at| format!("m,pod=p{at},service=s{at} v=1 {time}\n")).collect::<String>())
@@ -35,7 +35,7 @@ async fn write(member: &Member, services: std::ops::Range<usize>, time: usize) {
 
 /// The costs of defining a task, of writing to [`FEW`] tasks, and the memory of a task with one group.
 async fn costs(tasks: usize) -> [isize; 3] {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let empty = allocator::live();
     for number in 0..tasks {
@@ -62,7 +62,7 @@ async fn ten_times_the_tasks_make_no_operation_and_no_task_more_expensive() {
 
 /// The costs of writing to [`FEW`] known series and to as many new ones, and the memory of a series. All have this value.
 async fn costs_of_series(series: usize, value: u32) -> [isize; 3] {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let script =
         "stream|from().groupBy('pod')|alert().crit(lambda: \"v\" > 90.0).stateChangesOnly().topic('pods')";

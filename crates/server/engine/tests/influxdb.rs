@@ -67,7 +67,7 @@ async fn has_all(influxd: &Influxd, count: i64) {
 async fn no_point_is_missing_after_influxdb_was_killed() {
     let Some(mut influxd) = Influxd::start() else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20out", "");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxd.url, None)).await;
     let script = "stream|from()|influxDBOut().database('out').retentionPolicy('autogen').buffer(7).flushInterval(50ms)";
     member.define("t", script).await;
@@ -91,7 +91,7 @@ async fn no_point_is_missing_after_influxdb_was_killed() {
     assert_eq!((view.answers, view.points_dropped), (Some(true), 0), "{view:?}");
     assert!(view.points_written >= 600, "{view:?}");
 
-    // The next process has what the last one could not write.
+    // The next process writes the points that the previous one could not.
     influxd.stop();
     write(&member, 601, 900).await;
     member.checkpoint().await;
@@ -110,7 +110,7 @@ async fn no_point_is_missing_after_influxdb_was_killed() {
     influxd.post("/query?q=CREATE%20DATABASE%20later", "");
     until("it to be written", || influxd.rows("SELECT v FROM later.autogen.m").len() == 1).await;
 
-    // What InfluxDB refuses is counted.
+    // Points that InfluxDB rejects are counted.
     let wrong = "stream|from()|eval(lambda: 'text').as('v')|influxDBOut().database('later').retentionPolicy('autogen')";
     member.define("wrong", &format!("{wrong}.flushInterval(50ms)")).await;
     member.write("m v=1002 1002\n").await;
@@ -122,7 +122,7 @@ async fn no_point_is_missing_after_influxdb_was_killed() {
 async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
     let Some(influxd) = Influxd::start_with("max-body-size = 400") else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20out", "");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), with(&influxd.url, None)).await;
     let script = "stream|from()|influxDBOut().database('out').retentionPolicy('autogen').buffer(101)";
     member.define("t", script).await;
@@ -136,11 +136,11 @@ async fn a_write_that_is_refused_as_a_whole_loses_one_point() {
     assert_eq!(numbers(&influxd), (1..=101).filter(|at| *at != 50).collect::<Vec<_>>());
 
     until("the long one to be dropped", || member.engine.influx_views()[0].points_dropped == 1).await;
-    let told = async || {
+    let reported = async || {
         let reasons = member.engine.task("t").await.expect("the task").reasons();
         reasons.first().map(|(_, reasons)| (reasons[0].points, reasons[0].last.clone()))
     };
-    let (points, last) = until_async("the node to report it", told).await;
+    let (points, last) = until_async("the node to report it", reported).await;
     assert_eq!(points, 1);
     assert!(last.contains("413") && last.contains("it rejects the point m s=\"xxx"), "{last}");
     member.stop().await;
@@ -183,7 +183,7 @@ async fn counted(member: &Member, measurement: &str) -> i64 {
 }
 
 /// Writes to InfluxDB until a hundred points in a row arrive. InfluxDB itself drops points while it changes a subscription, some
-/// time after it has answered.
+/// time after it has responded.
 async fn flows(influxd: &Influxd, member: &Member, round: &str) {
     let mut sent = Vec::new();
     until_async("a hundred points in a row", async || {
@@ -209,7 +209,7 @@ async fn flows(influxd: &Influxd, member: &Member, round: &str) {
 async fn a_subscription_over_udp_survives_both_sides() {
     let Some(mut influxd) = Influxd::start() else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let udp = || Some(subscriptions("udp", "127.0.0.1:0"));
     let member = Member::open_with(dir.path(), with(&influxd.url, udp())).await;
     define(&member, COUNT).await;
@@ -223,7 +223,7 @@ async fn a_subscription_over_udp_survives_both_sides() {
     influxd.rows(&format!("DROP SUBSCRIPTION \"{name}\" ON db.autogen"));
     flows(&influxd, &member, "dropped").await;
 
-    // What does not belong to InfluxDB harms nobody.
+    // Stray datagrams do not disrupt the subscription.
     let port = member.listeners.udp_ports().remove(0);
     let stranger = UdpSocket::bind("127.0.0.1:0").expect("a port");
     for datagram in [&b"\xff\xfe\x00 no line protocol"[..], b"", b"m v=1\n m", b"m v=2"] {
@@ -249,7 +249,7 @@ async fn a_subscription_over_udp_survives_both_sides() {
 async fn a_subscription_has_a_token_for_its_database() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let subscriptions = Subscriptions { with_tokens: true, ..subscriptions("http", "127.0.0.1:1") };
     let member = Member::open_with(dir.path(), with(&influxd.url, Some(subscriptions))).await;
     let destination = || {
@@ -274,15 +274,15 @@ async fn a_subscription_has_a_token_for_its_database() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn subscriptions_are_renewed_when_somebody_asks() {
+async fn subscriptions_are_renewed_on_request() {
     let Some(mut influxd) = Influxd::start() else { return };
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let rarely =
         Subscriptions { interval: Duration::from_secs(3600), ..subscriptions("http", "127.0.0.1:1") };
     let member = Member::open_with(dir.path(), with(&influxd.url, Some(rarely))).await;
-    until("the first look", || member.engine.influx_views()[0].answers == Some(true)).await;
+    until("the first check", || member.engine.influx_views()[0].answers == Some(true)).await;
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
-    member.listeners.renew_subscriptions().await.expect("InfluxDB answers");
+    member.listeners.renew_subscriptions().await.expect("InfluxDB responds");
     assert_eq!(influxd.rows("SHOW SUBSCRIPTIONS").len(), 1);
 
     influxd.stop();
@@ -338,7 +338,7 @@ async fn a_subscription_follows_the_members_between_regular_synchronizations() {
 async fn a_subscription_over_udp_has_a_port_on_each_member() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20db", "");
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let url = influxd.url.clone();
     let subscribe = |options: &mut Options| with(&url, Some(subscriptions("udp", "127.0.0.1:0")))(options);
     let mut members = support::three(&dirs, subscribe).await;
@@ -359,7 +359,7 @@ async fn a_subscription_over_udp_has_a_port_on_each_member() {
         assert!(round < 20, "a member gets nothing");
     }
 
-    // What is sent to a member that is away would be lost.
+    // Points sent to a member that is down would be lost.
     let left = members.pop().expect("three");
     left.stop().await;
     until("two destinations", || destinations().len() == 2).await;
@@ -388,8 +388,8 @@ fn slow_influxdb(delay: Duration) -> Server {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn queries_may_take_minutes_and_count_only_when_their_answer_is_whole() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn queries_may_take_minutes_and_count_only_when_their_response_is_complete() {
+    let dir = tempfile::tempdir().expect("a directory");
     // A minute is the usual timeout of HTTP clients. The short variant only outlasts the task's interval.
     let delay = Duration::from_secs(if test_support::is_full_run() { 61 } else { 3 });
     let influxdb = slow_influxdb(delay);
@@ -410,7 +410,7 @@ async fn queries_may_take_minutes_and_count_only_when_their_answer_is_whole() {
         .await
     };
 
-    // The first answer, which broke off, had another value.
+    // The first response, which was truncated, had another value.
     assert!(shown("broken").await.ends_with("[[\"1970-01-01T00:00:00.000000001Z\",2]]}"));
     assert_eq!(member.engine.influx_views()[0].queries_failed, 1);
 

@@ -13,7 +13,7 @@ static ALLOCATOR: allocator::Counting = allocator::Counting;
 /// Rounds between two measurements.
 const ROUNDS: usize = 60;
 
-/// What is left behind shows at each measurement. A buffer that becomes larger once does not.
+/// A leak shows in every measurement, whereas a buffer that grows once does not.
 const MEASUREMENTS: usize = 6;
 
 async fn round(member: &Member, round: usize, file: &std::path::Path) {
@@ -45,7 +45,7 @@ async fn live(member: &Member) -> isize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tasks_that_come_and_go_leave_nothing() {
     let _exclusive = allocator::exclusive().await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let grace = std::time::Duration::from_millis(1);
     let member = Member::open_with(&dir.path().join("data"), |options| options.orphan_grace = grace).await;
@@ -66,12 +66,12 @@ async fn tasks_that_come_and_go_leave_nothing() {
     support::until("the lanes to be gone", || member.engine.stats().lanes.is_empty()).await;
     member.stop().await;
 
-    let data_dir = store::DataDir::open(dir.path().join("data")).expect("the folder");
+    let data_dir = store::DataDir::open(dir.path().join("data")).expect("the directory");
     let state = store::State::open(data_dir.state_dir()).expect("the state");
     let mut of_tasks = Vec::new();
     for family in [store::Family::Control, store::Family::Checkpoints] {
-        let each = |key: &[u8], _: &[u8]| of_tasks.push(String::from_utf8_lossy(key).into_owned());
-        state.scan(family, b"", each).expect("a scan");
+        let collect_key = |key: &[u8], _: &[u8]| of_tasks.push(String::from_utf8_lossy(key).into_owned());
+        state.scan(family, b"", collect_key).expect("a scan");
     }
     of_tasks.retain(|key| key.contains("task-with-a-name"));
     assert_eq!(of_tasks, [""; 0], "the disk holds nothing of them either");

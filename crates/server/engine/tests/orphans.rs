@@ -34,7 +34,7 @@ async fn expect_recovery(member: &Member, topic: &str, reason: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_edits_that_remove_the_source_resolve_an_alert() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     let edits = [
         ("threshold", "80", "81", None),
@@ -95,7 +95,10 @@ async fn expect_expiry(member: &Member, line: &str, topics: &[&str]) {
 
     for topic in topics {
         let firing = messages(member, topic, Level::Critical);
-        assert!(matches!(&firing[..], [one] if one.ends_with("stays is CRITICAL")), "{topic}: {firing:?}");
+        assert!(
+            matches!(&firing[..], [message] if message.ends_with("stays is CRITICAL")),
+            "{topic}: {firing:?}"
+        );
     }
 }
 
@@ -105,7 +108,7 @@ fn expiring(topic: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     let publish = handler("p", "publish", json!({ "topics": ["copy"] }));
     member.engine.define_handler("expiring", publish).await.expect("a valid handler");
@@ -147,7 +150,7 @@ async fn a_series_that_disappears_while_its_task_is_disabled_still_expires() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_series_that_disappears_before_an_edit_still_expires() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     let edits = [
         ("ttl", "(5s)", "(6s)"),
@@ -174,7 +177,7 @@ async fn a_series_that_disappears_before_an_edit_still_expires() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_summary_ends_with_its_aggregate() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     let define = async |topic: &str, by: &str| {
         let options = json!({ "by": [by], "interval": "10ms", "topic": topic });
@@ -210,7 +213,7 @@ async fn a_summary_ends_with_its_aggregate() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_reminder_has_the_latest_value() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(&dir.path().join("data")).await;
     let file = dir.path().join("events");
     let log = handler("h", "log", json!({ "path": file, "repeat-interval": "1s" }));
@@ -225,7 +228,7 @@ async fn a_reminder_has_the_latest_value() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_that_replaces_another_continues_its_alert() {
     for (has_topic, has_handler) in [(true, false), (true, true), (false, true)] {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let member = open(&dir.path().join("data")).await;
         let file = dir.path().join("events");
 
@@ -265,7 +268,7 @@ async fn a_task_that_replaces_another_continues_its_alert() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_alert_with_its_own_handler_moves_to_a_new_topic() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     let rule = |topic| script(topic) + ".log('/dev/null')";
     let escalate = handler("e", "escalate", json!({ "after": "10ms", "topic": "escalated" }));
@@ -317,7 +320,8 @@ async fn a_routed_reminder_has_the_latest_value() {
     member.engine.define_handler("t", handler("h", "route", json!({}))).await.expect("a valid handler");
     member.define("t", &(script("t") + ".message('at {{ .Fields.v }}')")).await;
     member.write("m,host=a v=86 1\nm,host=a v=94 2\n").await;
-    until("a current reminder", || webhook.requests().iter().any(|one| one.text().contains("at 94"))).await;
+    until("a current reminder", || webhook.requests().iter().any(|request| request.text().contains("at 94")))
+        .await;
     member.stop().await;
 }
 

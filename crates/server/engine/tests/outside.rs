@@ -56,8 +56,8 @@ async fn rows_hold(member: &Member, task: &str, what: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn posts_come_in_order_each_with_a_key_of_its_own() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn posts_arrive_in_order_with_distinct_keys() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let sink = Sink::start(200);
     let url = format!("http://{}/", sink.address);
@@ -84,7 +84,7 @@ async fn posts_come_in_order_each_with_a_key_of_its_own() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_posts_are_errors_of_the_node_and_codes_are_fields() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let sink = Sink::start(503);
     let url = format!("http://{}/", sink.address);
@@ -114,15 +114,15 @@ async fn failed_posts_are_errors_of_the_node_and_codes_are_fields() {
     let (count, why) = errors(&member, "nowhere", "http_post2").await;
     assert!(count == 1 && why.starts_with("failed to POST data: "), "{why}");
 
-    sink.answer(200);
+    sink.set_status(200);
     member.write("m v=2 2\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:02Z\",200,2]").await;
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_receiver_that_never_answers_stops_nobody_and_is_asked_again_after_a_crash() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_receiver_that_never_responds_blocks_nothing_and_is_retried_after_a_crash() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let sink = Sink::start(SILENT);
     let url = format!("http://{}/", sink.address);
@@ -133,9 +133,9 @@ async fn a_receiver_that_never_answers_stops_nobody_and_is_asked_again_after_a_c
     }
 
     rows_hold(&member, "t", "[\"1970-01-01T00:00:50Z\",50]").await;
-    until("a first request", || sink.asked() > 0).await;
+    until("a first request", || sink.request_count() > 0).await;
     member.crash().await;
-    sink.answer(200);
+    sink.set_status(200);
 
     let member = Member::open(dir.path()).await;
     until("all posts", || sink.accepted().len() == 50).await;
@@ -146,7 +146,7 @@ async fn a_receiver_that_never_answers_stops_nobody_and_is_asked_again_after_a_c
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn posts_are_made_again_under_the_same_key() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let sink = Sink::start(200);
     let url = format!("http://{}/", sink.address);
@@ -165,7 +165,7 @@ async fn posts_are_made_again_under_the_same_key() {
     let member = Member::open(dir.path()).await;
     member.write("m v=2 2\n").await;
     until("the next post", || sink.accepted().len() == 3).await;
-    assert!(sink.accepted()[2].1.contains(",2]]"), "what a checkpoint has is not asked for again");
+    assert!(sink.accepted()[2].1.contains(",2]]"), "checkpointed posts are not repeated");
     member.stop().await;
 }
 
@@ -190,8 +190,8 @@ async fn twelve_have(member: &Member, count: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn points_that_tasks_write_back_are_taken_once_whatever_crashes() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn points_that_tasks_write_back_are_accepted_once_whatever_crashes() {
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = Member::open(dir.path()).await;
     define(&member, "writer", ("db", "rp"), LOOP).await;
     define(&member, "reader", ("d", "r"), COUNT).await;
@@ -228,8 +228,8 @@ async fn points_that_tasks_write_back_are_taken_once_whatever_crashes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn circles_of_tasks_are_refused() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn cycles_of_tasks_are_refused() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let to = |db: &str, more: &str| {
         format!("stream|from(){more}|kapacitorLoopback().database('{db}').retentionPolicy('r')")
@@ -246,7 +246,7 @@ async fn circles_of_tasks_are_refused() {
     // It is there with its error, and does not run.
     assert!(member.engine.catalog().task("c").is_some_and(|task| task.error.contains("loop detected")));
 
-    // Measurements tell what can come back from what cannot.
+    // The measurements determine whether points can loop back.
     define(&member, "e", ("m1", "r"), &to("m2", ".measurement('cpu')")).await;
     let back = to("m1", ".measurement('cpu')") + ".measurement('other')";
     define(&member, "f", ("m2", "r"), &back).await;
@@ -267,14 +267,14 @@ async fn circles_of_tasks_are_refused() {
 
 fn file(dir: &Path, name: &str, text: &str) {
     let path = dir.join(name);
-    std::fs::create_dir_all(path.parent().expect("a folder")).expect("it is made");
+    std::fs::create_dir_all(path.parent().expect("a directory")).expect("it is made");
     std::fs::write(path, text).expect("it is written");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sources_are_read_at_the_start_and_when_asked_for() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let source = tempfile::tempdir().expect("a folder");
+async fn sources_are_read_at_the_start_and_on_request() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let source = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let script = format!(
         "stream|from().groupBy('host')|sideload().source('file://{}').order('host/{{{{.host}}}}.yml','all.json').field('limit', 1).tag('owner','nobody')|httpOut('n')",
@@ -295,7 +295,7 @@ async fn sources_are_read_at_the_start_and_when_asked_for() {
     .await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:01Z\",20,1]").await;
 
-    // What was read is in the log, whatever the files say now.
+    // The content is in the log, so later changes of the files do not affect it.
     file(source.path(), "host/a.yml", "limit: 11\n");
     member.crash().await;
     let member = Member::open(dir.path()).await;
@@ -306,7 +306,7 @@ async fn sources_are_read_at_the_start_and_when_asked_for() {
     member.write("m,host=a v=1 3\n").await;
     rows_hold(&member, "t", "[\"1970-01-01T00:00:03Z\",11,1]").await;
 
-    // A source that is broken leaves everything as it is, and is told of.
+    // A broken source is reported, and changes nothing.
     file(source.path(), "host/a.yml", "limit: [\n");
     let error = member.engine.reload_sources().await.expect_err("it is broken").to_string();
     assert!(error.contains("failed to unmarshal yaml values"), "{error}");
@@ -320,7 +320,7 @@ async fn sources_are_read_at_the_start_and_when_asked_for() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_source_can_be_an_http_server() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let served = AtomicUsize::new(0);
     let source = Server::start(move |_| {
         let body = if served.fetch_add(1, Relaxed) < 2 { r#"{"a":{"limit":98.5}}"# } else { "no json" };
@@ -359,8 +359,8 @@ async fn a_source_can_be_an_http_server() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn posts_beyond_what_can_wait_are_counted_and_dropped() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn posts_beyond_the_queue_capacity_are_counted_and_dropped() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let sink = Sink::start(SILENT);
     let url = format!("http://{}/", sink.address);
@@ -373,7 +373,7 @@ async fn posts_beyond_what_can_wait_are_counted_and_dropped() {
 
     let (count, why) = until_async("the dropped posts to be counted", async || {
         let errors = errors(&member, "t", "http_post2").await;
-        // One may be on its way and not wait any more.
+        // One post may be in flight, and no longer queued.
         if errors.0 >= 99 { Ok(errors) } else { Err(errors) }
     })
     .await;

@@ -66,27 +66,27 @@ fn url(sink: &Sink) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn alerts_of_running_tasks_go_where_the_configuration_says_now() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn alerts_of_running_tasks_follow_the_current_configuration() {
+    let dir = tempfile::tempdir().expect("a directory");
     let first = Sink::start(200);
     let second = Sink::start(200);
     let member = open(dir.path(), &url(&first)).await;
     member.define("t", SCRIPT).await;
     member.write("m v=1 1\n").await;
-    until("the first receiver to be told", || first.accepted().len() == 1).await;
+    until("the first receiver to be notified", || first.accepted().len() == 1).await;
 
     change(&member.engine, "slack", Some(""), json!({"set": {"url": url(&second)}})).await.expect("it works");
     member.write("m v=2 2\n").await;
-    until("the second receiver to be told", || second.accepted().len() == 1).await;
+    until("the second receiver to be notified", || second.accepted().len() == 1).await;
 
-    // What waits for a dead receiver goes to the new one, too.
-    second.answer(500);
+    // Deliveries that are queued for a dead receiver go to the new one, too.
+    second.set_status(500);
     member.write("m v=3 3\n").await;
-    until("an attempt", || second.asked() > 1).await;
+    until("an attempt", || second.request_count() > 1).await;
     change(&member.engine, "slack", Some(""), json!({"delete": ["url"]})).await.expect("it works");
-    until("the first receiver to be told again", || first.accepted().len() == 2).await;
+    until("the first receiver to be notified again", || first.accepted().len() == 2).await;
 
-    second.answer(200);
+    second.set_status(200);
     change(&member.engine, "slack", Some(""), json!({"set": {"url": url(&second)}})).await.expect("it works");
     member.crash().await;
     let member = open(dir.path(), &url(&first)).await;
@@ -98,8 +98,8 @@ async fn alerts_of_running_tasks_go_where_the_configuration_says_now() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alerts_wait_for_a_file_that_is_gone_when_the_server_starts() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let files = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
+    let files = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
@@ -130,8 +130,8 @@ async fn alerts_wait_for_a_file_that_is_gone_when_the_server_starts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn overrides_that_were_refused_at_the_start_are_tried_again() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let files = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
+    let files = tempfile::tempdir().expect("a directory");
     let path = files.path().join("template");
     std::fs::write(&path, "").expect("it is written");
     let member = open(dir.path(), "http://127.0.0.1:1/").await;
@@ -150,7 +150,7 @@ async fn overrides_that_were_refused_at_the_start_are_tried_again() {
     assert_eq!(channel(), "");
     std::fs::write(&path, "").expect("it is written");
     until_async("the override to be applied again", async || {
-        // It looks when something changes, such as a delivery that fails.
+        // The member retries when something changes, such as a delivery that fails.
         member.engine.delete_topic("t").await.expect("it is agreed on");
         channel() == "#a"
     })
@@ -160,8 +160,8 @@ async fn overrides_that_were_refused_at_the_start_are_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_switches_a_service_off_learns_who_needs_it() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn disabling_a_service_reports_the_handlers_that_need_it() {
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
@@ -177,8 +177,8 @@ async fn whoever_switches_a_service_off_learns_who_needs_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_service_refuses_changes_nothing() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn an_override_that_a_service_refuses_changes_nothing() {
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     member.define("t", SCRIPT).await;
@@ -206,7 +206,7 @@ async fn what_a_service_refuses_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_handler_for_all_alerts_is_added_to_running_tasks_which_keep_their_state() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(200);
     let member = open(dir.path(), &url(&sink)).await;
     let script = "stream|from().measurement('m')|stateCount(lambda: TRUE)
@@ -231,8 +231,8 @@ async fn a_handler_for_all_alerts_is_added_to_running_tasks_which_keep_their_sta
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_task_goes_on_without_its_endpoint_and_posts_again_when_it_is_back() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_task_continues_without_its_endpoint_and_posts_again_when_it_is_back() {
+    let dir = tempfile::tempdir().expect("a directory");
     let sink = Sink::start(200);
     let add = json!({"add": {"endpoint": "pager", "url": url(&sink)}});
     let script = "stream|from().measurement('m')|httpPost().endpoint('pager')|httpOut('n')";
@@ -262,7 +262,7 @@ async fn a_task_goes_on_without_its_endpoint_and_posts_again_when_it_is_back() {
     member.stop().await;
 }
 
-/// A member of a cluster. The file of the third one has a broker of its own.
+/// A member of a cluster. The file of the third one has a different broker.
 async fn join(dir: &Path, number: usize, addresses: &[Address]) -> Member {
     let member = Member::open_with(dir, |options| {
         clustered(options, number, addresses);
@@ -276,7 +276,7 @@ async fn join(dir: &Path, number: usize, addresses: &[Address]) -> Member {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn all_members_have_the_same_overrides() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let addresses = support::cluster::three();
     let joined = (1..=3).map(|number| join(dirs[number - 1].path(), number, &addresses));
     let mut members = futures::future::join_all(joined).await;
@@ -307,7 +307,7 @@ async fn all_members_have_the_same_overrides() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn overrides_have_a_limit_and_can_always_be_removed() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let open = async |memory| {
         Member::open_with(dir.path(), |options| {
             options.memory = limits::MemoryPlan::new(memory);
@@ -317,7 +317,7 @@ async fn overrides_have_a_limit_and_can_always_be_removed() {
     };
     let add = |name: &str, bytes| json!({"add": {"endpoint": name, "url": "http://a", "headers": {"a": "x".repeat(bytes)}}});
     let member = open(1 << 20).await;
-    change(&member.engine, "httppost", None, add("one", 3000)).await.expect("there is room");
+    change(&member.engine, "httppost", None, add("one", 3000)).await.expect("it is within the limit");
     let refused = change(&member.engine, "httppost", None, add("two", 2000)).await.expect_err("too much");
     let refused = refused.to_string();
     for part in ["has memory for 4096", "the longest is httppost/one with 30"] {
@@ -325,7 +325,7 @@ async fn overrides_have_a_limit_and_can_always_be_removed() {
     }
     member.stop().await;
 
-    // A server with less memory still has them, and takes what makes them shorter.
+    // A server with less memory still has them, and accepts changes that shrink them.
     let member = open(1 << 18).await;
     let count = |member: &Member| member.engine.configuration().borrow().httppost.len();
     let before = count(&member);
@@ -334,6 +334,8 @@ async fn overrides_have_a_limit_and_can_always_be_removed() {
     change(&member.engine, "httppost", Some("one"), shorter).await.expect("it is shorter");
     change(&member.engine, "httppost", None, json!({"remove": ["one"]})).await.expect("it is gone");
     assert_eq!(count(&member), before - 1);
-    change(&member.engine, "smtp", Some(""), json!({"set": {"port": 26}})).await.expect("there is room");
+    change(&member.engine, "smtp", Some(""), json!({"set": {"port": 26}}))
+        .await
+        .expect("it is within the limit");
     member.stop().await;
 }

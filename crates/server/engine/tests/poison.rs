@@ -1,5 +1,5 @@
-//! An entry of the log that ends the process does so twice at most: then what it ends the process with is set
-//! aside, and everything else goes on.
+//! A log entry crashes the process at most twice. Then the task or entry that causes the crash is set aside, and
+//! everything else continues.
 
 mod support;
 
@@ -8,21 +8,21 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use store::{Log, Record};
 use support::Member;
-use support::child::Killable;
-use support::op::{Op, Seen};
+use support::child::ChildMember;
+use support::op::{Op, Snapshot};
 
-/// The system's allocator on a machine that has no piece of memory above a size. A process that asks for one
-/// ends, as it does on any machine that is out of memory.
-struct Scarce;
+/// The system allocator, with a maximum allocation size. A larger allocation aborts the process, as on a machine
+/// that is out of memory.
+struct CappedAllocator;
 
-/// Bytes of the largest piece.
+/// Bytes of the largest allocation.
 static PIECE_MAX: AtomicUsize = AtomicUsize::new(usize::MAX);
 
-/// Tells it to the process.
+/// The environment variable that passes the maximum to the child process.
 const VARIABLE: &str = "FARAD_TEST_PIECE_MAX";
 
 // SAFETY: all work is the system allocator's; a null pointer says that there is no memory.
-unsafe impl GlobalAlloc for Scarce {
+unsafe impl GlobalAlloc for CappedAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         if layout.size() > PIECE_MAX.load(Relaxed) {
             std::ptr::null_mut()
@@ -48,9 +48,9 @@ unsafe impl GlobalAlloc for Scarce {
 }
 
 #[global_allocator]
-static ALLOCATOR: Scarce = Scarce;
+static ALLOCATOR: CappedAllocator = CappedAllocator;
 
-/// The process that [`Killable`] starts; nothing when the tests run.
+/// The process that [`ChildMember`] starts; nothing when the tests run.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_process() {
     if let Some(max) = std::env::var(VARIABLE).ok().and_then(|max| max.parse().ok()) {
@@ -59,12 +59,12 @@ async fn member_process() {
     support::child::serve().await;
 }
 
-fn start(dir: &Path, piece_max: usize) -> Option<Killable> {
-    Killable::try_start("member_process", dir, &[(VARIABLE, piece_max.to_string())])
+fn start(dir: &Path, piece_max: usize) -> Option<ChildMember> {
+    ChildMember::try_start("member_process", dir, &[(VARIABLE, piece_max.to_string())])
 }
 
-/// Starts until the member has run what is in its log; gives it with the number of processes that died before.
-fn start_again(dir: &Path, piece_max: usize) -> (Killable, usize) {
+/// Restarts the member until it has processed its log. Also returns the number of crashes.
+fn start_again(dir: &Path, piece_max: usize) -> (ChildMember, usize) {
     for died in 0..10 {
         if let Some(mut member) = start(dir, piece_max)
             && member.survives()
@@ -85,7 +85,7 @@ fn value(rows: &[String], column: &str) -> serde_json::Value {
 }
 
 /// Points that reached the task that counts.
-fn counted(seen: &Seen) -> serde_json::Value {
+fn counted(seen: &Snapshot) -> serde_json::Value {
     value(&seen.rows["count/n"], "state_count")
 }
 
@@ -94,7 +94,7 @@ const PIECE: usize = 8 << 20;
 /// Counts all points.
 const COUNT: &str = "stream|from().measurement('m')|stateCount(lambda: TRUE)|httpOut('n')";
 
-/// Makes of one letter a text of 64 MB.
+/// Expands one letter into a string of 64 MB.
 fn doubling() -> String {
     let eval = r#"|eval(lambda: "s" + "s").as('s').keep('s')"#;
     format!("stream|from().measurement('m'){}|httpOut('s')", eval.repeat(26))
@@ -106,7 +106,7 @@ fn write(text: &str, second: i64) -> Op {
 
 #[test]
 fn a_task_that_an_entry_kills_is_set_aside() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = start(dir.path(), PIECE).expect("it starts");
     member.apply(&Op::Define("count".into(), COUNT.into()));
     member.apply(&Op::Define("doubling".into(), doubling()));
@@ -154,7 +154,7 @@ fn tasks_that_only_run_at_the_same_time_are_not_blamed() {
         "stream|from().measurement('n'){}|stateCount(lambda: TRUE)|httpOut('n')",
         r#"|eval(lambda: "v" + 1.0).as('v')"#.repeat(20)
     );
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = start(dir.path(), PIECE).expect("it starts");
     member.apply(&Op::Define("doubling".into(), doubling()));
 
@@ -180,7 +180,7 @@ fn tasks_that_only_run_at_the_same_time_are_not_blamed() {
 
 #[test]
 fn a_write_that_kills_every_task_is_skipped() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = start(dir.path(), PIECE).expect("it starts");
     for id in ["a", "b", "c", "d", "e", "f", "g", "h"] {
         member.apply(&Op::Define(id.into(), doubling()));
@@ -198,7 +198,7 @@ fn a_write_that_kills_every_task_is_skipped() {
 
 #[test]
 fn an_entry_that_cannot_even_be_read_is_skipped_and_kept() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = start(dir.path(), usize::MAX).expect("it starts");
     member.apply(&Op::Define("count".into(), COUNT.into()));
     member.apply(&Op::Write("m v=1 5\n".repeat(1 << 18)));
@@ -211,12 +211,12 @@ fn an_entry_that_cannot_even_be_read_is_skipped_and_kept() {
 
     let seen = member.seen();
     assert_eq!(counted(&seen), 1);
-    assert_eq!(std::fs::read_dir(dir.path().join("set-aside")).expect("a folder").count(), 1);
+    assert_eq!(std::fs::read_dir(dir.path().join("set-aside")).expect("a directory").count(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_that_is_damaged_keeps_no_server_from_starting() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("count", COUNT).await;
     member.write("m v=1 1\n").await;

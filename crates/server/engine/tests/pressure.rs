@@ -1,4 +1,4 @@
-//! Tasks that do not keep up: writers wait, then are told so, and what was acknowledged is run.
+//! Tasks that do not keep up: writers wait and are then rejected, and all acknowledged writes are processed.
 
 use crate::support;
 use crate::support::op::Op;
@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
 
-const ROOM: usize = 20_000;
+const QUEUE_BYTES: usize = 20_000;
 
 /// Each point is an event, and is counted.
 const SCRIPT: &str = "var s = stream|from().measurement('m')
 s|stateCount(lambda: TRUE)|httpOut('n')
 s|alert().crit(lambda: TRUE).topic('t')";
 
-/// Keeps the control thread, which the shards wait for with their events, from going on.
-struct Held(mpsc::Sender<()>);
+/// Blocks the control thread, so that the shards cannot publish their events.
+struct ControlBlocker(mpsc::Sender<()>);
 
-fn hold(member: &Member) -> Held {
+fn hold(member: &Member) -> ControlBlocker {
     let (release, released) = mpsc::channel();
     let (holding, held) = mpsc::channel();
     let engine = member.engine.clone();
@@ -29,10 +29,10 @@ fn hold(member: &Member) -> Held {
     });
 
     held.recv().expect("it holds");
-    Held(release)
+    ControlBlocker(release)
 }
 
-impl Held {
+impl ControlBlocker {
     fn release(self) {
         self.0.send(()).expect("it is held");
     }
@@ -40,7 +40,7 @@ impl Held {
 
 async fn open(dir: &std::path::Path, wait: Duration) -> Member {
     let member = Member::open_with(dir, |options| {
-        options.queue_bytes_max = ROOM;
+        options.queue_bytes_max = QUEUE_BYTES;
         options.memory.set(limits::Share::Events, 0);
         options.write_timeout = wait;
         // A batch counts only once it is submitted, and may be larger than this queue.
@@ -58,7 +58,7 @@ async fn counted(member: &Member) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_writer_is_refused_when_nothing_moves() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), Duration::from_millis(100)).await;
     let held = hold(&member);
     let mut taken = 0;
@@ -72,7 +72,7 @@ async fn a_writer_is_refused_when_nothing_moves() {
     };
 
     assert!(
-        matches!(refusal, WriteError::Busy(waited, bytes) if waited == Duration::from_millis(100) && bytes >= ROOM)
+        matches!(refusal, WriteError::Busy(waited, bytes) if waited == Duration::from_millis(100) && bytes >= QUEUE_BYTES)
     );
     assert!(refusal.to_string().starts_with("timeout: tasks have been behind for 100ms"), "{refusal}");
     assert_eq!(member.engine.stats().writes_refused, 1);
@@ -88,18 +88,18 @@ async fn a_writer_is_refused_when_nothing_moves() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn writers_that_wait_do_not_fill_the_same_room() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn waiting_writers_do_not_claim_the_same_capacity() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Arc::new(open(dir.path(), support::LIMIT).await);
     let held = hold(&member);
 
-    // Fills the way to the control thread.
+    // Fills the queue of the control thread.
     let mut before = 0;
-    while member.engine.waiting().total() < ROOM {
+    while member.engine.waiting().total() < QUEUE_BYTES {
         let events = member.engine.waiting().events;
         member.write(&format!("m v=1 {before}\n")).await;
         before += 1;
-        // It takes more room than the point, and the next write would wait for it.
+        // It is larger than the point, and the next write would wait for it.
         until("an event", || member.engine.waiting().events > events).await;
     }
 
@@ -113,7 +113,7 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
         .collect();
 
     let full = member.engine.waiting().total();
-    assert!(full < ROOM + 20_000, "{full}");
+    assert!(full < QUEUE_BYTES + 20_000, "{full}");
 
     let largest = {
         let member = member.clone();
@@ -136,9 +136,9 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
         writer.await.expect("written");
     }
 
-    // One write of 200 points takes about 4000 bytes; two threads may be at it at once.
+    // One write of 200 points takes about 4000 bytes; two threads may write concurrently.
     let largest = largest.await.expect("looked");
-    assert!(largest.points < ROOM + 20_000, "{largest:?}");
+    assert!(largest.points < QUEUE_BYTES + 20_000, "{largest:?}");
 
     // Those of one such write and of what was there before: 10,000 events were made.
     assert!(largest.events < 500_000, "{largest:?}");
@@ -150,16 +150,16 @@ async fn writers_that_wait_do_not_fill_the_same_room() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_that_wait_hold_writers_up() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), Duration::from_millis(100)).await;
     let held = hold(&member);
     let body: String = (0..200).map(|at| format!("m v=1 {at}\n")).collect();
     member.write(&body).await;
 
-    let only_events = || member.engine.waiting().points == 0 && member.engine.waiting().events > ROOM;
+    let only_events = || member.engine.waiting().points == 0 && member.engine.waiting().events > QUEUE_BYTES;
     until("the points to be events", only_events).await;
     let refused = member.try_write("m v=1 999\n").await;
-    assert!(matches!(refused, Err(WriteError::Busy(_, bytes)) if bytes > ROOM), "{refused:?}");
+    assert!(matches!(refused, Err(WriteError::Busy(_, bytes)) if bytes > QUEUE_BYTES), "{refused:?}");
 
     held.release();
     assert!(counted(&member).await.contains(",200,1]"));
@@ -171,7 +171,7 @@ async fn events_that_wait_hold_writers_up() {
 async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
     const EVENTS: u64 = 12_000;
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut member = open(dir.path(), support::LIMIT).await;
     let held = hold(&member);
     let body: String = (0..EVENTS).map(|at| format!("m v=1 {at}\n")).collect();
@@ -194,7 +194,7 @@ async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
 async fn changes_overtake_events() {
     const EVENTS: usize = 100;
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
 
@@ -218,16 +218,16 @@ async fn changes_overtake_events() {
     change.await.expect("the handler");
     member.delivered().await;
 
-    // The control thread may have had the first in its hands.
-    let told = lines(&file).len();
-    assert!(told >= EVENTS - 1, "the handler saw {told} events that came before it was defined");
+    // The control thread may already have received the first event.
+    let notified = lines(&file).len();
+    assert!(notified >= EVENTS - 1, "the handler saw {notified} events that came before it was defined");
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
     let storm: usize = if test_support::is_full_run() { 40_000 } else { 10_000 };
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Arc::new(Member::open_with(dir.path(), |options| options.queue_bytes_max = 1 << 30).await);
 
     // Its own handlers have a topic that ends with the task.
@@ -260,13 +260,13 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
     };
     assert_eq!(topic("t"), Some((true, 2 * storm as u64)));
     assert_eq!(topic("main:t:alert4"), Some((false, 0)));
-    assert_eq!(topic("main:u:alert4"), Some((true, 0)), "the new one begins anew");
+    assert_eq!(topic("main:u:alert4"), Some((true, 0)), "the new one starts from scratch");
     Arc::into_inner(member).expect("the last one").stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopped_engine_answers() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_stopped_engine_responds() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), support::LIMIT).await;
     member.engine.stop(support::LIMIT).await;
     assert!(matches!(member.try_write("m v=1 1\n").await, Err(WriteError::Stopping)));
@@ -277,8 +277,8 @@ async fn a_stopped_engine_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_task_that_is_behind_when_it_is_stopped_says_everything() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_task_that_is_behind_when_it_is_stopped_publishes_all_its_events() {
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;

@@ -261,7 +261,8 @@ async fn pending_notifications_of_removed_alert_nodes_keep_their_receivers() {
     server.receivers.set_down(false);
     server.reconciled().await;
     for name in names {
-        let ids: Vec<String> = server.receivers.accepted(name).into_iter().map(|one| one.id).collect();
+        let ids: Vec<String> =
+            server.receivers.accepted(name).into_iter().map(|notification| notification.id).collect();
         assert_eq!(ids, [name]);
     }
 
@@ -279,7 +280,8 @@ async fn pending_notifications_keep_their_receiver_when_a_handler_is_inserted() 
     server.receivers.set_down(false);
     server.reconciled().await;
 
-    let added: Vec<String> = server.receivers.accepted("added").into_iter().map(|one| one.id).collect();
+    let added: Vec<String> =
+        server.receivers.accepted("added").into_iter().map(|notification| notification.id).collect();
     assert_eq!(added, ["b"]);
     server.end(&[CRITICAL]).await;
 }
@@ -311,7 +313,8 @@ async fn an_alert_keeps_its_start_time_when_its_task_or_the_server_restarts() {
     server.reconciled().await;
 
     let accepted = server.receivers.accepted("script");
-    let seconds: Vec<i64> = accepted.iter().map(|one| one.duration / 1_000_000_000).collect();
+    let seconds: Vec<i64> =
+        accepted.iter().map(|notification| notification.duration / 1_000_000_000).collect();
     assert_eq!(seconds, [0, 10, 20, 30]);
     server.member.stop().await;
 }
@@ -343,7 +346,8 @@ async fn only_an_alert_that_stays_critical_and_unacknowledged_is_escalated() {
     server.member.delivered().await;
 
     let accepted = server.receivers.accepted("boss");
-    let escalated: Vec<_> = accepted.iter().map(|one| (&*one.id, &*one.level)).collect();
+    let escalated: Vec<_> =
+        accepted.iter().map(|notification| (&*notification.id, &*notification.level)).collect();
     assert_eq!(escalated, [("a", CRITICAL), ("a", OK)]);
     server.member.stop().await;
 }
@@ -371,7 +375,8 @@ async fn an_alert_from_two_prometheus_servers_does_not_flap() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovery_is_accepted_beside_alerts_that_exceed_the_limit() {
     let server = Server::start().await;
-    let (engine, now) = (&server.member.engine, engine::clock::wall());
+    let engine = &server.member.engine;
+    let now = engine::clock::wall();
     let named = |id: usize| {
         let (mut event, until) = prometheus_alert(now, -300, 900).remove(0);
         std::sync::Arc::make_mut(&mut event).state.id = id.to_string();

@@ -55,8 +55,8 @@ fn points(path: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_written_can_be_replayed() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn written_points_can_be_replayed() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     // A recording ends by the wall clock. This is ample for two writes on a busy machine.
     let stop = soon(Duration::from_secs(3));
@@ -80,8 +80,8 @@ async fn what_is_written_can_be_replayed() {
     member.jobs.replay(replay("p", "r")).await.expect("it begins");
     let view = member.replayed("p").await;
     let outcome = view.outcome().expect("it has ended");
-    let texts: Vec<&str> = outcome.report.effects.iter().map(|effect| effect.text.as_str()).collect();
-    assert_eq!(texts, ["cpu:nil is CRITICAL", "cpu:nil is OK"], "{view:?}");
+    let effects: Vec<&str> = outcome.report.effects.iter().map(|effect| effect.text.as_str()).collect();
+    assert_eq!(effects, ["cpu:nil is CRITICAL", "cpu:nil is OK"], "{view:?}");
     assert_eq!((outcome.nodes["stream0"]["collected"], outcome.nodes["alert2"]["crits_triggered"]), (3, 1));
     assert_eq!(lines(&dir.path().join("alerts.log")).len(), 2);
     // Topics of live tasks are as they were.
@@ -99,7 +99,7 @@ async fn what_is_written_can_be_replayed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recording_ends_without_data() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     member.jobs.record_stream("r".into(), "t", soon(Duration::ZERO)).await.expect("it begins");
     assert_eq!(member.recorded("r").await.recording.status, JobStatus::Finished);
@@ -110,7 +110,7 @@ async fn a_recording_ends_without_data() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_crash_leaves_no_half_recording() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     member.write("cpu v=1 1").await;
@@ -121,7 +121,7 @@ async fn a_crash_leaves_no_half_recording() {
     assert_eq!(view.recording.status, JobStatus::Failed);
     assert!(view.error.contains("the server stopped before it was done"), "{view:?}");
 
-    let left = std::fs::read_dir(dir.path().join("replay")).expect("a folder").count();
+    let left = std::fs::read_dir(dir.path().join("replay")).expect("a directory").count();
     assert_eq!(left, 0, "the file is gone");
 
     let error = member.jobs.replay(replay("p", "r")).await.expect_err("it has no data").to_string();
@@ -129,19 +129,20 @@ async fn a_crash_leaves_no_half_recording() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_runs_can_be_deleted() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn running_jobs_can_be_deleted() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
     member.write("cpu v=1 1").await;
     member.jobs.delete_recording("r").await.expect("it runs");
     assert!(member.jobs.recording("r").await.is_none());
-    let folder = dir.path().join("replay");
-    support::until("the file to go", || std::fs::read_dir(&folder).expect("a folder").count() == 0).await;
+    let replay_dir = dir.path().join("replay");
+    support::until("the file to go", || std::fs::read_dir(&replay_dir).expect("a directory").count() == 0)
+        .await;
 
-    // Files that people put there are found, and a replay goes on without its recording.
+    // Files that people put there are found, and a replay continues without its recording.
     member.stop().await;
-    let mut writer = StreamWriter::create(folder.join("copied.srpl")).expect("a file");
+    let mut writer = StreamWriter::create(replay_dir.join("copied.srpl")).expect("a file");
     for time in [1, 3_600_000_000_000_i64] {
         writer.write("db", "rp", format!("cpu v=95 {time}").as_bytes()).expect("a point");
     }
@@ -152,7 +153,8 @@ async fn what_runs_can_be_deleted() {
     member.jobs.replay(slow).await.expect("it begins");
     member.jobs.delete_recording("copied").await.expect("it is there");
     assert_eq!(member.jobs.replay_view("slow").await.expect("it runs").replay.status, JobStatus::Running);
-    let shown = async |task: &str| member.jobs.replayed_task(task, "slow").await.expect("the member answers");
+    let shown =
+        async |task: &str| member.jobs.replayed_task(task, "slow").await.expect("the member responds");
     assert!(shown("t").await.expect("it runs").executing());
     assert!(shown("other").await.is_none());
     member.jobs.delete_replay("slow").await.expect("it runs");
@@ -162,13 +164,13 @@ async fn what_runs_can_be_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn mistakes_say_what_to_do() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn errors_name_the_remedy() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path()).await;
     define(&member, "b", "batch|query('SELECT v FROM db.rp.cpu').period(1m).every(1m)|log()").await;
-    let folder = dir.path().join("replay");
-    std::fs::create_dir_all(&folder).expect("a folder");
-    std::fs::write(folder.join("half.srpl"), b"\x1f\x8b\x08").expect("written");
+    let replay_dir = dir.path().join("replay");
+    std::fs::create_dir_all(&replay_dir).expect("a directory");
+    std::fs::write(replay_dir.join("half.srpl"), b"\x1f\x8b\x08").expect("written");
     let jobs = &member.jobs;
     let text = |error: TaskError| error.to_string();
     let record = async |task: &str| {
@@ -209,7 +211,7 @@ async fn mistakes_say_what_to_do() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn disk_space_has_a_limit() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| options.recordings_bytes_max = 2_000).await;
     define(&member, "t", "stream|from()").await;
     member.jobs.record_stream("r".into(), "t", soon(LIMIT * 9)).await.expect("it begins");
@@ -229,8 +231,8 @@ async fn disk_space_has_a_limit() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_script_is_tried_before_it_is_saved() {
-    let dir = tempfile::tempdir().expect("a folder");
-    std::fs::create_dir(dir.path().join("replay")).expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(dir.path().join("replay")).expect("a directory");
     let mut writer = StreamWriter::create(dir.path().join("replay/year.srpl")).expect("a file");
     for line in ["a v=95 1", "b v=85 2", "a v=1 3000000000", "b v=1 31000000000000000"] {
         writer.write("db", "rp", format!("cpu,host={line}").as_bytes()).expect("a point");
@@ -252,10 +254,10 @@ async fn a_script_is_tried_before_it_is_saved() {
     let changed = script(80);
     let compared = member.try_script("t", &changed, &recording).await.expect("it runs");
     assert_eq!(compared.counts, [(Difference::Appears, 1), (Difference::Same, 1)].into());
-    assert_eq!(compared.alerts.iter().map(|one| &*one.id).collect::<Vec<_>>(), ["b", "a"]);
+    assert_eq!(compared.alerts.iter().map(|alert| &*alert.id).collect::<Vec<_>>(), ["b", "a"]);
 
     // Nothing is left of it.
-    assert!(!log.exists(), "somebody was told");
+    assert!(!log.exists(), "a notification was sent");
     assert_eq!(member.engine.catalog().topics().count(), 0);
     assert!(member.jobs.replays().await.is_empty());
     assert_eq!(member.engine.catalog().task("t").expect("a task").script, script(90));
@@ -282,7 +284,7 @@ async fn a_script_is_tried_before_it_is_saved() {
     }
     let both = async {
         tokio::select! {
-            one = member.try_script("t", &endless, &recording) => one,
+            result = member.try_script("t", &endless, &recording) => result,
             other = member.try_script("t", &endless, &recording) => other,
         }
     };

@@ -11,7 +11,7 @@ use timeline::Difference;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_recording_has_the_points_of_all_members() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let members = support::three(&dirs, |_| {}).await;
     let log = dirs[0].path().join("alerts.log");
     let script = format!(
@@ -33,7 +33,7 @@ async fn a_recording_has_the_points_of_all_members() {
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));
     assert!(dirs[1].path().join("replay/r.srpl").exists());
 
-    // Whoever is asked has the member with the file do it.
+    // Any member forwards the request to the one that has the file.
     let new = NewReplay {
         id: "p".into(),
         task: "t".into(),
@@ -60,14 +60,14 @@ async fn a_recording_has_the_points_of_all_members() {
     let data = TrialData::Recording("r".into());
     let compared = members[0].try_script("t", &changed, &data).await.expect("the member does it");
     assert_eq!(compared.counts, [(Difference::Disappears, 10), (Difference::Same, 20)].into());
-    assert_eq!(lines(&log).len(), 30, "nobody is told");
+    assert_eq!(lines(&log).len(), 30, "no notification is sent");
 
-    // Everybody can look at a replay that runs, and delete it.
+    // Every member can show a running replay, and delete it.
     let slow = NewReplay { id: "slow".into(), real_clock: true, ..new.clone() };
     members[0].jobs.replay(slow).await.expect("it begins");
     for member in &members {
         until_async("the replay to make progress", async || {
-            let view = member.jobs.replayed_task("t", "slow").await.expect("the member answers");
+            let view = member.jobs.replayed_task("t", "slow").await.expect("the member responds");
             let collected = view.expect("it runs").node_stats().expect("it runs")["stream0"]["collected"];
             (1..30).contains(&collected).then_some(()).ok_or(collected)
         })

@@ -1,4 +1,4 @@
-//! Recordings of what a real InfluxDB answers, and their replays.
+//! Recordings of query results from a real InfluxDB, and their replays.
 
 use crate::support::Member;
 use catalog::{JobStatus, TaskKind};
@@ -73,7 +73,7 @@ async fn batches_and_queries_are_recorded_and_replayed() {
     let Some(mut influxd) = Influxd::start() else { return };
     let begin = engine::clock::wall() / MINUTE * MINUTE - 20 * MINUTE;
     fill(&influxd.url, begin).await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), &influxd.url).await;
     let stream = "dbrp \"d\".\"autogen\"
         stream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: \"idle\" < 70).id('{{ .Group }}')";
@@ -93,15 +93,15 @@ async fn batches_and_queries_are_recorded_and_replayed() {
     assert_eq!(alerts(&member, "b", ReplayData::Past { start, stop }).await, expected);
 
     let query = "SELECT idle FROM \"d\".\"autogen\".\"cpu\" GROUP BY *".to_owned();
-    let asked = member.jobs.record_query("query".into(), query.clone(), String::new(), TaskKind::Stream);
-    asked.await.expect("it begins");
+    let started = member.jobs.record_query("query".into(), query.clone(), String::new(), TaskKind::Stream);
+    started.await.expect("it begins");
     let view = member.recorded("query").await;
     assert_eq!((view.recording.status, view.error.as_str()), (JobStatus::Finished, ""));
     assert_eq!(alerts(&member, "s", ReplayData::Recording("query".into())).await, expected);
     let data = ReplayData::Query { text: query, cluster: "here".into() };
     assert_eq!(alerts(&member, "s", data).await, expected);
     let live = dir.path().join("replay/.live");
-    assert_eq!(std::fs::read_dir(live).expect("a folder").count(), 0, "nothing is left of live replays");
+    assert_eq!(std::fs::read_dir(live).expect("a directory").count(), 0, "nothing is left of live replays");
 
     // An InfluxDB that is gone fails the recording, which leaves no file.
     influxd.stop();
@@ -113,8 +113,8 @@ async fn batches_and_queries_are_recorded_and_replayed() {
 
 /// Times and values of a field in InfluxDB; nothing if there is no such measurement.
 async fn stored(url: &str, query: &str) -> Vec<(i64, model::Value)> {
-    let mut answer = cluster(url).query(query, "out").await.expect("InfluxDB answers");
-    let Some(series) = answer.next().await.expect("it reads") else { return Vec::new() };
+    let mut response = cluster(url).query(query, "out").await.expect("InfluxDB responds");
+    let Some(series) = response.next().await.expect("it reads") else { return Vec::new() };
     let column = &series.fields[0].1;
     series.times.iter().enumerate().map(|(row, time)| (*time, column.get(row).expect("a value"))).collect()
 }
@@ -123,8 +123,8 @@ async fn stored(url: &str, query: &str) -> Vec<(i64, model::Value)> {
 async fn a_replay_writes_only_if_it_is_to_execute() {
     let Some(mut influxd) = Influxd::start() else { return };
     cluster(&influxd.url).create_database("out", "").await.expect("a database");
-    let dir = tempfile::tempdir().expect("a folder");
-    std::fs::create_dir(dir.path().join("replay")).expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(dir.path().join("replay")).expect("a directory");
     let mut writer = StreamWriter::create(dir.path().join("replay/r.srpl")).expect("a file");
     for time in 1..=3 {
         writer.write("db", "rp", format!("m v={time} {time}000000000").as_bytes()).expect("a point");
@@ -161,7 +161,7 @@ async fn a_replay_writes_only_if_it_is_to_execute() {
     let rows = member.rows("live", "n").await;
     assert!(rows.len() == 1 && rows[0].contains("\"1970-01-01T00:00:03Z\",3,3]"), "{rows:?}");
 
-    // What cannot be written is told, and the replay goes on.
+    // A failed write is reported, and the replay continues.
     influxd.stop();
     let failed = replay(&member, "t", recording(), true).await.report;
     assert_eq!(failed.counts[&EffectKind::InfluxDb], 3);

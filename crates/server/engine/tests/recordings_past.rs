@@ -16,7 +16,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 const BY_HOST: &str = "stream|from().measurement('cpu').groupBy('host')|alert().crit(lambda: TRUE)";
 
-/// Brings the same points to one shard.
+/// Routes the same points to one shard.
 const ALL: &str = "stream|from().measurement('cpu')|count('v')";
 
 const MEMORY: &str = "stream|from().measurement('mem').groupBy('host')|count('v')";
@@ -41,7 +41,7 @@ fn write(at: i64) -> (String, Vec<String>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_past_outlives_checkpoints_and_restarts() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     for (id, script) in [("hosts", BY_HOST), ("all", ALL), ("memory", MEMORY)] {
         member.define(id, script).await;
@@ -62,7 +62,7 @@ async fn the_past_outlives_checkpoints_and_restarts() {
 
     // A crash has left what was only recorded to try a script.
     let temporary = dir.path().join("replay/.live");
-    std::fs::create_dir_all(&temporary).expect("a folder");
+    std::fs::create_dir_all(&temporary).expect("a directory");
     std::fs::write(temporary.join("left.srpl"), "").expect("a file");
     let member = Member::open(dir.path()).await;
     let (lines, recorded) = write(21);
@@ -89,12 +89,13 @@ async fn the_past_outlives_checkpoints_and_restarts() {
         async |script: &str| member.jobs.try_script("ann", &new, None, script, &TrialData::Last(HOUR)).await;
     let script = "stream|from().groupByMeasurement()|alert().id('{{ .Name }}').crit(lambda: count() == 84)";
     let alerts = try_new(script).await.expect("it runs").alerts;
-    let alerts: Vec<_> = alerts.iter().map(|one| (&*one.id, one.new.as_ref().map(|new| new.to))).collect();
+    let alerts: Vec<_> =
+        alerts.iter().map(|alert| (&*alert.id, alert.new.as_ref().map(|new| new.to))).collect();
     assert_eq!(alerts, [("cpu", Some(None)), ("mem", Some(None))]);
     let error = try_new("stream|from().measurement('disk')|log()").await.expect_err("nobody reads it");
     assert!(error.to_string().contains("none reads \"db\".\"rp\".\"disk\""), "{error}");
     assert_eq!(member.jobs.recordings().await.len(), 2, "nobody sees what it recorded");
-    assert_eq!(std::fs::read_dir(&temporary).expect("a folder").count(), 0);
+    assert_eq!(std::fs::read_dir(&temporary).expect("a directory").count(), 0);
 
     let new = NewReplay {
         id: "p".into(),
@@ -112,7 +113,7 @@ async fn the_past_outlives_checkpoints_and_restarts() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_writes_come_in_pieces() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", BY_HOST).await;
 
@@ -132,7 +133,7 @@ async fn large_writes_come_in_pieces() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_past_of_all_shards_begins_when_one_has_freed_its_series() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", BY_HOST).await;
     member.write(&(0..40).map(|host| format!("cpu,host=old{host} v=1 1\n")).collect::<String>()).await;
@@ -148,8 +149,8 @@ async fn the_past_of_all_shards_begins_when_one_has_freed_its_series() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_there_is_said() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn missing_data_is_reported() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", BY_HOST).await;
     member.write("cpu v=1 1").await;
@@ -165,7 +166,7 @@ async fn what_is_not_there_is_said() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn new_leaders_have_the_past_of_a_cluster() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let mut members = support::three(&dirs, |_| {}).await;
     members[0].define("hosts", BY_HOST).await;
     members[0].define("all", ALL).await;

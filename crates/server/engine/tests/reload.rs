@@ -6,7 +6,7 @@ use engine::{Reloaded, TaskChange};
 use pipeline::partition::Placement;
 use shard::definition::Definition;
 
-/// A count, and an alert that tells only changes.
+/// A count, and an alert that notifies only of changes.
 fn script(file: &std::path::Path, between: &str, message: &str) -> String {
     format!(
         "var data = stream|from().measurement('m').groupBy('host')
@@ -24,7 +24,7 @@ async fn edit(member: &Member, script: String) -> Reloaded {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_definition_that_does_not_start_is_stored_with_the_reason() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(&dir.path().join("data")).await;
     member.define("t", "stream|from()|eval(lambda: count()).as('n')|httpOut('n')").await;
     member.write("m,host=a v=1 1\n").await;
@@ -49,8 +49,8 @@ async fn count(member: &Member) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unchanged_nodes_go_on_and_alerts_keep_their_levels() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn unchanged_nodes_continue_and_alerts_keep_their_levels() {
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
@@ -81,10 +81,11 @@ async fn unchanged_nodes_go_on_and_alerts_keep_their_levels() {
     assert_eq!(count(&member).await, before);
     member.write("m,host=a v=1 4\n").await;
     member.delivered().await;
-    let told: Vec<serde_json::Value> =
+    let notified: Vec<serde_json::Value> =
         lines(&file).iter().map(|line| serde_json::from_str(line).expect("JSON")).collect();
-    let told: Vec<_> = told.iter().map(|e| [&e["message"], &e["level"], &e["previousLevel"]]).collect();
-    assert_eq!(told, [["one", "CRITICAL", "OK"], ["three", "OK", "CRITICAL"]]);
+    let notified: Vec<_> =
+        notified.iter().map(|e| [&e["message"], &e["level"], &e["previousLevel"]]).collect();
+    assert_eq!(notified, [["one", "CRITICAL", "OK"], ["three", "OK", "CRITICAL"]]);
 
     let reset = member.engine.reload_task("t", true).await.expect("it starts");
     assert!(reset.kept.is_empty(), "{reset:?}");

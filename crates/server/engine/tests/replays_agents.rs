@@ -1,4 +1,4 @@
-//! Replays of tasks with user-defined functions, whose agents are processes of their own.
+//! Replays of tasks with user-defined functions, whose agents are separate processes.
 
 use crate::support::agent::{function, kill, runs};
 use crate::support::{LIMIT, Member, lines, until};
@@ -15,10 +15,10 @@ use test_support::until_async;
 const SCRIPT: &str = "stream|from()@number()
     |alert().crit(lambda: TRUE).message('{{ index .Fields \"number\" }} {{ index .Fields \"pid\" }}')";
 
-/// Takes everything and says nothing.
+/// Reads all input and never responds.
 const SILENCE: &str = "exec 3>&1; exec cat > /dev/null";
 
-/// Answers the first requests. Then comes what `then` says.
+/// Responds to the first requests, and continues with `then`.
 fn shell(then: &str, timeout: Duration) -> udf::Function {
     let script = format!(r"printf '\2\12\0\4\22\2\10\1'; {then}");
     let args = vec!["-c".into(), script];
@@ -27,15 +27,15 @@ fn shell(then: &str, timeout: Duration) -> udf::Function {
 
 /// A member with a recording `r` of so many points, one each second.
 async fn open(dir: &Path, points: i64) -> Member {
-    let folder = dir.join("replay");
-    std::fs::create_dir_all(&folder).expect("a folder");
-    let mut writer = StreamWriter::create(folder.join("r.srpl")).expect("a file");
+    let replay_dir = dir.join("replay");
+    std::fs::create_dir_all(&replay_dir).expect("a directory");
+    let mut writer = StreamWriter::create(replay_dir.join("r.srpl")).expect("a file");
     for time in 1..=points {
         writer.write("db", "rp", format!("m v={time} {time}000000000").as_bytes()).expect("a point");
     }
 
     writer.finish().expect("it is written");
-    // Whoever only asks for the options sends three bytes.
+    // A client that only asks for the options sends three bytes.
     let silent = format!("[ $(head -c 4 | wc -c) = 4 ] && echo $$ >> {}/pids; {SILENCE}", dir.display());
     Member::open_with(dir, |options| {
         let socket = dir.join("agent.sock").display().to_string();
@@ -88,11 +88,11 @@ fn numbered(outcome: &Outcome) -> (Vec<i64>, i64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replay_has_agents_of_its_own() {
+async fn a_replay_has_separate_agents() {
     if !has_python() {
         return;
     }
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), 300).await;
     let rows = "|httpOut('n')";
     member.define("t", &format!("{SCRIPT}{rows}")).await;
@@ -132,7 +132,7 @@ async fn a_replay_connects_to_a_socket() {
         return;
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let socket = dir.path().join("agent.sock");
     let command = function("number", Duration::ZERO);
     let mut agent = std::process::Command::new(&command.prog);
@@ -155,7 +155,7 @@ async fn a_replay_connects_to_a_socket() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_that_fail_end_their_replay() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), 10).await;
     for (agent, expected) in [
         ("hang", "the task failed: node hang2: the agent did not respond within 1s"),
@@ -171,7 +171,7 @@ async fn agents_that_fail_end_their_replay() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_agent_outlives_its_replay() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = open(dir.path(), 10).await;
     define(&member, "silent", "stream|from()@silent()|log()").await;
 

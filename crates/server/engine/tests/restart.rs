@@ -2,8 +2,8 @@
 //! shows and delivers what one that was never killed does.
 
 use crate::support;
-use crate::support::child::Killable;
-use crate::support::op::{Op, Seen};
+use crate::support::child::ChildMember;
+use crate::support::op::{Op, Snapshot};
 use crate::support::{Member, lines};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -48,30 +48,30 @@ fn definitions(log: &Path) -> Vec<Op> {
     TASKS.iter().map(|(id, text)| Op::Define((*id).to_owned(), script(text))).collect()
 }
 
-/// The process that [`Killable`] starts; nothing when the tests run.
+/// The process that [`ChildMember`] starts; nothing when the tests run.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_process() {
     support::child::serve().await;
 }
 
-/// The events that a log handler's file tells, each once, in order, by event id.
-fn told(log: &Path) -> BTreeMap<String, Vec<String>> {
-    let mut told: BTreeMap<String, Vec<String>> = BTreeMap::new();
+/// The events in a log handler's file, each once, in order, by event id.
+fn notified(log: &Path) -> BTreeMap<String, Vec<String>> {
+    let mut notified: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for line in lines(log) {
         let event: serde_json::Value = serde_json::from_str(&line).expect("an event a line");
-        let of_id = told.entry(event["id"].as_str().expect("an id").to_owned()).or_default();
+        let of_id = notified.entry(event["id"].as_str().expect("an id").to_owned()).or_default();
         if !of_id.contains(&line) {
             of_id.push(line);
         }
     }
-    told
+    notified
 }
 
 /// Runs all of it in one go, within this process.
-fn uninterrupted(ops: &[Op], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>) {
+fn uninterrupted(ops: &[Op], log: &Path) -> (Snapshot, BTreeMap<String, Vec<String>>) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         tokio::spawn({
             let ops = ops.to_vec();
             let dir = dir.path().to_owned();
@@ -84,7 +84,7 @@ fn uninterrupted(ops: &[Op], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>
                 let seen = member.seen().await;
                 member.delivered().await;
                 member.stop().await;
-                (seen, told(&log))
+                (seen, notified(&log))
             }
         })
         .await
@@ -93,9 +93,9 @@ fn uninterrupted(ops: &[Op], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>
 }
 
 /// Runs it in processes that are killed right after the operations before `cuts`.
-fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec<String>>) {
-    let dir = tempfile::tempdir().expect("a folder");
-    let start = || Killable::start("restart::member_process", dir.path());
+fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Snapshot, BTreeMap<String, Vec<String>>) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let start = || ChildMember::start("restart::member_process", dir.path());
     let mut member = start();
     for op in definitions(log) {
         member.apply(&op);
@@ -116,7 +116,7 @@ fn killed(ops: &[Op], cuts: &[usize], log: &Path) -> (Seen, BTreeMap<String, Vec
     let mut member = start();
     let seen = member.seen();
     member.delivered();
-    (seen, told(log))
+    (seen, notified(log))
 }
 
 /// A line: time runs on by a few seconds, sometimes back by one.
@@ -170,12 +170,12 @@ proptest! {
     #[test]
     fn killing_changes_nothing(steps in arb_steps(), cuts in prop::collection::vec(0usize..40, 1..5)) {
         let ops = ops(&steps);
-        // The log file's name is part of no event, but both runs need one of their own.
-        let logs = tempfile::tempdir().expect("a folder");
-        let (expected, told) = uninterrupted(&ops, &logs.path().join("whole"));
-        let (seen, told_again) = killed(&ops, &cuts, &logs.path().join("killed"));
+        // The log file's name is part of no event, but the runs must not share the file.
+        let logs = tempfile::tempdir().expect("a directory");
+        let (expected, notified) = uninterrupted(&ops, &logs.path().join("whole"));
+        let (seen, notified_again) = killed(&ops, &cuts, &logs.path().join("killed"));
         prop_assert_eq!(seen, expected);
-        prop_assert_eq!(told_again, told);
+        prop_assert_eq!(notified_again, notified);
     }
 }
 
@@ -193,7 +193,7 @@ fn dying_after_each_operation() {
     ops.insert(6, Op::Enable("track".into(), false));
     ops.insert(10, Op::Enable("track".into(), true));
 
-    let logs = tempfile::tempdir().expect("a folder");
+    let logs = tempfile::tempdir().expect("a directory");
     let expected = uninterrupted(&ops, &logs.path().join("whole"));
     assert!(expected.0.rows["slide/mean"].len() == 3 && !expected.1.is_empty(), "{expected:?}");
 
@@ -207,8 +207,8 @@ fn dying_after_each_operation() {
 fn dying_in_the_middle_of_operations() {
     const OPS: usize = 60;
 
-    let dir = tempfile::tempdir().expect("a folder");
-    let start = || Killable::start("restart::member_process", dir.path());
+    let dir = tempfile::tempdir().expect("a directory");
+    let start = || ChildMember::start("restart::member_process", dir.path());
     let mut member = start();
     let script = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
     member.apply(&Op::Define("t".into(), script.into()));
@@ -234,7 +234,7 @@ fn dying_in_the_middle_of_operations() {
         assert_eq!(counts, [counts[0]; 8], "a write is whole");
         assert!((at_least..=sent).contains(&counts[0]), "{} of {at_least} to {sent}", counts[0]);
 
-        // What was on its way when the member died may have been taken or not.
+        // A write that was in flight at the crash may or may not have been accepted.
         (at_least, sent) = (counts[0], counts[0]);
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use test_support::allocator;
 
-/// Requests at once.
+/// Concurrent requests.
 const CLIENTS: usize = 8;
 
 /// The memory of a small server.
@@ -70,7 +70,7 @@ fn large_scripts() -> Vec<(&'static str, String)> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn many_scripts_take_the_memory_of_one() {
     let _exclusive = allocator::exclusive().await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
 
@@ -104,7 +104,7 @@ async fn many_checks_do_not_hold_up_a_definition() {
     const CHECKS: usize = 60;
 
     let _exclusive = allocator::exclusive().await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(MEMORY)).await;
     let done = Arc::new(AtomicUsize::new(0));

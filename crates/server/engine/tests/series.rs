@@ -32,7 +32,7 @@ fn little_memory(options: &mut Options) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_series_are_refused_with_a_warning_while_groups_need_the_others() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), little_memory).await;
     member.define("t", COUNT).await;
     assert!(member.engine.health().warnings.is_empty());
@@ -112,7 +112,7 @@ async fn the_series_of_an_abandoned_write_are_freed_while_another_is_in_progress
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn series_that_no_task_groups_by_never_reach_the_limit() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member =
         Member::open_with(dir.path(), |options| options.memory.set(limits::Share::Series, 100_000)).await;
     member.define("t", COUNT).await;
@@ -120,7 +120,8 @@ async fn series_that_no_task_groups_by_never_reach_the_limit() {
     let memory = &member.engine.host.router.memory;
     for round in 0..20 {
         assert_eq!(refused(&member, &lines("pod", round * 200..(round + 1) * 200)).await, 0);
-        until("room for another round", || memory.series.is_reclaimable() || series(&member).0 == 0).await;
+        until("capacity for another round", || memory.series.is_reclaimable() || series(&member).0 == 0)
+            .await;
         until("the series to be freed", || !memory.series.is_at_limit()).await;
     }
 
@@ -136,7 +137,7 @@ async fn series_that_no_task_groups_by_never_reach_the_limit() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let members = support::three(&dirs, |_| {}).await;
     members[0]
         .define("pods", "stream|from().measurement('m').groupBy('pod').groupTTL(1s)|httpOut('n')")
@@ -170,7 +171,7 @@ async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_write_in_progress_keeps_its_series_when_they_are_freed() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| options.shards = 1).await;
     member.define("t", COUNT).await;
 

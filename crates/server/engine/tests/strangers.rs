@@ -50,8 +50,8 @@ async fn member(dir: &std::path::Path) -> (Member, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_no_member_may_only_ask_to_join() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_non_member_may_only_ask_to_join() {
+    let dir = tempfile::tempdir().expect("a directory");
     let (member, rpc) = member(dir.path()).await;
     let me = engine::member_id(&member.engine.options().server.server_id).expect("an id");
     let security = Security::new(Some(SECRET), None).expect("a secret");
@@ -65,8 +65,8 @@ async fn who_is_no_member_may_only_ask_to_join() {
 
     for group in [0, 1] {
         for kind in [kind::VOTE, kind::PRE_VOTE, kind::TRANSFER, kind::PROPOSE, kind::GATHER, kind::ORDER] {
-            let answer = stranger.call(me, Topic { kind, group }, Bytes::new(), LIMIT).await;
-            refused(&format!("call {kind}"), answer.map(drop));
+            let response = stranger.call(me, Topic { kind, group }, Bytes::new(), LIMIT).await;
+            refused(&format!("call {kind}"), response.map(drop));
         }
 
         for kind in [kind::APPEND, kind::INGEST] {
@@ -80,7 +80,7 @@ async fn who_is_no_member_may_only_ask_to_join() {
     }
 
     // This one gets as far as being read.
-    let asked = stranger.call(me, Topic { kind: kind::JOIN, group: 0 }, Bytes::new(), LIMIT).await;
-    assert!(matches!(&asked, Err(CarryError::Refused(why)) if why.contains("is empty")), "{asked:?}");
+    let response = stranger.call(me, Topic { kind: kind::JOIN, group: 0 }, Bytes::new(), LIMIT).await;
+    assert!(matches!(&response, Err(CarryError::Refused(why)) if why.contains("is empty")), "{response:?}");
     member.stop().await;
 }

@@ -1,5 +1,4 @@
-//! Tasks change at one place of every shard's log, and what runs after a crash is what the catalog
-//! says.
+//! A task changes at one position in each shard's log, and the catalog determines which tasks run after a crash.
 
 use crate::support;
 use crate::support::Member;
@@ -41,7 +40,7 @@ fn eight(value: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_written_point_reaches_the_endpoint() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", COUNT).await;
     member.write("m,host=a v=1 1\nm,host=b v=5i 2\nother v=1 3\n").await;
@@ -68,14 +67,14 @@ async fn a_written_point_reaches_the_endpoint() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_script_takes_over_when_the_task_is_enabled_anew() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_new_script_takes_over_when_the_task_is_enabled_again() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", COUNT).await;
     write_all(&member, 1).await;
     member.apply(&Op::Redefine("t".into(), MAX.into())).await;
     write_all(&member, 2).await;
-    assert!(member.rows("t", "n").await[0].contains("state_count"), "the old script goes on");
+    assert!(member.rows("t", "n").await[0].contains("state_count"), "the old script keeps running");
 
     member.crash().await;
     let member = Member::open(dir.path()).await;
@@ -96,7 +95,7 @@ async fn a_new_script_takes_over_when_the_task_is_enabled_anew() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_change_survives_a_crash_with_and_without_a_checkpoint() {
     for checkpoint in [false, true] {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let mut member = Member::open(dir.path()).await;
         let changes = [
             Op::Define("a".into(), COUNT.into()),
@@ -137,7 +136,7 @@ async fn a_task_keeps_the_memory_limit_of_the_server_where_it_was_started() {
         TAKEN.fetch_add(1000, Relaxed)
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut tasks = BTreeMap::new();
     for (id, memory_max) in [("large", 1 << 40), ("small", 4)] {
         let member = Member::open_with(dir.path(), |options| {
@@ -163,7 +162,7 @@ async fn tasks_for_which_there_is_no_memory_are_refused() {
         TAKEN.fetch_add(1 << 20, Relaxed)
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| {
         options.memory = limits::MemoryPlan::new(16 << 20);
         options.task_memory_max = 1 << 40;
@@ -190,7 +189,7 @@ async fn the_largest_task_ends_when_all_together_take_too_much() {
         TAKEN.fetch_add(1 << 20, Relaxed)
     }
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| {
         (options.shards, options.workers) = (1, 1);
         options.task_memory_max = 1 << 40;
@@ -213,7 +212,7 @@ async fn the_largest_task_ends_when_all_together_take_too_much() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_of_influxdb_count_among_what_all_tasks_take() {
+async fn influxdb_responses_count_towards_the_shared_memory_budget() {
     /// Each reading finds a megabyte more, so each state seems to take one.
     fn meter() -> i64 {
         static TAKEN: AtomicI64 = AtomicI64::new(0);
@@ -224,9 +223,9 @@ async fn answers_of_influxdb_count_among_what_all_tasks_take() {
     let head = "#datatype,string,long,double,string\r\n#group,false,false,false,true\r\n#default,_result,,,\r\n\
                 ,result,table,_value,h\r\n";
     let influxdb = FakeInfluxdb::start();
-    influxdb.state().answers = vec![(200, format!("{head}{tables}"))];
+    influxdb.state().responses = vec![(200, format!("{head}{tables}"))];
 
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| {
         (options.shards, options.workers) = (1, 1);
         options.task_memory_max = 1 << 40;
@@ -246,8 +245,8 @@ async fn answers_of_influxdb_count_among_what_all_tasks_take() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_crash_between_catalog_and_log_is_made_good() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_crash_between_catalog_and_log_is_repaired() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     for id in ["stays", "stops", "goes"] {
         member.define(id, COUNT).await;
@@ -258,7 +257,7 @@ async fn a_crash_between_catalog_and_log_is_made_good() {
     member.checkpoint().await;
     member.crash().await;
 
-    // What the catalog says is changed behind the log's back.
+    // Change the catalog without the corresponding entries in the shards' logs.
     let patch = |status| catalog::TaskPatch { status: Some(status), ..catalog::TaskPatch::default() };
     let commands = [
         Command::UpdateTask { id: "starts".into(), patch: patch(Status::Enabled), now: 1 },
@@ -284,8 +283,8 @@ async fn a_crash_between_catalog_and_log_is_made_good() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_cannot_be_done_changes_nothing() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_rejected_request_changes_nothing() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("a", COUNT).await;
     member.define("b", COUNT).await;
@@ -302,11 +301,11 @@ async fn what_cannot_be_done_changes_nothing() {
         member.try_define("d", "stream|from(").await,
         member.try_define("", "").await,
     ];
-    let texts: Vec<String> = refusals.map(|refusal| refusal.expect_err("refused").to_string()).into();
-    assert_eq!(texts[0], "task b already exists");
-    assert!(texts[1].starts_with("task ID must contain only letters"), "{}", texts[1]);
-    assert!(texts[2].starts_with("invalid TICKscript: line"), "{}", texts[2]);
-    assert_eq!(texts[3..5], ["no task exists", "task a already exists"]);
+    let messages: Vec<String> = refusals.map(|refusal| refusal.expect_err("refused").to_string()).into();
+    assert_eq!(messages[0], "task b already exists");
+    assert!(messages[1].starts_with("task ID must contain only letters"), "{}", messages[1]);
+    assert!(messages[2].starts_with("invalid TICKscript: line"), "{}", messages[2]);
+    assert_eq!(messages[3..5], ["no task exists", "task a already exists"]);
     assert_eq!(member.seen().await, before);
 
     member.engine.delete_task("never").await.expect("deleting what is not there is no error");
@@ -315,7 +314,7 @@ async fn what_cannot_be_done_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_that_does_not_start_is_kept_with_its_error() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let twice = "var s = stream|from().measurement('m')\ns|httpOut('x')\ns|httpOut('x')";
     let error = member.try_define("t", twice).await.expect_err("two endpoints of one name").to_string();
@@ -336,7 +335,7 @@ async fn a_task_that_does_not_start_is_kept_with_its_error() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn databases_with_other_shapes_share_nothing() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     for db in ["a", "b"] {
         let new = engine::NewTask {
@@ -376,7 +375,7 @@ async fn databases_with_other_shapes_share_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hours_are_those_of_the_zone_where_the_task_was_started() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let at =
         async |zone: &str| Member::open_with(dir.path(), |options| options.time_zone = zone.to_owned()).await;
     let script = "stream|from().where(lambda: hour(\"time\") == 5)|eval(lambda: minute(\"time\"), lambda: day(\"time\")).as('m', 'w')|httpOut('n')";
@@ -408,7 +407,7 @@ async fn hours_are_those_of_the_zone_where_the_task_was_started() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn points_far_ahead_of_the_clock_reach_no_task() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let windows = "stream|from().measurement('m')|window().period(10s).every(10s)|count('v')|httpOut('n')";
     member.define("t", windows).await;
@@ -420,7 +419,7 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
     member.write(&format!("m v=6 {}\n", now + 11)).await;
 
     let rows = member.rows("t", "n").await;
-    assert!(rows[0].ends_with(",2]]}"), "the window goes on: {rows:?}");
+    assert!(rows[0].ends_with(",2]]}"), "the window continues: {rows:?}");
 
     let unread = || member.engine.stats().unread;
     assert_eq!(unread(), [("db".into(), engine::unread::Reason::FarAhead, 2)]);
@@ -438,7 +437,7 @@ async fn points_far_ahead_of_the_clock_reach_no_task() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn points_that_miss_their_tasks_for_want_of_a_policy_are_counted() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let write = async |db: &str, rp: &str| {
         let mut write = member.engine.write(db, rp, line::Precision::Second);
@@ -456,7 +455,7 @@ async fn points_that_miss_their_tasks_for_want_of_a_policy_are_counted() {
 
     // The default is another one than the tasks read.
     for (default, expected) in [("rp", 0), ("autogen", 2)] {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let set = |options: &mut engine::Options| options.default_retention_policy = default.to_owned();
         let member = Member::open_with(dir.path(), set).await;
         member.define("t", COUNT).await;

@@ -7,7 +7,7 @@ use engine::{NewTask, TaskChange, TaskError};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Counts the points above a limit, and all points.
+/// Counts the points above a threshold, and all points.
 const SCRIPT: &str = "dbrp \"db\".\"rp\"
 var limit int
 var data = stream|from().measurement('m').groupBy('host')
@@ -68,8 +68,8 @@ fn defined(member: &Member) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_script_reaches_all_tasks_and_unchanged_nodes_go_on() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_new_script_reaches_all_tasks_and_unchanged_nodes_continue() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     three(&member).await;
     member.write("m,host=a v=9 1\n").await;
@@ -112,7 +112,7 @@ async fn a_new_script_reaches_all_tasks_and_unchanged_nodes_go_on() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_script_that_one_task_cannot_take_changes_nothing() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     three(&member).await;
 
@@ -137,7 +137,7 @@ async fn a_script_that_one_task_cannot_take_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn variables_are_checked_against_the_script() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     let script = "dbrp \"db\".\"rp\"
 var b bool
@@ -196,7 +196,7 @@ stream|from().groupBy(x)|log()";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_script_of_a_task_is_that_of_its_template() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     three(&member).await;
     member.define("own", "stream|from()|log()").await;
@@ -226,7 +226,7 @@ async fn the_script_of_a_task_is_that_of_its_template() {
 /// The catalog as another version might leave it: a task lacks a variable of its template.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_task_that_cannot_follow_does_not_keep_the_server_from_starting() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     three(&member).await;
     member.define("other", "stream|from().measurement('m')|stateCount(lambda: TRUE)|httpOut('n')").await;
@@ -258,7 +258,7 @@ async fn a_task_that_cannot_follow_does_not_keep_the_server_from_starting() {
     .await;
     assert_eq!(member.engine.task("a").await.expect("it is there").error(), "missing value for var \"new\".");
     member.write("m,host=a v=9 1\n").await;
-    assert_eq!(count(&member, "b", "all").await, 1, "it goes on with the script that it had");
+    assert_eq!(count(&member, "b", "all").await, 1, "it continues with the script that it had");
     assert_eq!(member.rows("other", "n").await.len(), 1);
     let change =
         TaskChange { vars: Some(vars([("limit", int(5)), ("new", int(1))])), ..TaskChange::default() };

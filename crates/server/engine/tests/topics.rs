@@ -1,5 +1,4 @@
-//! Topics and their handlers: alerts of two tasks that hold each other back, chains of topics, and
-//! events that become one across a restart.
+//! Topics and their handlers: inhibition between two tasks, chains of topics, and aggregation across a restart.
 
 use crate::support::{Member, lines, until};
 use alert_types::HandlerSpec;
@@ -20,7 +19,7 @@ async fn define(member: &Member, topic: &str, spec: HandlerSpec) {
 }
 
 /// The events of a log, as id, level, level before.
-fn told(path: &Path) -> Vec<(String, String, String)> {
+fn notified(path: &Path) -> Vec<(String, String, String)> {
     let text = |event: &Value, name: &str| event[name].as_str().unwrap_or_default().to_owned();
     let events = lines(path).into_iter().map(|line| serde_json::from_str(&line).expect("JSON"));
     events
@@ -28,8 +27,8 @@ fn told(path: &Path) -> Vec<(String, String, String)> {
         .collect()
 }
 
-/// The figures of a task's alert.
-async fn figures(member: &Member, task: &str) -> [u64; 3] {
+/// The counters of a task's alert.
+async fn alert_counters(member: &Member, task: &str) -> [u64; 3] {
     use std::sync::atomic::Ordering::Relaxed;
     let view = member.engine.task(task).await.expect("a task");
     let running = view.running.clone().expect("it runs");
@@ -47,8 +46,8 @@ fn script(measurement: &str, category: &str, inhibits: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn alerts_of_two_tasks_hold_each_other_back() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn alerts_of_two_tasks_inhibit_each_other() {
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
@@ -64,19 +63,19 @@ async fn alerts_of_two_tasks_hold_each_other_back() {
     write(&member, "n,host=a v=20 2\nn,host=b v=20 2\n").await;
     write(&member, "m,host=b v=20 3\n").await;
 
-    // Who holds back survives a crash, replay and all.
+    // The inhibition survives a crash and the replay of the log.
     member.crash().await;
     let member = Member::open(&data).await;
     write(&member, "n,host=a v=21 4\n").await;
-    assert_eq!(figures(&member, "services").await[1], 1, "it is still held back");
+    assert_eq!(alert_counters(&member, "services").await[1], 1, "it is still held back");
 
     write(&member, "m,host=a v=1 5\n").await;
     let critical = |id: &str, before: &str| (id.to_owned(), "CRITICAL".to_owned(), before.to_owned());
     let expected = [critical("host a", "OK"), critical("svc b", "OK")];
-    assert_eq!(told(&file)[..2], expected);
+    assert_eq!(notified(&file)[..2], expected);
 
-    // Since both hold the other back by now, only a task that stops lets go.
-    let held = told(&file).len();
+    // The tasks now inhibit each other, so only stopping one ends an inhibition.
+    let held = notified(&file).len();
     write(&member, "n,host=a v=22 6\n").await;
 
     let change =
@@ -85,15 +84,15 @@ async fn alerts_of_two_tasks_hold_each_other_back() {
     assert!(member.engine.catalog().inhibitors().of_task("services").next().is_none());
 
     write(&member, "m,host=a v=23 7\n").await;
-    let last = told(&file).last().cloned().expect("events");
+    let last = notified(&file).last().cloned().expect("events");
     assert_eq!((last.0.as_str(), last.1.as_str()), ("host a", "CRITICAL"));
-    assert!(told(&file).len() > held);
+    assert!(notified(&file).len() > held);
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_held_back_is_not_counted_as_triggered() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn an_inhibited_alert_is_not_counted_as_triggered() {
+    let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open(dir.path()).await;
     member.define("t", &script("m", "own", "own")).await;
     for time in 1..=3 {
@@ -101,17 +100,21 @@ async fn what_is_held_back_is_not_counted_as_triggered() {
     }
 
     member.engine.settle().await;
-    assert_eq!(figures(&member, "t").await, [0, 3, 0]);
+    assert_eq!(alert_counters(&member, "t").await, [0, 3, 0]);
 
     member.write("m,host=a v=1 4\n").await;
     member.engine.settle().await;
-    assert_eq!(figures(&member, "t").await, [1, 3, 0], "the recovery lets go before it is weighed");
+    assert_eq!(
+        alert_counters(&member, "t").await,
+        [1, 3, 0],
+        "the recovery ends the inhibition before it is checked"
+    );
     member.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_go_through_chains_of_topics() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let first = dir.path().join("first");
     let last = dir.path().join("last");
     let data = dir.path().join("data");
@@ -133,12 +136,12 @@ async fn events_go_through_chains_of_topics() {
     }
 
     member.delivered().await;
-    assert_eq!(told(&first).len(), 4, "each once, though the topics publish in a circle");
+    assert_eq!(notified(&first).len(), 4, "each once, though the topics publish in a circle");
 
     let only = ("e".to_owned(), "CRITICAL".to_owned(), "OK".to_owned());
-    assert_eq!(told(&last), [only], "what matches, with the level before in that topic");
+    assert_eq!(notified(&last), [only], "what matches, with the level before in that topic");
 
-    // A handler that leads elsewhere takes along what waits for it.
+    // Queued deliveries follow a handler to its new destination.
     let nowhere = dir.path().join("no/where");
     member.engine.replace_handler("c", "h", log_to("h", &nowhere)).await.expect("valid");
     for (time, v) in [(5, 25), (6, 1)] {
@@ -149,12 +152,12 @@ async fn events_go_through_chains_of_topics() {
     until("an attempt", || member.engine.catalog().deliveries().any(|delivery| delivery.attempts > 0)).await;
     member.engine.replace_handler("c", "h", log_to("h", &last)).await.expect("valid");
     member.delivered().await;
-    assert_eq!(told(&last).len(), 2);
+    assert_eq!(notified(&last).len(), 2);
 
     member.engine.delete_handler("c", "h").await.expect("never refused");
     member.write("m v=25 7\n").await;
     member.delivered().await;
-    assert_eq!(told(&last).len(), 2);
+    assert_eq!(notified(&last).len(), 2);
 
     let refused = member.engine.define_handler("c", handler("x", "log", json!({"paht": "/x"}))).await;
     let text = refused.expect_err("no such option").to_string();
@@ -163,8 +166,8 @@ async fn events_go_through_chains_of_topics() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn events_become_one_across_a_restart() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn events_are_aggregated_across_a_restart() {
+    let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("events");
     let data = dir.path().join("data");
     let member = Member::open(&data).await;
@@ -183,7 +186,7 @@ async fn events_become_one_across_a_restart() {
     assert_eq!(member.engine.catalog().alerting().outbox.windows.len(), 1, "they wait");
     assert!(lines(&file).is_empty());
 
-    // A shorter interval is over at once.
+    // A shorter interval expires immediately.
     let short = handler("g", "aggregate", json!({"id": "agg", "interval": "1ms", "topic": "sum"}));
     member.engine.replace_handler("a", "g", short).await.expect("valid");
     until("the event", || lines(&file).len() == 1).await;
@@ -211,8 +214,8 @@ async fn reload(member: &Member, task: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn a_failure_after_an_unsent_recovery_is_notified() {
+    let dir = tempfile::tempdir().expect("a directory");
     let own = dir.path().join("own");
     let file = dir.path().join("topic");
     let data = dir.path().join("data");
@@ -242,9 +245,9 @@ async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
     write("quiet v=20 5\nservice v=20 5\n").await;
 
     let critical = |id: &str| (id.to_owned(), "CRITICAL".to_owned(), "OK".to_owned());
-    assert_eq!(told(&own), [critical("quiet"), critical("quiet")]);
+    assert_eq!(notified(&own), [critical("quiet"), critical("quiet")]);
 
-    let of_id = |id: &str| told(&file).into_iter().filter(|event| event.0 == id).collect::<Vec<_>>();
+    let of_id = |id: &str| notified(&file).into_iter().filter(|event| event.0 == id).collect::<Vec<_>>();
     assert_eq!(of_id("quiet"), [critical("quiet"), critical("quiet")]);
 
     // An inhibitor does not hold back the recovery of a failure that the receiver knows.
@@ -255,7 +258,7 @@ async fn a_failure_after_a_recovery_that_nobody_heard_of_is_told() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn definitions_have_a_limit() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     // 8 kB for handlers, and as much for tasks.
     let member =
         Member::open_with(dir.path(), |options| options.memory = limits::MemoryPlan::new(8 << 15)).await;
@@ -279,7 +282,7 @@ async fn definitions_have_a_limit() {
     let [long, short] = vars;
     let refused = member.engine.update_task("one", long).await.expect_err("variables count").to_string();
     assert!(refused.contains("the scripts of all tasks"), "{refused}");
-    member.engine.update_task("one", short).await.expect("there is room");
+    member.engine.update_task("one", short).await.expect("it is within the limit");
     member.engine.delete_task("one").await.expect("it is there");
     member.define("two", &script(5000)).await;
 
@@ -287,7 +290,7 @@ async fn definitions_have_a_limit() {
         let flux = format!("option task = {{name: \"f\", every: 1h}}\n// {}", "x".repeat(bytes));
         jobs::NewFluxTask { flux, ..jobs::NewFluxTask::default() }
     };
-    member.jobs.create_flux_task(flux(5000)).await.expect("there is room");
+    member.jobs.create_flux_task(flux(5000)).await.expect("it is within the limit");
     let refused = member.jobs.create_flux_task(flux(5000)).await.expect_err("too much").to_string();
     assert!(refused.contains("all Flux tasks") && refused.contains("is f with 50"), "{refused}");
     member.stop().await;

@@ -1,12 +1,12 @@
-//! Who may use a member that was away while users were deleted.
+//! Authentication on a member that was down while users were deleted.
 
 use crate::support::{Member, cluster, formed, until};
 use catalog::User;
 use test_support::until_async;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_member_learns_who_is_gone_before_it_lets_anybody_in() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a folder"));
+async fn a_member_learns_of_deleted_users_before_it_accepts_logins() {
+    let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
     let addresses = cluster::three();
     let open = |number: usize| {
         let addresses = &addresses;
@@ -31,13 +31,13 @@ async fn a_member_learns_who_is_gone_before_it_lets_anybody_in() {
     let_in(&third).await;
     assert!(third.engine.catalog().user("ann").is_none());
 
-    // Without a majority it goes on with what it knows, after a while.
+    // Without quorum, it falls back to its local catalog after a while.
     third.crash().await;
     for member in members {
         member.crash().await;
     }
     let third = open(3).await;
-    let error = third.engine.know_users().await.expect_err("nobody answers");
+    let error = third.engine.know_users().await.expect_err("there is no quorum");
     assert!(error.to_string().contains("just started"), "{error}");
     let_in(&third).await;
     assert!(third.engine.catalog().user("bob").is_some());

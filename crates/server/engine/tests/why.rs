@@ -115,8 +115,9 @@ fn points(now: Time) -> String {
 async fn expect(members: &[Member], (task, host, stop, text): Cause, at: Option<Time>) {
     for member in members {
         until_async(&format!("{host} in {task} to stop with {stop:?}"), async || {
-            let why =
-                insight::why(&member.engine, task, &[format!("host={host}")], at).await.expect("an answer");
+            let why = insight::why(&member.engine, task, &[format!("host={host}")], at)
+                .await
+                .expect("an explanation");
             let is_named =
                 why.stop.as_deref() == stop && why.steps.iter().any(|step| step.text.contains(text));
             is_named.then_some(()).ok_or(why)

@@ -47,8 +47,8 @@ fn formats_are_unchanged() {
 fn backup(state: &State) -> Vec<u8> {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (sender, mut chunks) = mpsc::channel(1);
-    let only = Arc::new(Mutex::new(())).try_lock_owned().unwrap();
-    let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _guard: only };
+    let guard = Arc::new(Mutex::new(())).try_lock_owned().unwrap();
+    let mut out = Chunks { sender, runtime: runtime.handle().clone(), chunk: Vec::new(), _guard: guard };
     write_all(state, 2, || None, &mut out).unwrap();
     chunks.try_recv().unwrap().unwrap().to_vec()
 }

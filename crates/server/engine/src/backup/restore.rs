@@ -55,32 +55,32 @@ pub fn restore(data_dir: &DataDir, server_id: &str, shards: u32, mut from: impl 
     }
 
     let unfinished = data_dir.path().join(UNFINISHED);
-    let made =
-        make(&unfinished, member_id(server_id).unwrap_or_default(), shards, from).and_then(|version| {
-            data_dir.format().raise(version).map_err(Failure::transient)?;
-            fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
-            fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
-            data_dir.end_restore().map_err(Failure::transient)
-        });
+    let me = member_id(server_id).unwrap_or_default();
+    let result = build_store(&unfinished, me, shards, from).and_then(|version| {
+        data_dir.format().raise(version).map_err(Failure::transient)?;
+        fs::rename(unfinished.join("state"), data_dir.state_dir()).map_err(Failure::transient)?;
+        fs::rename(unfinished.join("log"), data_dir.log_dir()).map_err(Failure::transient)?;
+        data_dir.end_restore().map_err(Failure::transient)
+    });
 
     // Nothing but this function reads it.
     let _ = fs::remove_dir_all(&unfinished);
-    made
+    result
 }
 
 fn read_header(from: &mut impl Read) -> Result<(), Failure> {
-    let mut head = Vec::new();
-    from.take(HEAD.len() as u64).read_to_end(&mut head).map_err(Failure::transient)?;
+    let mut header = Vec::new();
+    from.take(HEAD.len() as u64).read_to_end(&mut header).map_err(Failure::transient)?;
     let name = &HEAD[..HEAD.len() - 2];
-    let format = |head: &[u8]| String::from_utf8_lossy(head[name.len()..].trim_ascii()).into_owned();
-    if head == HEAD {
+    let format = |header: &[u8]| String::from_utf8_lossy(header[name.len()..].trim_ascii()).into_owned();
+    if header == HEAD {
         Ok(())
-    } else if head.starts_with(name) && head.len() < HEAD.len() {
+    } else if header.starts_with(name) && header.len() < HEAD.len() {
         Err(Failure::permanent(TRUNCATED))
-    } else if head.starts_with(name) {
+    } else if header.starts_with(name) {
         Err(permanent!(
             "the backup has format {}, but this build reads format {}: install the release that wrote it",
-            format(&head),
+            format(&header),
             format(HEAD)
         ))
     } else {
@@ -90,10 +90,10 @@ fn read_header(from: &mut impl Read) -> Result<(), Failure> {
     }
 }
 
-/// Passes each key and value to `each`, and checks that the checksum of all of them ends the backup.
+/// Passes each key and value to `visit`, and checks that the checksum of all of them ends the backup.
 fn read_body(
     from: impl Read,
-    mut each: impl FnMut(Vec<u8>, Vec<u8>) -> Result<(), Failure>,
+    mut visit: impl FnMut(Vec<u8>, Vec<u8>) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let mut result = Ok(());
     let mut complete = false;
@@ -110,7 +110,7 @@ fn read_body(
                 END => Err(Failure::permanent(DAMAGED)),
                 _ => {
                     sum.add(&key, &value);
-                    each(key, value)
+                    visit(key, value)
                 }
             };
         }
@@ -126,7 +126,7 @@ fn read_body(
 }
 
 /// Returns the format that the data directory needs.
-fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failure> {
+fn build_store(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failure> {
     if dir.exists() {
         fs::remove_dir_all(dir).map_err(Failure::transient)?;
     }
@@ -134,7 +134,7 @@ fn make(dir: &Path, me: u64, wanted: u32, from: impl Read) -> Result<u32, Failur
     fs::create_dir(dir).map_err(Failure::transient)?;
     let state = State::open(dir.join("state")).map_err(Failure::transient)?;
     let mut writer = Writer { state: &state, me, batch: Batch::new(), shards: Vec::new() };
-    read_body(from, |key, value| writer.take(key, value))?;
+    read_body(from, |key, value| writer.add(key, value))?;
     writer.write()?;
 
     let mut shards = writer.shards;
@@ -173,7 +173,7 @@ struct Writer<'s> {
 }
 
 impl Writer<'_> {
-    fn take(&mut self, key: Vec<u8>, mut value: Vec<u8>) -> Result<(), Failure> {
+    fn add(&mut self, key: Vec<u8>, mut value: Vec<u8>) -> Result<(), Failure> {
         let (family, key) = match key.split_first() {
             Some((&CHECKPOINTS, key)) => (Family::Checkpoints, key),
             Some((&CATALOG, key)) => (Family::Control, key),

@@ -34,7 +34,7 @@ impl Engine {
             .options()
             .alone
             .as_ref()
-            .and_then(|alone| alone.after)
+            .and_then(|isolation| isolation.after)
             .is_some_and(|after| after < ISOLATION_TIMEOUT);
 
         let with_quorum = async {
@@ -80,7 +80,8 @@ impl Engine {
 
     /// Repeats the changes of the isolated engine in the cluster, in order.
     pub(super) async fn merge_on_call(&self, isolated: &Engine, phase: Phase) -> Result<(), Failure> {
-        let (mut cluster, state) = (isolated.on_call.lock().await, &isolated.host.recovery.state);
+        let mut cluster = isolated.on_call.lock().await;
+        let state = &isolated.host.recovery.state;
         let mut journal = Vec::new();
         state
             .scan(Family::Raft, JOURNAL, |key, value| journal.push((key.to_vec(), value.to_vec())))
@@ -125,14 +126,18 @@ impl Engine {
 }
 
 /// False if the acknowledged level has ended on either side, even if the alert has reached it again.
-fn still_applies(seen: &Selected, isolated: &Catalog, cluster: &Catalog) -> bool {
-    let [mut here, mut there] = [isolated, cluster].map(|side| {
-        side.alerting().topics.with_id(&seen.topic, &seen.id).iter().filter(|alert| seen.is(alert))
+fn still_applies(selected: &Selected, isolated: &Catalog, cluster: &Catalog) -> bool {
+    let [mut in_isolation, mut in_cluster] = [isolated, cluster].map(|side| {
+        side.alerting()
+            .topics
+            .with_id(&selected.topic, &selected.id)
+            .iter()
+            .filter(|alert| selected.is(alert))
     });
     // In the time of the events, which can be far behind the clock.
-    let acknowledged = here.find_map(|alert| {
+    let acknowledged = in_isolation.find_map(|alert| {
         let delay = alert.ack.as_ref()?.time.saturating_sub(alert.phase.since).max(0);
         Some(alert.phase.event_time.saturating_add(delay))
     });
-    there.any(|alert| Some(alert.phase.event_time) <= acknowledged)
+    in_cluster.any(|alert| Some(alert.phase.event_time) <= acknowledged)
 }

@@ -38,7 +38,7 @@ const SETTLE_RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Longest wait for the deliveries that the isolated engine has in flight.
 const IN_FLIGHT_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub struct Rejoined {
+pub struct RejoinSummary {
     /// The number of backfilled points.
     pub points: u64,
     /// The number of alerts whose state differs from what receivers were notified of.
@@ -47,7 +47,7 @@ pub struct Rejoined {
 
 impl Engine {
     /// Backfills everything to the cluster. Safe to cancel and retry: data that has already arrived is deduplicated.
-    pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<Rejoined, Failure> {
+    pub(super) async fn rejoin(&self, isolated: &Engine) -> Result<RejoinSummary, Failure> {
         tracing::info!("quorum is restored: backfilling the points that this member accepted while isolated");
         let since = self.host.isolation.lock().as_ref().map_or(0, |view| view.since);
         let announce = || {
@@ -91,7 +91,7 @@ impl Engine {
         );
 
         cluster.doubt_deliveries(self.host.replicated.me, doubted).await;
-        Ok(Rejoined { points, differing: self.correct().await? })
+        Ok(RejoinSummary { points, differing: self.correct().await? })
     }
 
     /// Backfills the points in rounds while more arrive. Writes are paused during the last round.

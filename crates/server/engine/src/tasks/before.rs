@@ -5,7 +5,7 @@ use pipeline::task::Task;
 use shard::definition::DefinitionError;
 
 /// The run that a start takes over.
-pub enum Before<'a> {
+pub enum PreviousRun<'a> {
     /// None: all nodes begin with empty state.
     Nothing,
     /// One of the same definition, if there is one.

@@ -1,6 +1,6 @@
 //! Defining, changing and deleting tasks, with Kapacitor's rules for what a request must hold.
 
-use super::before::Before;
+use super::before::PreviousRun;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var, task_bytes};
@@ -48,19 +48,19 @@ impl TaskChange {
 }
 
 /// Facts about a task that follow from its script.
-pub(super) struct Checked {
+pub(super) struct ScriptInfo {
     pub kind: TaskKind,
     pub dbrps: Vec<Dbrp>,
 }
 
-impl Checked {
-    pub fn of((task_type, compiled): (TaskType, Compiled)) -> Checked {
+impl ScriptInfo {
+    pub fn of((task_type, compiled): (TaskType, Compiled)) -> ScriptInfo {
         let kind = match task_type {
             TaskType::Stream => TaskKind::Stream,
             TaskType::Batch => TaskKind::Batch,
         };
         let dbrps = compiled.dbrps.into_iter().map(|(db, rp)| Dbrp { db: db.into(), rp: rp.into() });
-        Checked { kind, dbrps: dbrps.collect() }
+        ScriptInfo { kind, dbrps: dbrps.collect() }
     }
 }
 
@@ -98,7 +98,7 @@ impl Engine {
         let outcome = self.propose(Command::CreateTask { task, now }).await?;
         let task = stored(outcome)?;
         if task.status == Status::Enabled {
-            self.start_task(&task, Before::Nothing).await?;
+            self.start_task(&task, PreviousRun::Nothing).await?;
         }
         self.stored_task(&id)
     }
@@ -129,7 +129,7 @@ impl Engine {
             return Ok(Vec::new());
         }
 
-        let (built, _) = self.prepare(&task, Before::Nothing).await?;
+        let (built, _) = self.prepare(&task, PreviousRun::Nothing).await?;
         self.check_start(&built)?;
         Ok([catalog::vars::undeclared(&task.script, task.vars.keys()), self.task_warnings(&built)].concat())
     }
@@ -214,7 +214,7 @@ impl Engine {
 
         let starts = task.status == Status::Enabled && (stops || before.status == Status::Disabled || !runs);
         if starts {
-            self.start_task(&task, Before::Nothing).await?;
+            self.start_task(&task, PreviousRun::Nothing).await?;
         } else if task.status == Status::Disabled && !task.error.is_empty() {
             self.propose(Command::SetTaskError { id: task.id.clone(), error: String::new() }).await?;
         }
@@ -281,7 +281,7 @@ impl Engine {
     }
 }
 
-fn task(id: &str, new: NewTask, checked: Checked) -> catalog::Task {
+fn task(id: &str, new: NewTask, checked: ScriptInfo) -> catalog::Task {
     catalog::Task {
         id: id.into(),
         kind: checked.kind,
@@ -316,33 +316,31 @@ fn check_id(id: &str) -> Result<(), TaskError> {
 const DUPLICATE_DBRP_ADVICE: &str = "omit -dbrp, or remove the dbrp line from the script";
 
 /// True if two scripts differ in their layout at most: clients send back what they were shown.
-fn is_same_script(one: &str, other: &str) -> bool {
+fn is_same_script(left: &str, right: &str) -> bool {
     let formatted = |script| tick::parse(script).map(|program| tick::format(&program)).ok();
-    formatted(one).is_some_and(|one| Some(one) == formatted(other))
+    formatted(left).is_some_and(|left| Some(left) == formatted(right))
 }
 
-/// Checks a script with its variables, and finds out what it reads. `twice` is how the error says
-/// that databases are named in two places: Kapacitor words it in two ways.
+/// Checks a script with its variables, and determines its databases. `twice` is the wording of the error for
+/// databases that are named in two places, which differs between Kapacitor's routes.
 fn check(
     script: &str,
     vars: &BTreeMap<String, Var>,
     dbrps: &[Dbrp],
     functions: &Functions,
     twice: &str,
-) -> Result<Checked, TaskError> {
+) -> Result<ScriptInfo, TaskError> {
     // Errors in the script take precedence over those in the request.
-    let Checked { kind, dbrps: in_script } = Checked::of(compile_script(script, vars, functions)?);
-    let dbrps = match (in_script.is_empty(), dbrps.is_empty()) {
-        (false, false) => {
-            return Err(TaskError::Invalid(format!(
-                "cannot specify dbrp in {twice}; {DUPLICATE_DBRP_ADVICE}"
-            )));
-        }
-        (true, true) => return Err(TaskError::NoDbrp),
-        (true, false) => dbrps.to_vec(),
-        (false, true) => in_script,
-    };
-    Ok(Checked { kind, dbrps })
+    let ScriptInfo { kind, dbrps: in_script } = ScriptInfo::of(compile_script(script, vars, functions)?);
+    if in_script.is_empty() && dbrps.is_empty() {
+        return Err(TaskError::NoDbrp);
+    }
+    if !in_script.is_empty() && !dbrps.is_empty() {
+        return Err(TaskError::Invalid(format!("cannot specify dbrp in {twice}; {DUPLICATE_DBRP_ADVICE}")));
+    }
+
+    let dbrps = if in_script.is_empty() { dbrps.to_vec() } else { in_script };
+    Ok(ScriptInfo { kind, dbrps })
 }
 
 /// Turns a requested change into one of the catalog. The task that results is checked as a whole.
@@ -363,10 +361,10 @@ fn patch(before: &catalog::Task, change: TaskChange, functions: &Functions) -> R
     let given = change.dbrps.filter(|dbrps| !dbrps.is_empty());
     let in_script = tick::parse(text).map(|program| !tick::dbrps(&program).is_empty()).unwrap_or(false);
 
-    let dbrps = match (&given, in_script) {
-        (Some(given), _) => given.clone(),
-        (None, true) => Vec::new(),
-        (None, false) => before.dbrps.clone(),
+    let dbrps = match given {
+        Some(given) => given,
+        None if in_script => Vec::new(),
+        None => before.dbrps.clone(),
     };
     let checked = check(text, vars, &dbrps, functions, "implicitly and explicitly")?;
 

@@ -1,4 +1,4 @@
-//! Says why a running task cannot notify anyone, and how to fix that. It reads statistics and samples that exist anyway.
+//! Explains why a running task cannot notify anyone, and how to fix that. It reads statistics and samples that exist anyway.
 //!
 //! A rule that waits for a rare event looks like one that cannot fire, so each diagnosis needs evidence of an error.
 
@@ -112,8 +112,13 @@ fn has_receiver(catalog: &Catalog, topic: &str) -> bool {
             match &handler.role {
                 Role::Route if catalog.routes().is_none() => {}
                 role if role.topics().is_empty() => return true,
-                role => waiting
-                    .extend(role.topics().iter().filter(|next| seen.insert(Name::clone(next))).cloned()),
+                role => {
+                    for next in role.topics().iter() {
+                        if seen.insert(Name::clone(next)) {
+                            waiting.push(Name::clone(next));
+                        }
+                    }
+                }
             }
         }
     }

@@ -115,7 +115,7 @@ mod tests {
     use store::DataDir;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_another_member_has_stopped_is_ended_before_it_starts_again() {
+    async fn a_task_that_another_member_stopped_is_ended_before_it_starts_again() {
         let dir = tempfile::tempdir().unwrap();
         let data_dir = DataDir::open(dir.path()).unwrap();
         let engine =
@@ -124,7 +124,7 @@ mod tests {
         let task = NewTask { id: "t".into(), script, status: Status::Enabled, ..NewTask::default() };
         engine.create_task(task).await.unwrap();
 
-        // As the control group brings it from the other member.
+        // The commands that the other member would have proposed.
         let topics = vec![("main:t:alert2".into(), Vec::new())];
         let start = Command::StartTask { id: "t".into(), continues: None, definition: Vec::new(), topics };
         engine.propose(start).await.unwrap();

@@ -1,6 +1,6 @@
 //! Chooses how a run is spread over shards. The choice is stored in its definition, so that all members route alike.
 
-use super::before::{Before, not_started};
+use super::before::{PreviousRun, not_started};
 use crate::engine::Engine;
 use crate::error::TaskError;
 use pipeline::reload::kept_placement;
@@ -14,13 +14,13 @@ impl Engine {
     pub(super) fn build_placed(
         &self,
         definition: &mut Definition,
-        before: &Before<'_>,
+        before: &PreviousRun<'_>,
     ) -> Result<Arc<Task>, TaskError> {
         let running = self.host.router.task(&definition.id);
         let before = match before {
-            Before::Nothing => None,
-            Before::Same => running.as_deref(),
-            Before::Defined(before) => Some(*before),
+            PreviousRun::Nothing => None,
+            PreviousRun::Same => running.as_deref(),
+            PreviousRun::Defined(before) => Some(*before),
         };
         definition.locality = before.map_or_else(|| self.locality(), |before| before.locality().cloned());
         definition.placement = None;

@@ -1,6 +1,6 @@
 //! Reloads a running task with its current definition. Unchanged nodes keep their state.
 
-use super::before::Before;
+use super::before::PreviousRun;
 use super::change::TaskChange;
 use super::end::RETRY_DELAY;
 use crate::engine::Engine;
@@ -14,8 +14,9 @@ use pipeline::task::{AlertTopics, Task};
 use shard::definition::Definition;
 use std::sync::Arc;
 
-/// The nodes with a state of a task that was reloaded.
+/// The stateful nodes of a task that was reloaded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated = "RENAME Reloaded ReloadSummary"]
 pub struct Reloaded {
     /// Nodes that keep their state.
     pub kept: Vec<Name>,
@@ -29,12 +30,12 @@ impl Engine {
     pub async fn reload_task(&self, id: &str, reset: bool) -> Result<Reloaded, TaskError> {
         // A member that has just started does not know yet which tasks run, and would reset their state.
         self.ready().await.map_err(TaskError::unavailable)?;
-        let one = self.changing.lock().await;
+        let guard = self.changing.lock().await;
         self.wait_for_runs().await?;
 
         let task = self.stored_task(id)?;
         let Some(before) = self.running(id).filter(|_| !reset) else {
-            drop(one);
+            drop(guard);
             let status = |status| TaskChange { status: Some(status), ..TaskChange::default() };
             self.update_task(id, status(Status::Disabled)).await?;
             self.update_task(id, status(Status::Enabled)).await?;
@@ -42,7 +43,7 @@ impl Engine {
             return Ok(now.map(|now| Reloaded::of(&now, &vec![None; now.names.len()])).unwrap_or_default());
         };
 
-        let now = match self.try_start(&task, Before::Defined(&before)).await {
+        let now = match self.try_start(&task, PreviousRun::Defined(&before)).await {
             Ok(now) => now,
             Err(error) => {
                 let noted = format!("{error}; the task continues with its previous definition");
@@ -57,8 +58,9 @@ impl Engine {
     /// Restarts the running tasks that have one of these nodes with the current configuration. They keep their definition and
     /// state.
     pub(crate) async fn restart_tasks_with(&self, nodes: &[&str]) {
-        let has_one = |task: &&Arc<Task>| task.graph.nodes.iter().any(|node| nodes.contains(&node.kind.name));
-        for task in self.host.router.tasks().iter().filter(has_one) {
+        let is_affected =
+            |task: &&Arc<Task>| task.graph.nodes.iter().any(|node| nodes.contains(&node.kind.name));
+        for task in self.host.router.tasks().iter().filter(is_affected) {
             if let Err(error) = self.restart_unchanged(task).await {
                 let advice = "the task continues with its previous configuration: reload it";
                 tracing::error!(task = &*task.id, %error, advice, "cannot restart a task");
@@ -70,7 +72,7 @@ impl Engine {
         let _guard = self.changing.lock().await;
         let Some(run) = self.catalog().run(&before.id).cloned() else { return Ok(()) };
         let definition = Definition::decode(&run.definition).map_err(TaskError::Start)?;
-        let (now, start) = self.prepare_as(definition, Before::Defined(before)).await?;
+        let (now, start) = self.prepare_as(definition, PreviousRun::Defined(before)).await?;
         for (node, why) in self.missing_endpoints(&now) {
             tracing::error!(task = &*now.id, node = &*node, why, "a node cannot post any more");
         }
@@ -169,8 +171,9 @@ pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
     let any = |_: &AlertTopics, _: &AlertTopics| true;
     for is_successor in [&same as &dyn Fn(&AlertTopics, &AlertTopics) -> bool, &routed, &named, &any] {
         new.retain(|new| {
-            let found = old.iter().position(|old| is_successor(old, new));
-            found.inspect(|&at| pairs.push((old.remove(at), *new))).is_none()
+            let Some(at) = old.iter().position(|old| is_successor(old, new)) else { return true };
+            pairs.push((old.remove(at), *new));
+            false
         });
     }
 
@@ -182,11 +185,18 @@ pub(super) fn successors(before: &Task, now: &Task) -> Vec<(Name, Name)> {
 
 impl Reloaded {
     pub(super) fn of(task: &Task, kept: &[Option<usize>]) -> Reloaded {
-        let nodes = task.graph.nodes.iter().zip(&task.names).zip(kept);
-        let stateful = nodes.filter(|((node, _), _)| node.definition.is_stateful());
-        let (kept, reset): (Vec<_>, Vec<_>) =
-            stateful.map(|((_, name), from)| (name.clone(), from)).partition(|(_, from)| from.is_some());
-        let names = |nodes: Vec<(Name, _)>| nodes.into_iter().map(|(name, _)| name).collect();
-        Reloaded { kept: names(kept), reset: names(reset) }
+        let mut summary = Self::default();
+        for ((node, name), predecessor) in task.graph.nodes.iter().zip(&task.names).zip(kept) {
+            if !node.definition.is_stateful() {
+                continue;
+            }
+
+            if predecessor.is_some() {
+                summary.kept.push(name.clone());
+            } else {
+                summary.reset.push(name.clone());
+            }
+        }
+        summary
     }
 }

@@ -1,8 +1,8 @@
 //! Templates: scripts that tasks share. A change of a template changes all of its tasks, or nothing.
 
 use super::Reloaded;
-use super::before::{Before, not_started};
-use super::change::{Checked, require_script};
+use super::before::{PreviousRun, not_started};
+use super::change::{ScriptInfo, require_script};
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{
@@ -35,7 +35,7 @@ impl Engine {
         }
 
         let functions = self.functions_for(&script).await;
-        let Checked { kind, .. } = self.try_compile(|| check(&script, &functions)).await??;
+        let ScriptInfo { kind, .. } = self.try_compile(|| check(&script, &functions)).await??;
         let _guard = self.changing.lock().await;
         self.check_task_memory(0, script.len())?;
 
@@ -50,7 +50,7 @@ impl Engine {
         check_id(id)?;
         let _check = self.begin_check().await?;
         let functions = self.functions_for(script).await;
-        let Checked { dbrps, .. } = self.compile(|| check(script, &functions)).await?;
+        let ScriptInfo { dbrps, .. } = self.compile(|| check(script, &functions)).await?;
 
         let tasks: Vec<Arc<catalog::Task>> = self.catalog().tasks_of_template(id).cloned().collect();
         for task in tasks.iter().filter(|task| !changing.iter().any(|id| **id == *task.id)) {
@@ -90,7 +90,7 @@ impl Engine {
 
         let script = script.unwrap_or_else(|| before.script.clone());
         let functions = self.functions_for(&script).await;
-        let Checked { kind, dbrps } = self.try_compile(|| check(&script, &functions)).await??;
+        let ScriptInfo { kind, dbrps } = self.try_compile(|| check(&script, &functions)).await??;
         let stored: Vec<Arc<catalog::Task>> = self.catalog().tasks_of_template(id).cloned().collect();
         let scripts = 1 + stored.len();
         let new_vars = |task: &catalog::Task| vars.get(&*task.id).filter(|vars| **vars != task.vars);
@@ -176,7 +176,7 @@ impl Engine {
         }
 
         let before = self.running(&task.id);
-        let continued = before.as_deref().map_or(Before::Nothing, Before::Defined);
+        let continued = before.as_deref().map_or(PreviousRun::Nothing, PreviousRun::Defined);
         let (now, start) = self.prepare(&task, continued).await?;
         Ok(Some((Restart { before, now }, start)))
     }
@@ -196,9 +196,9 @@ fn template(id: &str, kind: TaskKind, script: String) -> Template {
     Template { id: id.into(), kind, script, created: 0, modified: 0 }
 }
 
-fn check(script: &str, functions: &Functions) -> Result<Checked, TaskError> {
+fn check(script: &str, functions: &Functions) -> Result<ScriptInfo, TaskError> {
     require_script(script)?;
-    Ok(Checked::of(compile_template(script, functions)?))
+    Ok(ScriptInfo::of(compile_template(script, functions)?))
 }
 
 fn check_id(id: &str) -> Result<(), TaskError> {
@@ -237,7 +237,7 @@ mod tests {
         // Another member has read this, and starts it after the change.
         let before = engine.create_task(new).await.unwrap();
         engine.update_template("t", None, Some(script("httpOut('n')"))).await.unwrap();
-        engine.start_task(&before, Before::Nothing).await.unwrap();
+        engine.start_task(&before, PreviousRun::Nothing).await.unwrap();
         assert!(engine.endpoint("a", "n").await.is_some());
         engine.stop(Duration::from_secs(20)).await;
     }

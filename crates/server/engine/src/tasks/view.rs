@@ -69,27 +69,18 @@ pub(super) fn definition(task: &catalog::Task, functions: Functions) -> Definiti
 
 impl TaskView {
     /// A task in a replay, with its statistics there.
-    pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, figures: TaskStats) -> TaskView {
-        let missing = Vec::new();
-        let functions = Functions::new();
-        let failed = figures.failed.clone();
-        let failing_node = figures.failing_node(&running);
-        let gathered = Some(figures.into_stats(running.names.len()));
-        let running = Some(running);
-        let lost = Vec::new();
-        let built = OnceLock::new();
-
+    pub fn of_replay(task: Arc<catalog::Task>, running: Arc<Task>, stats: TaskStats) -> TaskView {
         TaskView {
             task,
-            running,
             throughput: 0.0,
-            missing,
-            functions,
-            lost,
-            gathered,
-            failed,
-            failing_node,
-            built,
+            missing: Vec::new(),
+            functions: Functions::new(),
+            lost: Vec::new(),
+            failed: stats.failed.clone(),
+            failing_node: stats.failing_node(&running),
+            gathered: Some(stats.into_stats(running.names.len())),
+            running: Some(running),
+            built: OnceLock::new(),
         }
     }
 
@@ -104,12 +95,12 @@ impl TaskView {
         self.running.as_ref().or_else(|| self.built.get_or_init(build).as_ref())
     }
 
-    /// It runs.
+    /// Whether the task is running and has not failed.
     pub fn executing(&self) -> bool {
         self.running.is_some() && self.failed.is_none()
     }
 
-    /// It runs, but one of its nodes fails on every point.
+    /// Whether the task is running, but one of its nodes fails on every point.
     pub fn is_failing(&self) -> bool {
         self.failing_node.is_some()
     }
@@ -124,7 +115,7 @@ impl TaskView {
         self.stats(running, node).failing_reason(&running.names[node])
     }
 
-    /// Why it does not start, why and since when it takes no more points, or why it fails on every point.
+    /// Why it does not start, why and since when it accepts no more points, or why it fails on every point.
     pub fn error(&self) -> String {
         let Some((shard, failure)) = &self.failed else {
             let stored = Some(self.task.error.clone()).filter(|error| !error.is_empty());
@@ -141,8 +132,8 @@ impl TaskView {
     /// The graph in DOT: with statistics when it runs.
     pub fn dot(&self, view: DotView) -> String {
         if let Some(running) = &self.running {
-            let figures = OfRunning { view: self, task: running };
-            return running.graph.running_dot(&self.task.id, &figures, view);
+            let stats = DotStats { view: self, task: running };
+            return running.graph.running_dot(&self.task.id, &stats, view);
         }
         match shard::definition::compile_script(&self.task.script, &self.task.vars, &self.functions) {
             Ok((_, compiled)) => compiled.graph.dot(&self.task.id),
@@ -162,7 +153,7 @@ impl TaskView {
         Some(node_counters_of(task, |node| self.stats(task, node)))
     }
 
-    /// Why nodes could not use points, of those that could not, when it runs.
+    /// For each node of a running task that could not use some points, the reasons.
     pub fn reasons(&self) -> Vec<(String, Vec<Reason>)> {
         let Some(task) = &self.running else { return Vec::new() };
         let of_node = |node: usize| -> (String, Vec<Reason>) {
@@ -179,36 +170,36 @@ pub fn node_counters_of<'s>(
 ) -> BTreeMap<String, NodeCounters> {
     let of_node = |node: usize| {
         let own = stats(node);
-        let mut figures = node_counters(task, node, own);
+        let mut counters = node_counters(task, node, own);
         // Kapacitor hands each `from` all points of the task, also those that it does not want.
-        let below_source = task.operators[node].as_ref().is_some_and(|one| one.parents == [0]);
+        let below_source = task.operators[node].as_ref().is_some_and(|operator| operator.parents == [0]);
         let stats_in = if below_source { stats(0) } else { own };
-        figures.insert("collected", stats_in.collected.get());
+        counters.insert("collected", stats_in.collected.get());
         let children = task.graph.nodes[node].children.len() as u64;
-        figures.insert("emitted", own.emitted.get() * children);
-        (task.names[node].to_string(), figures)
+        counters.insert("emitted", own.emitted.get() * children);
+        (task.names[node].to_string(), counters)
     };
     (0..task.names.len()).map(of_node).collect()
 }
 
 /// The statistics that both the DOT graph and the statistics show.
 fn node_counters(task: &Task, node: usize, stats: &NodeStats) -> NodeCounters {
-    let mut figures = NodeCounters::from([
+    let mut counters = NodeCounters::from([
         ("avg_exec_time_ns", stats.avg_exec_ns()),
         ("errors", stats.errors.load(Relaxed)),
         ("working_cardinality", stats.working_cardinality()),
     ]);
     let own = task.graph.nodes[node].kind.counters.iter().zip(&stats.counters);
-    figures.extend(own.map(|(name, counter)| (*name, counter.load(Relaxed))));
-    figures
+    counters.extend(own.map(|(name, counter)| (*name, counter.load(Relaxed))));
+    counters
 }
 
-struct OfRunning<'a> {
+struct DotStats<'a> {
     view: &'a TaskView,
     task: &'a Task,
 }
 
-impl Figures for OfRunning<'_> {
+impl Figures for DotStats<'_> {
     fn throughput(&self) -> String {
         let messages = match self.task.graph.nodes[0].provides {
             EdgeKind::Stream => "points",
@@ -234,8 +225,8 @@ impl Engine {
     /// One task.
     pub async fn task(&self, id: &str) -> Option<TaskView> {
         let task = self.catalog().task(id).cloned()?;
-        let mut figures = self.task_stats(&[id.to_owned()]).await;
-        Some(TaskView { lost: self.lost_alerts(id), ..self.view(task, Some(&mut figures)) })
+        let mut stats = self.task_stats(&[id.to_owned()]).await;
+        Some(TaskView { lost: self.lost_alerts(id), ..self.view(task, Some(&mut stats)) })
     }
 
     /// The latest alerts of a task that did not arrive.
@@ -243,7 +234,7 @@ impl Engine {
         let catalog = self.catalog();
         let of_task = catalog.history().with_losses().filter(|(_, change, _)| *change.task == *task);
         let lost =
-            of_task.flat_map(|(_, change, lost)| lost.iter().map(move |one| (change.clone(), one.clone())));
+            of_task.flat_map(|(_, change, lost)| lost.iter().map(move |loss| (change.clone(), loss.clone())));
         lost.take(LOST_MAX).collect()
     }
 
@@ -262,13 +253,13 @@ impl Engine {
         self.views(None)
     }
 
-    fn views(&self, mut figures: Option<AllStats>) -> Vec<TaskView> {
+    fn views(&self, mut stats: Option<AllStats>) -> Vec<TaskView> {
         let tasks: Vec<Arc<catalog::Task>> = self.catalog().tasks().cloned().collect();
-        tasks.into_iter().map(|task| self.view(task, figures.as_mut())).collect()
+        tasks.into_iter().map(|task| self.view(task, stats.as_mut())).collect()
     }
 
-    /// Removes the task's statistics from `figures`.
-    fn view(&self, task: Arc<catalog::Task>, figures: Option<&mut AllStats>) -> TaskView {
+    /// Removes the task's statistics from `stats`.
+    fn view(&self, task: Arc<catalog::Task>, stats: Option<&mut AllStats>) -> TaskView {
         let running = self.host.router.task(&task.id);
         let throughput = running.as_ref().map_or(0.0, |running| self.host.throughput.of(running));
         let failed = running.as_ref().and_then(|running| running.failure());
@@ -291,13 +282,13 @@ impl Engine {
             built,
         };
 
-        if let (Some(running), Some((figures, missing))) = (&view.running, figures) {
+        if let (Some(running), Some((stats, missing))) = (&view.running, stats) {
             view.missing.clone_from(missing);
-            let figures = figures.remove(&*view.task.id).unwrap_or_default();
-            view.throughput = figures.throughput;
-            view.failed.clone_from(&figures.failed);
-            view.failing_node = figures.failing_node(running);
-            view.gathered = Some(figures.into_stats(running.names.len()));
+            let stats = stats.remove(&*view.task.id).unwrap_or_default();
+            view.throughput = stats.throughput;
+            view.failed.clone_from(&stats.failed);
+            view.failing_node = stats.failing_node(running);
+            view.gathered = Some(stats.into_stats(running.names.len()));
         }
         view
     }
@@ -307,8 +298,8 @@ impl Engine {
         let mut all = self.host.task_stats(tasks).await;
         let Responses { received, missing } = self.membership.call_all(&GetTaskStats(tasks.to_vec())).await;
         for (_, (of_member, _)) in received {
-            for (id, figures) in of_member {
-                all.entry(id).or_default().add(&figures);
+            for (id, stats) in of_member {
+                all.entry(id).or_default().add(&stats);
             }
         }
         (all, missing)

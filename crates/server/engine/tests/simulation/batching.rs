@@ -22,17 +22,17 @@ const SHARED_ADDRESS: u32 = 0;
 const TICK: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Copy, Debug)]
-enum Connects {
+enum ConnectionMode {
     Once,
     ForEachWrite,
 }
 
 /// Makes the identities of one client's writes.
-fn identities(address: u32, connects: Connects) -> impl Fn() -> engine::Client {
+fn identities(address: u32, connects: ConnectionMode) -> impl Fn() -> engine::Client {
     let kept = Connection::default();
     move || match connects {
-        Connects::Once => engine::Client::new(address, Some(kept.clone())),
-        Connects::ForEachWrite => engine::Client::new(address, Some(Connection::default())),
+        ConnectionMode::Once => engine::Client::new(address, Some(kept.clone())),
+        ConnectionMode::ForEachWrite => engine::Client::new(address, Some(Connection::default())),
     }
 }
 
@@ -66,8 +66,8 @@ fn start_fleet(members: &[Client], writes: &Arc<AtomicU64>) -> JoinSet<()> {
         let member = member.clone();
         let writes = writes.clone();
         let identity = match agent % 2 {
-            0 => identities(SHARED_ADDRESS, Connects::Once),
-            _ => identities(agent, Connects::ForEachWrite),
+            0 => identities(SHARED_ADDRESS, ConnectionMode::Once),
+            _ => identities(agent, ConnectionMode::ForEachWrite),
         };
         let first = tokio::time::Instant::now() + FLUSH_INTERVAL * agent / AGENTS_PER_MEMBER;
 
@@ -84,7 +84,7 @@ fn start_fleet(members: &[Client], writes: &Arc<AtomicU64>) -> JoinSet<()> {
 }
 
 /// Writes a different series each time, as an import does, and returns the longest response time.
-async fn import(member: &Client, connects: Connects, round_trip: Duration) -> Duration {
+async fn import(member: &Client, connects: ConnectionMode, round_trip: Duration) -> Duration {
     let identity = identities(SHARED_ADDRESS, connects);
     let mut longest = Duration::ZERO;
     for host in 0..8 {
@@ -115,7 +115,7 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
             sleep(FLUSH_INTERVAL).await;
             assert_batched().await;
 
-            for connects in [Connects::Once, Connects::ForEachWrite] {
+            for connects in [ConnectionMode::Once, ConnectionMode::ForEachWrite] {
                 for (clients, round_trip) in [(1, 0), (1, 7), (1, 130), (8, 0), (8, 20)] {
                     let imports = (0..clients).map(|_| import(member, connects, TICK * round_trip));
                     let longest = join_all(imports).await.into_iter().max().unwrap();
@@ -127,7 +127,7 @@ fn agents_are_batched_and_waiting_clients_beside_them_are_not_delayed() {
             }
 
             // A waiting client ends only the windows in which it writes.
-            tokio::join!(assert_batched(), import(member, Connects::Once, TICK * 130));
+            tokio::join!(assert_batched(), import(member, ConnectionMode::Once, TICK * 130));
             fleet.shutdown().await;
             story.close().await;
         }
@@ -144,7 +144,7 @@ fn waiting_clients_queue_behind_each_other_only_under_overload() {
 
         let member = &members[0];
         for (clients, expected) in [(8, 8), (40, 9)] {
-            let identity = identities(SHARED_ADDRESS, Connects::ForEachWrite);
+            let identity = identities(SHARED_ADDRESS, ConnectionMode::ForEachWrite);
             write(member, identity(), 0).await;
             sleep(TICK * 100).await;
             let before = entries(member).await;

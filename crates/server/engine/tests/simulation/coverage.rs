@@ -1,5 +1,5 @@
 //! Counts the faults that a simulation injects, the paths that its members take, and the excuses that its checks use. A simulation
-//! has a process of its own, so the counts are global. It prints them for its parent.
+//! runs in a separate process, so the counts are global. It prints them for its parent.
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;

@@ -32,8 +32,8 @@ async fn beat(scene: &Scene, more: &[&str], elsewhere: &[&str]) {
 
 fn notified(scene: &Scene) -> Vec<String> {
     let mut all = scene.story.receivers.accepted("deadman");
-    all.sort_by_key(|one| one.id.clone());
-    all.into_iter().map(|one| format!("{} {}", one.id, one.level)).collect()
+    all.sort_by_key(|notification| notification.id.clone());
+    all.into_iter().map(|notification| format!("{} {}", notification.id, notification.level)).collect()
 }
 
 #[test]

@@ -158,7 +158,10 @@ fn a_routed_receiver_that_returns_gets_the_urgent_page_and_no_backlog() {
         assert!(returned.elapsed() < Duration::from_secs(2), "virtual time");
 
         sleep(Duration::from_secs(10)).await;
-        assert_eq!(receivers.accepted("routed").iter().filter(|one| one.level != OK).count(), 1);
+        assert_eq!(
+            receivers.accepted("routed").iter().filter(|notification| notification.level != OK).count(),
+            1
+        );
         scene.story.close().await;
     });
 }

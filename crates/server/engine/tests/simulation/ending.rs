@@ -1,4 +1,4 @@
-//! The end of a story: all faults are over, and everything must come out right.
+//! The end of a story: ends all faults, and checks the results.
 
 use super::coverage::Excuse;
 use super::member::{Client, Member, name};
@@ -39,7 +39,7 @@ impl Story {
             let mut wrong = self.look(&reference).await;
             if seen.insert(wrong.clone()) {
                 changed = Instant::now();
-                // Printed at once, so that a run that is killed has the reason in its output.
+                // Printed immediately, so that a run that is killed has the reason in its output.
                 if let Some(first) = wrong.first() {
                     super::print(&format!("after {:.1?} of final checks: {first}", begun.elapsed()));
                 }
@@ -72,7 +72,7 @@ impl Story {
         self.log.note("no more faults".to_owned());
         self.renew_hardware();
         self.synchronise_clocks();
-        self.answer(200);
+        self.set_status(200);
         self.restart_all().await?;
         self.check_liveness().await?;
         self.unkeyed.stop().await;
@@ -82,7 +82,9 @@ impl Story {
         self.complete_removal().await?;
 
         // No member reads a checkpoint from here on, and their entries would hide a cluster that stalls when it is idle.
-        self.members.iter().for_each(Member::stop_forcing_checkpoints);
+        for member in &self.members {
+            member.stop_forcing_checkpoints();
+        }
         match &mut self.pager {
             Some(pager) => pager.stop().await,
             None => Ok(()),
@@ -120,7 +122,7 @@ impl Story {
         Ok(())
     }
 
-    /// Waits for the writers for as long as any of them gets on.
+    /// Waits for the writers for as long as any of them makes progress.
     async fn finish_writing(&mut self) -> Result<(), String> {
         loop {
             let before = self.log.acknowledged();
@@ -133,7 +135,7 @@ impl Story {
         }
     }
 
-    /// Asks again for a removal, as operators are told to, until the member has ended.
+    /// Repeats a removal, as its error advises, until the member has stopped.
     async fn complete_removal(&mut self) -> Result<(), String> {
         let Some(removed) = self.removed else { return Ok(()) };
         let begun = Instant::now();
@@ -141,13 +143,15 @@ impl Story {
         while self.members.iter().any(|member| member.id == removed) {
             if begun.elapsed() >= LIMIT {
                 let removed = name(removed);
-                return Err(format!("{removed} is not removed after {LIMIT:?}; the last answer is {last:?}"));
+                return Err(format!(
+                    "{removed} is not removed after {LIMIT:?}; the last response is {last:?}"
+                ));
             }
 
             let client = self.clients.lock().iter().find(|client| client.id != removed).cloned();
             let client = client.ok_or("no other member is left")?;
-            let asked = client.ask(move |engine| async move { engine.remove_member(name(removed)).await });
-            last = tokio::time::timeout(POLL_INTERVAL * 10, asked).await.ok();
+            let request = client.ask(move |engine| async move { engine.remove_member(name(removed)).await });
+            last = tokio::time::timeout(POLL_INTERVAL * 10, request).await.ok();
             tokio::time::sleep(POLL_INTERVAL).await;
             self.end_removed().await;
         }
@@ -210,7 +214,9 @@ impl Story {
         }
 
         if wrong.is_empty() {
-            excuses.into_iter().for_each(Excuse::count);
+            for excuse in excuses {
+                excuse.count();
+            }
         }
         wrong
     }
@@ -249,9 +255,9 @@ impl Story {
     /// Forgets the old notifications that a former owner of a topic sent just before it crashed.
     fn erase_late_duplicates(&self) {
         let unreported = self.cluster.unreported.lock().clone();
-        let erased = self
-            .receivers
-            .ignore_overtaken(|one| !one.provisional && unreported.contains(&(one.id.clone(), one.time)));
+        let erased = self.receivers.ignore_overtaken(|notification| {
+            !notification.provisional && unreported.contains(&(notification.id.clone(), notification.time))
+        });
         for _ in 0..erased {
             Excuse::LateDuplicateErased.count();
         }
@@ -287,7 +293,7 @@ impl Story {
 
 /// Keys and values of all that a member has agreed on, once it has rejoined and no notification is pending or held back.
 async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
-    let asked = client.ask(|engine| async move {
+    let request = client.ask(|engine| async move {
         engine.linearizable().await.map_err(|error| error.to_string())?;
         if engine.is_isolated() {
             return Err("it has not rejoined".to_owned());
@@ -306,22 +312,22 @@ async fn catalog(client: &Client) -> Result<Vec<(Vec<u8>, Vec<u8>)>, String> {
             count => Err(format!("{count} alerts are not delivered")),
         }
     });
-    asked.await.ok_or("the member has ended")?
+    request.await.ok_or("the member has ended")?
 }
 
 /// The rows of all endpoints.
 pub async fn rows(client: &Client) -> Result<Rows, String> {
-    let asked = client.ask(|engine| async move {
+    let request = client.ask(|engine| async move {
         let mut rows = Rows::new();
         for (task, endpoint) in ENDPOINTS {
             let shown = engine.endpoint(task, endpoint).await;
             let (shown, missing) = shown.ok_or_else(|| format!("there is no endpoint {task}/{endpoint}"))?;
             if !missing.is_empty() {
-                return Err(format!("{missing:?} do not answer"));
+                return Err(format!("{missing:?} do not respond"));
             }
             rows.insert(endpoint.to_owned(), sorted(shown.iter().flatten().map(|row| &**row)));
         }
         Ok(rows)
     });
-    asked.await.ok_or("the member has ended")?
+    request.await.ok_or("the member has ended")?
 }

@@ -43,7 +43,9 @@ pub fn pages(scene: &Scene, host: &str) -> [usize; 3] {
             .receivers
             .accepted(receiver)
             .iter()
-            .filter(|one| one.id == host && one.level != OK || one.hosts.contains_key(host))
+            .filter(|notification| {
+                notification.id == host && notification.level != OK || notification.hosts.contains_key(host)
+            })
             .count()
     })
 }
@@ -269,7 +271,7 @@ fn a_reminder_is_corrected_after_an_isolated_member_crashed_while_it_sent_the_re
         scene.settle().await;
         let mut accepted = scene.story.receivers.accepted("reminded");
         let mut keys = std::collections::BTreeSet::new();
-        accepted.retain(|one| keys.insert(one.key.clone()));
+        accepted.retain(|notification| keys.insert(notification.key.clone()));
         assert_eq!(accepted.last().unwrap().level, OK);
         scene.story.close().await;
     });

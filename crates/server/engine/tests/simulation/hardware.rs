@@ -73,7 +73,7 @@ impl Story {
 
     /// Restarts a member with an empty disk if `can-stop` allows it. Further faults follow while it catches up.
     pub async fn replace_disk(&mut self) -> Result<(), String> {
-        if self.members.len() as u64 > self.cluster.founders || self.removed.is_some() {
+        if self.members.len() as u64 > self.cluster.initial_members || self.removed.is_some() {
             return Ok(());
         }
 

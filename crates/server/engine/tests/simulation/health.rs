@@ -1,4 +1,4 @@
-//! Health, readiness and `can-stop` tell the truth, and the cluster works around a broken link or a lost shard.
+//! Health, readiness and `can-stop` are accurate, and the cluster works around a broken link or a lost shard.
 
 use super::coverage::Fault;
 use super::ending::rows;
@@ -122,10 +122,11 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
     super::scene(async || {
         let (mut story, clients) = open().await;
         story.write_all();
-        for [one, other, relay] in [[0, 1, 2], [1, 2, 0], [2, 0, 1]].map(|order| order.map(|at| &clients[at]))
+        for [first, other, relay] in
+            [[0, 1, 2], [1, 2, 0], [2, 0, 1]].map(|order| order.map(|at| &clients[at]))
         {
-            story.cluster.net.cut(one.id, other.id, false);
-            story.cluster.net.cut(other.id, one.id, false);
+            story.cluster.net.cut(first.id, other.id, false);
+            story.cluster.net.cut(other.id, first.id, false);
             let begun = Instant::now();
             for written in join_all(clients.iter().map(probe)).await {
                 written.unwrap();
@@ -141,7 +142,7 @@ fn every_member_accepts_writes_within_five_seconds_after_one_link_fails() {
             })
             .await;
 
-            assert!(!can_stop(one, relay.id).await);
+            assert!(!can_stop(first, relay.id).await);
             tokio::time::sleep(ISOLATED_AFTER * 2).await;
             for client in &clients {
                 assert!(
@@ -203,7 +204,7 @@ fn members_that_are_replaced_as_soon_as_the_last_is_ready_lose_nothing() {
 
         // Writers of isolating clusters stay with one member, and these have new ids.
         story.writers.shutdown().await;
-        story.cluster.alone_after = None;
+        story.cluster.isolate_after = None;
         story.write_all();
         end(story).await;
     });
@@ -348,11 +349,11 @@ fn a_shard_without_any_replica_restarts_empty_after_its_last_event() {
         })
         .await;
 
-        let asked = client.ask(|engine| async move {
+        let request = client.ask(|engine| async move {
             let published = engine.catalog().alerting().marks.taken_of(0).expect("it had events").index;
             (published, engine.disk().0.first_index(1).expect("it has a log"))
         });
-        let (published, first) = asked.await.unwrap();
+        let (published, first) = request.await.unwrap();
         assert!(published > 0 && first > published / 2, "the log was padded from {first} to {published}");
         story.close().await;
     });
@@ -363,10 +364,10 @@ fn a_firing_alert_resolves_after_its_shard_restarted_empty() {
     super::scene(async || {
         let (story, client) = lose_shards(3).await;
         let firing = async || {
-            let asked = client.ask(|engine| async move {
+            let request = client.ask(|engine| async move {
                 engine.catalog().topic(TOPIC).map_or(0, |topic| topic.events(Level::Info).count())
             });
-            asked.await.expect("it runs")
+            request.await.expect("it runs")
         };
         assert!(firing().await > 0);
 

@@ -52,7 +52,7 @@ fn notifications_that_were_pending_at_the_loss_of_quorum_do_not_follow_the_recov
         let survivor = scene.client(3);
         until_async("the pending notifications", async || {
             let pending = survivor.ask(|engine| async move {
-                engine.catalog().deliveries().filter(|one| one.topic.starts_with("main:")).count()
+                engine.catalog().deliveries().filter(|delivery| delivery.topic.starts_with("main:")).count()
             });
             pending.await == Some(HOSTS.len())
         })
@@ -288,8 +288,9 @@ fn an_isolated_member_raises_deadman_alerts_only_for_hosts_that_wrote_to_it() {
         scene.write_to(3, "beat", &local, OK).await;
         let raised = || {
             let accepted = scene.story.receivers.accepted("deadman").into_iter();
-            let raised = accepted.filter(|one| one.provisional && one.time > isolated);
-            raised.map(|one| one.id).collect::<Vec<_>>()
+            let raised =
+                accepted.filter(|notification| notification.provisional && notification.time > isolated);
+            raised.map(|notification| notification.id).collect::<Vec<_>>()
         };
         until("two intervals without points", || {
             let raised = raised();
@@ -371,9 +372,9 @@ fn the_loopback_points_of_a_backfill_count_once() {
         scene.story.prepare().await.unwrap();
 
         for member in 1..=3 {
-            (1..=3)
-                .filter(|other| *other != member)
-                .for_each(|other| scene.story.cluster.net.cut(member, other, true));
+            for other in (1..=3).filter(|other| *other != member) {
+                scene.story.cluster.net.cut(member, other, true);
+            }
         }
 
         for member in 1..=3 {
@@ -504,7 +505,7 @@ fn a_receiver_that_drops_duplicates_has_the_level_after_old_points_were_resent_i
         scene.settle().await;
         let mut keys = BTreeSet::new();
         let mut distinct = scene.story.receivers.accepted("script");
-        distinct.retain(|one| keys.insert(one.key.clone()));
+        distinct.retain(|notification| keys.insert(notification.key.clone()));
         assert_eq!(distinct.last().unwrap().level, CRITICAL);
         scene.story.close().await;
     });
@@ -522,7 +523,7 @@ fn a_backlog_that_was_delivered_in_isolation_needs_no_correction() {
         let survivor = scene.client(3);
         until_async("the pending notifications", async || {
             let pending = survivor.ask(|engine| async move {
-                engine.catalog().deliveries().filter(|one| one.topic.starts_with("main:")).count()
+                engine.catalog().deliveries().filter(|delivery| delivery.topic.starts_with("main:")).count()
             });
             pending.await == Some(3)
         })
@@ -556,7 +557,9 @@ fn notifications_continue_while_the_disk_of_their_owner_is_full() {
             tokio::time::sleep(ISOLATED_AFTER * 3).await;
             scene.settle().await;
             scene.assert_changes(host, &[CRITICAL, OK]);
-            assert!(!scene.story.receivers.accepted("script").iter().any(|one| one.provisional));
+            assert!(
+                !scene.story.receivers.accepted("script").iter().any(|notification| notification.provisional)
+            );
         }
 
         scene.story.close().await;

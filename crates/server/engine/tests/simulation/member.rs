@@ -37,14 +37,14 @@ pub struct Cluster {
     pub sync: store::Sync,
     /// Duration of a log flush on a healthy disk.
     pub flush_time: Duration,
-    /// Members that found the cluster together. Later ones join it. A single one stays alone.
-    pub founders: u64,
+    /// Members that bootstrap the cluster together. Later ones join it. A single one is standalone.
+    pub initial_members: u64,
     /// Time that a member may be down before its shards move.
     pub replace_after: Duration,
     /// How often each shard is asked for a checkpoint.
     pub checkpoint_interval: Duration,
-    /// Time without a majority after which members go on alone.
-    pub alone_after: Option<Duration>,
+    /// Time without quorum after which members continue in isolation.
+    pub isolate_after: Option<Duration>,
     /// Changes the options of each member.
     pub tune: fn(&mut Options),
     /// Id and time of the alerts that a member still had to deliver or report when it crashed.
@@ -53,8 +53,8 @@ pub struct Cluster {
 
 impl Cluster {
     /// There is one member, and no cluster.
-    pub fn is_alone(&self) -> bool {
-        self.founders == 1
+    pub fn is_standalone(&self) -> bool {
+        self.initial_members == 1
     }
 }
 
@@ -67,14 +67,14 @@ pub struct Member {
     cluster: Cluster,
 }
 
-/// A running engine with a runtime of its own, so that everything ends at once when it is killed.
+/// A running engine on a separate runtime, so that all its tasks end together when it is killed.
 pub struct Life {
     engine: Arc<Engine>,
     runtime: Runtime,
     checkpoints: JoinHandle<()>,
 }
 
-/// Asks a member until it is killed.
+/// Sends requests to a member until it is killed.
 #[derive(Clone)]
 pub struct Client {
     pub id: MemberId,
@@ -83,15 +83,15 @@ pub struct Client {
 }
 
 impl Client {
-    /// Runs `work` in the member. Returns `None` if the member is killed before the answer.
+    /// Runs `work` in the member. Returns `None` if the member is killed before it responds.
     pub async fn ask<T, F>(&self, work: impl FnOnce(Arc<Engine>) -> F) -> Option<T>
     where
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
-        let asked = self.runtime.spawn(work(self.engine.upgrade()?));
-        match asked.await {
-            Ok(answer) => Some(answer),
+        let request = self.runtime.spawn(work(self.engine.upgrade()?));
+        match request.await {
+            Ok(response) => Some(response),
             // A task that leaves `block_in_place` after the kill finds the timers gone.
             Err(error) if error.to_string().contains("it is being shutdown") => None,
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
@@ -137,13 +137,13 @@ pub fn name(id: MemberId) -> String {
 
 impl Member {
     pub fn new(id: MemberId, cluster: &Cluster) -> Member {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         Member { id, life: None, clock_offset: 0, dir, cluster: cluster.clone() }
     }
 
     /// Takes effect at the next start.
-    pub fn set_alone_after(&mut self, after: Duration) {
-        self.cluster.alone_after = Some(after);
+    pub fn set_isolate_after(&mut self, after: Duration) {
+        self.cluster.isolate_after = Some(after);
     }
 
     /// Gives a member that is down the configuration of another cluster. It keeps its data.
@@ -208,7 +208,7 @@ impl Member {
         }
     }
 
-    /// Stops the member in order, as the server does on SIGTERM.
+    /// Stops the member gracefully, as the server does on SIGTERM.
     pub async fn stop(&mut self) {
         let Some(client) = self.client() else { return };
         let stopped = client.ask(|engine| async move {
@@ -222,7 +222,7 @@ impl Member {
     /// Ends the member at this moment. Its disk may be used until [`Member::close`] returns.
     pub fn switch_off(&mut self, power_off: bool) -> Option<Arc<Engine>> {
         let Life { engine, runtime, .. } = self.life.take()?;
-        // First of all it falls silent: nobody may hear of anything that it loses.
+        // Disconnect first, so that no peer receives data that this member is about to lose.
         self.cluster.net.leave(self.id);
         super::coverage::Path::ProcessEnded.count();
 
@@ -283,8 +283,8 @@ impl Member {
         self.dir.path()
     }
 
-    /// It has opened what it took alone.
-    pub fn uses_alone_dir(&self) -> bool {
+    /// Whether the member has opened the data from an isolation.
+    pub fn uses_isolation_dir(&self) -> bool {
         open_file(&self.dir.path().join("alone")).is_some()
     }
 
@@ -304,9 +304,9 @@ impl Member {
         options.server.server_id.clone_from(&uuid);
         options.server.hostname = name(self.id);
         options.server.cluster_id = uuid::Uuid::from_u64_pair(1, self.id).to_string();
-        options.cluster = (!self.cluster.is_alone()).then(|| self.cluster_options(uuid));
+        options.cluster = (!self.cluster.is_standalone()).then(|| self.cluster_options(uuid));
 
-        options.alone = self.cluster.alone_after.map(|after| Alone {
+        options.alone = self.cluster.isolate_after.map(|after| Alone {
             after: Some(after),
             log_bytes_max: 1 << 30,
             options: Arc::new(move |data_dir| Ok(options_in(data_dir.path(), sync))),
@@ -317,7 +317,8 @@ impl Member {
     }
 
     fn cluster_options(&self, uuid: String) -> ClusterOptions {
-        let (name, address) = (name(self.id), format!("{}:1", name(self.id)));
+        let name = name(self.id);
+        let address = format!("{name}:1");
         let about = About {
             id: self.id,
             name: name.clone(),
@@ -329,14 +330,18 @@ impl Member {
             started: shard::clock::wall() / 1_000_000,
         };
 
-        let Cluster { net, cards, founders, replace_after, .. } = &self.cluster;
+        let Cluster { net, cards, initial_members, replace_after, .. } = &self.cluster;
         ClusterOptions {
             name,
             version: "test".into(),
             gossip_bind: address.clone(),
             gossip_advertise: address.clone(),
             peers: Vec::new(),
-            bootstrap_expect: if self.id % REPLACED <= *founders { *founders as usize } else { 0 },
+            bootstrap_expect: if self.id % REPLACED <= *initial_members {
+                *initial_members as usize
+            } else {
+                0
+            },
             secret: String::new(),
             replication: 3,
             rpc_bind: address.clone(),

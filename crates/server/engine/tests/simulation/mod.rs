@@ -165,14 +165,16 @@ fn run_all(test: &Test, seeds: &[u64]) -> Vec<(u64, Outcome)> {
     let reference = block_on(Reference::new()).encode();
     let next = AtomicUsize::new(0);
     let work = || {
-        let seeds = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)));
-        // A long run can be interrupted, and its failures can be examined while it continues.
-        let announce = |(seed, outcome): &(u64, Outcome)| {
+        let mut outcomes = Vec::new();
+        while let Some(&seed) = seeds.get(next.fetch_add(1, Relaxed)) {
+            let outcome = test.run(seed, &reference);
+            // A long run can be interrupted, and its failures can be examined while it continues.
             if !outcome.has_passed {
                 print(&format!("\nseed {seed} has failed"));
             }
-        };
-        seeds.map(|seed| (*seed, test.run(*seed, &reference))).inspect(announce).collect::<Vec<_>>()
+            outcomes.push((seed, outcome));
+        }
+        outcomes
     };
 
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -192,7 +194,8 @@ fn a_cluster_with_faults_ends_like_a_single_server_without() {
         variable("FARAD_SEEDS").unwrap_or(if variable("FARAD_SEED").is_some() { 1 } else { default });
     let first = variable("FARAD_SEED").unwrap_or(0);
     let mut outcomes = run_all(&test, &Vec::from_iter(first..first + count));
-    let coverage = |outcomes: &[(u64, Outcome)]| Coverage::of(outcomes.iter().map(|(_, one)| &*one.output));
+    let coverage =
+        |outcomes: &[(u64, Outcome)]| Coverage::of(outcomes.iter().map(|(_, outcome)| &*outcome.output));
 
     while (SEEDS_DEFAULT..SEEDS_FULL).contains(&count) && !coverage(&outcomes).unreached().is_empty() {
         outcomes.extend(run_all(&test, &Vec::from_iter(first + count..first + count + KINDS)));
@@ -205,13 +208,14 @@ fn a_cluster_with_faults_ends_like_a_single_server_without() {
 
     let coverage = coverage(&outcomes);
     print(&coverage.table());
-    let total = |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, one)| time(one)).sum::<Duration>();
-    let virtual_time = total(|one| one.virtual_time);
-    let real_time = total(|one| one.real_time);
+    let total =
+        |time: fn(&Outcome) -> Duration| outcomes.iter().map(|(_, outcome)| time(outcome)).sum::<Duration>();
+    let virtual_time = total(|outcome| outcome.virtual_time);
+    let real_time = total(|outcome| outcome.real_time);
     print(&format!("{count} seeds took {virtual_time:.0?} of virtual time and {real_time:.1?} of real time"));
 
     let failed: Vec<u64> =
-        outcomes.iter().filter(|(_, one)| !one.has_passed).map(|(seed, _)| *seed).collect();
+        outcomes.iter().filter(|(_, outcome)| !outcome.has_passed).map(|(seed, _)| *seed).collect();
     assert!(failed.is_empty(), "these seeds failed; FARAD_SEED repeats one: {failed:?}");
 
     let unreached = coverage.unreached();
@@ -223,8 +227,12 @@ fn a_seed_has_the_same_trace_in_every_run() {
     let test = Test::new(|seed, reference| play(seed, &reference));
     let seeds: Vec<u64> = (0..variable("FARAD_SEEDS").unwrap_or(4)).flat_map(|seed| [seed; 2]).collect();
     let outcomes = run_all(&test, &seeds);
-    for [(seed, one), (_, other)] in outcomes.as_chunks().0 {
-        assert_eq!(one.trace, other.trace, "seed {seed}:\n{}\n\nand then:\n{}", one.output, other.output);
+    for [(seed, outcome), (_, other)] in outcomes.as_chunks().0 {
+        assert_eq!(
+            outcome.trace, other.trace,
+            "seed {seed}:\n{}\n\nand then:\n{}",
+            outcome.output, other.output
+        );
     }
     assert_ne!(outcomes[0].1.trace, outcomes[2].1.trace);
 }

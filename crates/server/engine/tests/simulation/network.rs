@@ -3,7 +3,7 @@
 use super::coverage::Path;
 use bytes::Bytes;
 use cluster::carrier::kind;
-use cluster::gossip::{self, About, Seen};
+use cluster::gossip::{self, About, Snapshot};
 use cluster::rpc::{self, Address, Names, ServerStats};
 use cluster::{Carrier, CarryError, Frames, MemberId, Network, Receiver, Topic};
 use futures::FutureExt;
@@ -44,7 +44,7 @@ pub struct SimNetwork {
     net: Net,
     cards: Cards,
     me: MemberId,
-    seen: Mutex<Vec<Seen>>,
+    seen: Mutex<Vec<Snapshot>>,
     /// Removed members, with the start times of their processes.
     forgotten: Mutex<BTreeSet<(MemberId, i64)>>,
     changes: watch::Sender<u64>,
@@ -85,7 +85,7 @@ impl SimNetwork {
         let mut now = Vec::new();
         let cards = self.cards.0.lock();
 
-        let is_linked = |one, other| self.net.reaches(one, other) && self.net.reaches(other, one);
+        let is_linked = |from, to| self.net.reaches(from, to) && self.net.reaches(to, from);
         for (id, (about, cluster)) in cards.iter().filter(|(id, _)| **id != self.me) {
             if self.forgotten.lock().contains(&(*id, about.started)) {
                 continue;
@@ -104,7 +104,7 @@ impl SimNetwork {
             if alive || before.is_some() {
                 let about = about.clone();
                 let cluster = cluster.clone();
-                now.push(Seen { about, cluster, alive, left: false, since });
+                now.push(Snapshot { about, cluster, alive, left: false, since });
             }
         }
 
@@ -156,7 +156,7 @@ impl Network for SimNetwork {
 
     fn retry_now(&self, _: MemberId) {}
 
-    fn seen(&self) -> Vec<Seen> {
+    fn seen(&self) -> Vec<Snapshot> {
         self.seen.lock().clone()
     }
 
@@ -194,7 +194,7 @@ impl Network for SimNetwork {
     }
 }
 
-/// Answers on the runtime of the member, so that the answers end with it.
+/// Handles requests on the member's runtime, so that they are aborted when it is killed.
 struct Server {
     receiver: Arc<dyn Receiver>,
     runtime: Handle,
@@ -203,10 +203,10 @@ struct Server {
 impl Server {
     fn run<T: Send + 'static>(
         &self,
-        answer: BoxFuture<'static, Result<T, String>>,
+        response: BoxFuture<'static, Result<T, String>>,
     ) -> BoxFuture<'static, Result<T, String>> {
-        let answer = self.runtime.spawn(answer);
-        async { answer.await.unwrap_or_else(|_| Err("the member has stopped".to_owned())) }.boxed()
+        let response = self.runtime.spawn(response);
+        async { response.await.unwrap_or_else(|_| Err("the member has stopped".to_owned())) }.boxed()
     }
 }
 

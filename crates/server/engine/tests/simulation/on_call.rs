@@ -81,7 +81,7 @@ fn the_merge_discards_those_of_a_deleted_user_and_of_a_level_that_has_ended() {
 
         scene.settle().await;
         let catalog = scene.on(1, async |engine| engine.catalog().clone()).await;
-        assert_eq!(Vec::from_iter(catalog.silences().iter().map(|one| &*one.spec.id)), ["kept"]);
+        assert_eq!(Vec::from_iter(catalog.silences().iter().map(|silence| &*silence.spec.id)), ["kept"]);
         assert_eq!(catalog.alerting().topics.latest(TOPIC, "a").unwrap().ack, None);
         scene.story.close().await;
     });

@@ -1,4 +1,4 @@
-//! The expected rows and events: those of a member alone that gets the same points without faults.
+//! The expected rows and events: those of a single server that gets the same points without faults.
 
 mod tests;
 
@@ -76,7 +76,7 @@ fn is_correction(idempotency_key: &str) -> bool {
 /// The rows of each endpoint, in order.
 pub type Rows = BTreeMap<String, Vec<String>>;
 
-/// Puts the rows of an endpoint in the order of their texts.
+/// Sorts the rows of an endpoint as strings.
 pub fn sorted<'a>(rows: impl IntoIterator<Item = &'a model::Row>) -> Vec<String> {
     let mut rows: Vec<String> = rows.into_iter().map(row_text).collect();
     rows.sort();
@@ -93,7 +93,7 @@ fn read((idempotency_key, body): &(String, String)) -> (EventKey, &str, Value) {
 fn is_retracted_before_first_window(deliveries: &[(String, String)], position: usize) -> bool {
     let ((id, time, level), idempotency_key, _) = read(&deliveries[position]);
     let [before, after] = [&deliveries[..position], &deliveries[position + 1..]]
-        .map(|part| Vec::from_iter(part.iter().map(read).filter(|((of, ..), ..)| *of == id)));
+        .map(|part| Vec::from_iter(part.iter().map(read).filter(|((alert_id, ..), ..)| *alert_id == id)));
     let first_of_cluster = after.iter().find(|(.., event)| event["provisional"] != true);
 
     id.starts_with("windows/")
@@ -106,7 +106,7 @@ fn is_retracted_before_first_window(deliveries: &[(String, String)], position: u
 
 impl Reference {
     pub async fn new() -> Reference {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let sink = Sink::start(200);
         let member = Member::open(dir.path()).await;
 
@@ -174,8 +174,8 @@ impl Reference {
         }
     }
 
-    /// Returns the differences. None means that all points were counted once and all events have come. A member that went on
-    /// alone without some points may have told otherwise of an alert; then receivers must know its last level.
+    /// Returns the differences. There are none if all points were counted once and all events have arrived. An isolated
+    /// member that lacked some points may have sent other levels of an alert; then receivers must have its last level.
     /// `merged` has the deliveries that rejoining members reported.
     pub fn compare(
         &self,
@@ -243,12 +243,13 @@ impl Reference {
 
         let fired = self.events.keys().filter(|(.., level)| level != OK);
         for (id, level) in fired.map(|(id, _, level)| (id, level)).collect::<BTreeSet<_>>() {
-            let of_alert: Vec<_> = arrived.iter().filter(|(of, ..)| of == id).collect();
+            let of_alert: Vec<_> = arrived.iter().filter(|(alert_id, ..)| alert_id == id).collect();
             if of_alert.iter().any(|(.., notified)| notified == level) {
                 continue;
             }
 
-            let mut queued = overtaken.iter().filter(|(of, _, queued)| (of, queued) == (id, level));
+            let mut queued =
+                overtaken.iter().filter(|(alert_id, _, queued)| (alert_id, queued) == (id, level));
             if queued.any(|(_, time, _)| of_alert.iter().any(|(_, later, _)| later > time)) {
                 verdict.excuses.push(Excuse::OvertakenBeforeBackfill);
             } else {
@@ -258,7 +259,7 @@ impl Reference {
     }
 
     fn level_at(&self, id: &str, time: &str) -> &str {
-        let last = self.events.keys().rfind(|(of, since, _)| of == id && since.as_str() <= time);
+        let last = self.events.keys().rfind(|(alert_id, since, _)| alert_id == id && since.as_str() <= time);
         last.map_or(OK, |(.., level)| level)
     }
 
@@ -269,7 +270,7 @@ impl Reference {
         verdict: &mut Verdict,
     ) {
         let mut found: BTreeMap<EventKey, &str> = BTreeMap::new();
-        // The last levels that receivers heard of alerts that a member alone did not see whole.
+        // The last notified levels of the alerts whose points an isolated member saw only in part.
         let mut misjudged: BTreeMap<String, String> = BTreeMap::new();
         let provisional = deliveries.iter().map(read).filter(|(.., event)| event["provisional"] == true);
         let provisional: Vec<EventKey> = provisional.map(|(key, ..)| key).collect();
@@ -281,7 +282,7 @@ impl Reference {
             let mut expected = self.events.get(&key).map(|event| event.parse::<Value>().expect("JSON"));
             let is_provisional = event["provisional"] == true;
             if is_provisional && let Some(expected) = &mut expected {
-                // After a power failure a member alone may not know what was told last.
+                // After a power failure, an isolated member may not know the last notification.
                 verdict.accept(Excuse::PreviousLevelOfProvisional, &["previousLevel"], &event, expected);
                 expected["provisional"] = true.into();
             }
@@ -318,7 +319,7 @@ impl Reference {
             if found.contains_key(&key) {
                 verdict.excuses.push(Excuse::Duplicate);
             } else if !is_correction(idempotency_key)
-                && found.keys().any(|(of, later, _)| of == id && later > time)
+                && found.keys().any(|(alert_id, later, _)| alert_id == id && later > time)
             {
                 verdict.excuses.push(Excuse::OutOfOrder);
             }
@@ -326,7 +327,8 @@ impl Reference {
             let is_wrong = expected.as_ref() != Some(&event);
             if is_wrong
                 && (is_provisional
-                    || is_correction(idempotency_key) && provisional.iter().any(|(of, ..)| of == id))
+                    || is_correction(idempotency_key)
+                        && provisional.iter().any(|(alert_id, ..)| alert_id == id))
                 || misjudged.contains_key(id)
             {
                 verdict.excuses.extend(is_wrong.then_some(Excuse::OnlyLastLevel));
@@ -348,12 +350,12 @@ impl Reference {
         }
 
         let arrived = |id: &str| -> Vec<_> {
-            let arrived = deliveries.iter().map(read).filter(|((of, ..), ..)| of == id);
+            let arrived = deliveries.iter().map(read).filter(|((alert_id, ..), ..)| alert_id == id);
             arrived.map(|((_, time, level), _, event)| (time, level, event["provisional"] == true)).collect()
         };
 
         for key @ (id, time, _) in self.events.keys().filter(|key| !found.contains_key(*key)) {
-            if provisional.iter().any(|(of, later, _)| of == id && later > time) {
+            if provisional.iter().any(|(alert_id, later, _)| alert_id == id && later > time) {
                 // A pending notification is dropped once an isolated member has sent a later one.
                 verdict.excuses.push(Excuse::MissingBeforeProvisional);
             } else if misjudged.contains_key(id) {
@@ -364,7 +366,7 @@ impl Reference {
         }
 
         for (id, level) in misjudged {
-            let last = self.events.keys().rfind(|(of, ..)| *of == id).map(|(.., level)| level);
+            let last = self.events.keys().rfind(|(alert_id, ..)| *alert_id == id).map(|(.., level)| level);
             if last != Some(&level) {
                 let arrived = arrived(&id);
                 verdict.wrong.push(format!(

@@ -61,7 +61,7 @@ impl Pager {
 
         let clients = story.clients.clone();
         let log = story.log.clone();
-        let has_homes = story.cluster.alone_after.is_some();
+        let has_homes = story.cluster.isolate_after.is_some();
         let team = Arc::new(Team { judge, rules, clients, chance, log, has_homes });
 
         Ok(Pager {
@@ -91,7 +91,7 @@ impl Pager {
         }
     }
 
-    pub fn answer(&self, status: u16) {
+    pub fn set_status(&self, status: u16) {
         self.team.judge.lock().status = status;
     }
 
@@ -186,7 +186,9 @@ fn view(engine: &Engine) -> View {
     let endpoints = |(rule, host): (usize, usize)| {
         let catalog = engine.catalog();
         let listed = catalog.alerting().log.entries().values().flat_map(|entry| entry.listed());
-        listed.filter(|(_, one)| *one.key.task == *RULES[rule].0 && *one.key.id == *host_name(host)).count()
+        listed
+            .filter(|(_, entry)| *entry.key.task == *RULES[rule].0 && *entry.key.id == *host_name(host))
+            .count()
     };
 
     let replicated = &engine.host.replicated;

@@ -6,7 +6,7 @@ use engine::NewTask;
 use std::fmt::Write;
 use test_support::chance::Chance;
 
-/// Writers at the same time. Each has hosts of its own, so the order within a group is certain.
+/// Concurrent writers. They share no hosts, so the order within a group is deterministic.
 pub const WRITERS: u64 = 3;
 
 /// Hosts of a writer.

@@ -18,15 +18,15 @@ const REPLICAS: usize = 3;
 const FLICKER_MAX: u64 = 60;
 
 impl Story {
-    /// Ends a member alone, and starts it again.
-    pub async fn happen_alone(&mut self) -> Result<(), String> {
+    /// Crashes a single server, and restarts it.
+    pub async fn inject_standalone_fault(&mut self) -> Result<(), String> {
         match self.chance.below(8) {
-            0 => self.kill_alone().await,
+            0 => self.kill_standalone().await,
             1..=4 => {
                 self.black_out().await?;
-                // What it writes now takes the places of what was lost. A checkpoint must not stand in front of it.
+                // New entries reuse the indexes of the lost ones, so no checkpoint may cover those.
                 tokio::time::sleep(Duration::from_millis(self.chance.below(FLICKER_MAX))).await;
-                self.kill_alone().await
+                self.kill_standalone().await
             }
             _ => {
                 self.happen_anywhere();
@@ -35,7 +35,7 @@ impl Story {
         }
     }
 
-    async fn kill_alone(&mut self) -> Result<(), String> {
+    async fn kill_standalone(&mut self) -> Result<(), String> {
         Fault::Kill.count();
         self.log.note("m1 is killed, and starts again".to_owned());
         self.members[0].kill(false).await;
@@ -54,7 +54,7 @@ impl Story {
             self.log.note("all members lose their power, and start again".to_owned());
             let engines: Vec<_> = self.members.iter_mut().map(|member| member.switch_off(true)).collect();
             if let store::Sync::Interval(interval) = self.cluster.sync {
-                if !self.cluster.is_alone() {
+                if !self.cluster.is_standalone() {
                     Fault::ClusterBlackoutWithUnflushedWrites.count();
                 }
                 // A member does not flush while it stalls.
@@ -102,7 +102,7 @@ impl Story {
         self.list_clients();
 
         if !self.catch_up().await {
-            return Err(format!("the others do not go on without {}", name(id)));
+            return Err(format!("the others do not continue without {}", name(id)));
         }
 
         self.log.note(format!("{} starts again", name(id)));
@@ -132,7 +132,7 @@ impl Story {
                     && group.applied >= goals[*shard as usize]
             };
 
-            let replicas = |shard| groups.iter().filter(move |(of, _)| *of == shard);
+            let replicas = |shard| groups.iter().filter(move |(number, _)| *number == shard);
             let all_have =
                 (0..SHARDS).all(|shard| replicas(shard).count() >= 2 && replicas(shard).all(has_caught_up));
             if all_have && self.has_placed(voters).await {

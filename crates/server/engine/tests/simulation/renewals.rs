@@ -1,4 +1,4 @@
-//! Prometheus repeats its alerts. That costs almost no entries, and no alert expires while it goes on.
+//! Prometheus repeats its alerts. That costs almost no entries, and no alert expires while it is repeated.
 
 use super::cost::{Cost, open};
 use super::member::Client;

@@ -26,43 +26,45 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time of a flush that does not end before the power fails.
 const FLUSH_TIME: Duration = Duration::from_secs(5);
 
-async fn open(founders: u64, sync: Sync) -> Story {
-    open_with(founders, sync, None).await
+async fn open(initial_members: u64, sync: Sync) -> Story {
+    open_with(initial_members, sync, None).await
 }
 
-pub async fn open_with(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Story {
-    Story::open(cluster(founders, sync, alone_after), Chance::new(founders), Chance::new(0)).await.unwrap()
+pub async fn open_with(initial_members: u64, sync: Sync, isolate_after: Option<Duration>) -> Story {
+    Story::open(cluster(initial_members, sync, isolate_after), Chance::new(initial_members), Chance::new(0))
+        .await
+        .unwrap()
 }
 
-pub fn cluster(founders: u64, sync: Sync, alone_after: Option<Duration>) -> Cluster {
+pub fn cluster(initial_members: u64, sync: Sync, isolate_after: Option<Duration>) -> Cluster {
     Cluster {
-        net: Net::new(founders, Duration::ZERO),
+        net: Net::new(initial_members, Duration::ZERO),
         cards: Cards::default(),
         tune: |_| {},
         unreported: Default::default(),
         sync,
         flush_time: Duration::ZERO,
-        founders,
+        initial_members,
         replace_after: Duration::from_secs(300),
         checkpoint_interval: Duration::from_millis(100),
-        alone_after,
+        isolate_after,
     }
 }
 
 pub async fn end(mut story: Story) {
     let wrong = story.end(&Reference::new().await).await;
-    let told = story.log.text();
+    let timeline = story.log.text();
     story.close().await;
-    assert!(wrong.is_empty(), "{told}\nWhat is wrong:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "{timeline}\nWhat is wrong:\n{}", wrong.join("\n"));
 }
 
-/// The catalog is flushed at once. The logs of the shards are not, and lose the starts of the tasks.
+/// The catalog is flushed immediately. The logs of the shards are not, and lose the starts of the tasks.
 #[test]
 fn no_points_are_missing_in_tasks_whose_start_was_lost_in_a_power_failure() {
     super::scene(async || {
-        for founders in [1, 3] {
-            let mut story = open(founders, Sync::Interval(Duration::from_secs(60))).await;
-            if founders > 1 {
+        for initial_members in [1, 3] {
+            let mut story = open(initial_members, Sync::Interval(Duration::from_secs(60))).await;
+            if initial_members > 1 {
                 assert!(story.catch_up().await);
             }
             story.define_tasks().await.unwrap();
@@ -109,12 +111,12 @@ async fn status(client: &Client) -> ClusterStatus {
 }
 
 async fn places(client: &Client) -> (u64, Vec<ShardPlace>) {
-    let asked = client.ask(|engine| async move {
+    let request = client.ask(|engine| async move {
         let catalog = engine.catalog();
         let epoch = catalog.cluster().map_or(0, |cluster| cluster.epoch);
         (epoch, catalog.places().map(|(_, place)| place.clone()).collect())
     });
-    asked.await.expect("the member runs")
+    request.await.expect("the member runs")
 }
 
 /// Waits until all is in its place. The voter keeps all shards, so that the load is as even without one of them.
@@ -154,7 +156,7 @@ async fn propose(story: &Story, from: &Client, leader: &Client, command: Command
     story.cluster.net.carrier(from.id).call(leader.id, topic, command.encode().into(), LIMIT).await.unwrap();
 }
 
-/// The catalog places a shard elsewhere when it has not heard yet that a member has become a voter of its group.
+/// The catalog moves a shard before it has recorded that a member has become a voter of the shard's group.
 #[test]
 fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
     super::scene(async || {
@@ -163,7 +165,7 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
         story.join().await.unwrap();
         let Parts { shard, leader, voter, follower, next } = cast(&story).await;
         until_async("a write", async || write(&voter, 0, 0).await.ok()).await;
-        // The leader does not hear what the catalog says from now on.
+        // From now on, the leader receives no catalog changes.
         lead_control_group(&next).await;
         let net = story.cluster.net.clone();
         net.cut(next.id, leader.id, true);
@@ -190,7 +192,7 @@ fn a_voter_that_the_catalog_does_not_know_keeps_its_copy() {
         let begun = Instant::now();
         while begun.elapsed() < WATCH_TIME {
             let group = status(&voter).await.shards[shard as usize].group.clone();
-            assert_ne!(group.role, Role::None, "it has given up a copy that the group counts on");
+            assert_ne!(group.role, Role::None, "it has dropped a replica that the group counts on");
             tokio::time::sleep(POLL_INTERVAL).await;
         }
 
@@ -229,13 +231,13 @@ fn a_leader_that_has_missed_its_removal_loses_its_shard() {
     });
 }
 
-/// The founder is killed when the others have hardly heard of the cluster. They must not found a second one.
+/// The bootstrapping member is killed just as the others learn of the cluster. They must not bootstrap a second one.
 #[test]
-fn members_wait_for_a_founder_that_went_away() {
+fn members_wait_for_a_bootstrapping_member_that_has_crashed() {
     super::scene(async || {
         let mut story = open(3, Sync::Interval(Duration::from_secs(60))).await;
         let clients = story.clients.lock().clone();
-        let founded = until_async("the founding", async || cluster_id(&clients[0]).await).await;
+        let bootstrapped = until_async("the bootstrap", async || cluster_id(&clients[0]).await).await;
         story.members[0].kill(false).await;
         story.list_clients();
         story.join().await.unwrap();
@@ -244,7 +246,7 @@ fn members_wait_for_a_founder_that_went_away() {
         while begun.elapsed() < WATCH_TIME * 4 {
             for client in &clients[1..] {
                 let id = cluster_id(client).await;
-                assert!(id.is_none_or(|id| id == founded), "there are two clusters");
+                assert!(id.is_none_or(|id| id == bootstrapped), "there are two clusters");
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -257,8 +259,9 @@ fn members_wait_for_a_founder_that_went_away() {
 }
 
 async fn cluster_id(client: &Client) -> Option<String> {
-    let asked = client.ask(|engine| async move { engine.catalog().cluster().map(|it| it.id.clone()) });
-    asked.await.expect("the member runs")
+    let request =
+        client.ask(|engine| async move { engine.catalog().cluster().map(|cluster| cluster.id.clone()) });
+    request.await.expect("the member runs")
 }
 
 /// Returns the member that leads the control group, or a shard.
@@ -273,9 +276,9 @@ pub async fn leader(clients: &[Client], shard: Option<usize>) -> Option<Client> 
     None
 }
 
-/// A member that has points from a time alone is restarted, and is cut off again before it could bring them.
+/// A member with points from an isolation is restarted, and is cut off again before it can backfill them.
 #[test]
-fn new_points_do_not_overtake_those_that_a_member_took_alone() {
+fn new_points_do_not_overtake_those_that_a_member_accepted_in_isolation() {
     super::scene(async || {
         let mut story = open_with(3, Sync::Always, Some(Duration::from_millis(300))).await;
         story.define_tasks().await.unwrap();
@@ -287,41 +290,45 @@ fn new_points_do_not_overtake_those_that_a_member_took_alone() {
             net.cut(member.id, other.id, true);
             net.cut(other.id, member.id, true);
         };
-        others.iter().for_each(cut);
-        let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await?.then_some(());
-        until_async("the time alone", is_alone).await;
+        for other in others.iter() {
+            cut(other);
+        }
+        let is_isolated =
+            async || member.ask(|engine| async move { engine.is_isolated() }).await?.then_some(());
+        until_async("the isolation", is_isolated).await;
         for number in 0..20 {
             until_async("a write", async || write(member, 0, number).await.ok()).await;
         }
         story.members[0].kill(false).await;
 
-        // The member hears a majority, but not the leader of a shard.
-        let unheard = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
-        let heard = others.iter().find(|other| other.id != unheard.id).expect("there are two");
+        // The member reaches a majority, but not the leader of a shard.
+        let cut_off = until_async("the leader of a shard", async || leader(others, Some(0)).await).await;
+        let reachable = others.iter().find(|other| other.id != cut_off.id).expect("there are two");
         until_async("the leader of the control group", async || {
             let leads = leader(others, None).await?;
-            let to = name(heard.id);
-            if leads.id != heard.id {
+            let to = name(reachable.id);
+            if leads.id != reachable.id {
                 leads.ask(|engine| async move { engine.hand_over(None, Some(to)).await }).await?.ok()?;
             }
             Some(())
         })
         .await;
         net.heal();
-        cut(&unheard);
+        cut(&cut_off);
         // Time to find the majority after the start, before it would isolate itself again.
-        story.members[0].set_alone_after(Duration::from_secs(3));
+        story.members[0].set_isolate_after(Duration::from_secs(3));
         story.members[0].start().await.unwrap();
         story.list_clients();
         until_async("the attempt to bring the points", async || {
-            story.members[0].uses_alone_dir().then_some(())
+            story.members[0].uses_isolation_dir().then_some(())
         })
         .await;
-        cut(heard);
+        cut(reachable);
         let member = story.members[0].client().expect("it runs");
-        let is_alone = async || member.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
+        let is_isolated =
+            async || member.ask(|engine| async move { engine.is_isolated() }).await == Some(true);
         until_async("its end", async || {
-            (!story.members[0].uses_alone_dir() || is_alone().await).then_some(())
+            (!story.members[0].uses_isolation_dir() || is_isolated().await).then_some(())
         })
         .await;
         net.heal();
@@ -331,7 +338,7 @@ fn new_points_do_not_overtake_those_that_a_member_took_alone() {
     });
 }
 
-/// All lose their power. One member kept points that the others have lost, and is alone when they are written again.
+/// All lose their power. One member kept points that the others have lost, and is isolated when they are written again.
 #[test]
 fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
     super::scene(async || {
@@ -355,7 +362,7 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
         }
 
         for member in story.members.iter_mut() {
-            member.set_alone_after(Duration::from_millis(300));
+            member.set_isolate_after(Duration::from_millis(300));
         }
         story.members[0].start().await.unwrap();
         let member = story.members[0].client().expect("it runs");
@@ -368,7 +375,7 @@ fn points_that_are_written_again_to_a_member_that_kept_more_are_not_lost() {
             net.cut(other.id, member.id, true);
         }
         story.restart_all().await.unwrap();
-        // The others may go on alone as well, without the points.
+        // The others may continue in isolation as well, without the points.
         let others = story.clients.lock()[1..].to_vec();
         for shard in 0..SHARDS as usize {
             until_async("a leader without that member", async || leader(&others, Some(shard)).await).await;

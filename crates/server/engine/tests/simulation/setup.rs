@@ -60,7 +60,8 @@ impl Story {
         let define = |engine: Arc<Engine>| {
             let spec = spec.clone();
             async move {
-                let exists = engine.catalog().topic(topic).is_some_and(|it| it.handler(&spec.id).is_some());
+                let exists =
+                    engine.catalog().topic(topic).is_some_and(|topic| topic.handler(&spec.id).is_some());
                 if exists { Ok(()) } else { engine.define_handler(topic, spec).await }
             }
         };
@@ -104,16 +105,17 @@ impl Story {
         let clients = self.clients.lock().clone();
         for client in &clients {
             let is_current = || async {
-                let asked = client.ask(|engine| async move {
+                let request = client.ask(|engine| async move {
                     engine.linearizable().await.map_err(|error| error.to_string())?;
-                    let tasks: Vec<String> = engine.catalog().tasks().map(|it| it.id.to_string()).collect();
+                    let tasks: Vec<String> =
+                        engine.catalog().tasks().map(|task| task.id.to_string()).collect();
                     let is_running = tasks.iter().all(|id| engine.running_task(id).is_some());
                     let is_current = is_running
                         && engine.catalog().version() == catalog::version::SUPPORTED
                         && !engine.is_isolated();
                     is_current.then_some(()).ok_or_else(|| "it is isolated or behind".to_owned())
                 });
-                asked.await.ok_or("it has ended")?
+                request.await.ok_or("it has ended")?
             };
             retry(is_current).await.map_err(|why| format!("{} is not ready: {why}", name(client.id)))?;
         }

@@ -37,7 +37,7 @@ impl Scene {
         let count = "stream|from().measurement('m')|eval(lambda: count()).as('n')|httpOut('n')";
         let script = format!("{alert}.post('{}')\n{count}", story.receivers.url("script"));
         story.define_task("t", &script).await.unwrap();
-        if !story.cluster.is_alone() {
+        if !story.cluster.is_standalone() {
             story.prepare().await.unwrap();
         }
         Scene { story, seconds: AtomicU64::new(1_700_000_000) }

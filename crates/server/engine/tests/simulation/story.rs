@@ -6,7 +6,7 @@ use super::member::{Client, Cluster, Member, name};
 use super::network::Cards;
 use super::pager::Pager;
 use super::points::WRITERS;
-use super::unkeyed::{self, Unkeyed};
+use super::unkeyed::{self, UnkeyedWriters};
 use super::writers::{Clients, write_all};
 use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
@@ -32,27 +32,27 @@ pub struct Story {
     pub members: Vec<Member>,
     pub clients: Clients,
     pub writers: JoinSet<()>,
-    pub unkeyed: Unkeyed,
+    pub unkeyed: UnkeyedWriters,
     /// Only in runs that are drawn from a seed.
     pub pager: Option<Pager>,
     pub cluster: Cluster,
     pub chance: Chance,
     /// Decides on the hardware.
     pub hardware: Chance,
-    /// Orders of operators that go on in the background.
+    /// Operator commands that run in the background.
     pub orders: JoinSet<()>,
     /// The member that is to leave the cluster.
     pub removed: Option<MemberId>,
     /// The most nanoseconds by which a clock was ahead.
     skew: i64,
-    /// Writers choose a member at random even if members can be isolated. Otherwise each then has a member of its own.
+    /// Writers choose a member at random even if members can be isolated. Otherwise each then has a fixed member.
     pub is_scattered: bool,
     /// Points that a power failure took from the cluster may be resent after later ones that an isolated member kept.
     pub is_reordered: bool,
 }
 
 impl Story {
-    /// Founds a cluster of three members, or starts a member alone.
+    /// Bootstraps a cluster of three members, or starts a single server.
     pub async fn begin(seed: u64) -> Result<Story, String> {
         let chance = Chance::new(seed);
         let hardware = Chance::new(seed ^ 0x1234);
@@ -68,10 +68,10 @@ impl Story {
                 store::Sync::Interval(Duration::from_secs(1))
             },
             flush_time: Duration::from_millis([0, 1, 20][hardware.below(3) as usize]),
-            founders: if seed % 4 == 3 { 1 } else { 3 },
+            initial_members: if seed % 4 == 3 { 1 } else { 3 },
             replace_after: Duration::from_secs(if chance.one_in(2) { 2 } else { 300 }),
             checkpoint_interval: Duration::from_millis(20 + hardware.below(200)),
-            alone_after: (seed % 4 == 1 || is_scattered)
+            isolate_after: (seed % 4 == 1 || is_scattered)
                 .then(|| Duration::from_millis(300 + hardware.below(500))),
         };
         let mut story = Story::open(cluster, chance, hardware).await?;
@@ -79,22 +79,22 @@ impl Story {
         Ok(story)
     }
 
-    /// Starts the founders.
+    /// Starts the initial members.
     pub async fn open(cluster: Cluster, chance: Chance, hardware: Chance) -> Result<Story, String> {
         let log = Log::new();
         log.note(format!(
             "{} members begin with {:?}, checkpoints every {:?}, shards move after {:?}",
-            cluster.founders, cluster.sync, cluster.checkpoint_interval, cluster.replace_after
+            cluster.initial_members, cluster.sync, cluster.checkpoint_interval, cluster.replace_after
         ));
 
         let mut story = Story {
             log,
             sink: Sink::start(200),
             receivers: Receivers::start(),
-            members: (1..=cluster.founders).map(|id| Member::new(id, &cluster)).collect(),
+            members: (1..=cluster.initial_members).map(|id| Member::new(id, &cluster)).collect(),
             clients: Clients::default(),
             writers: JoinSet::new(),
-            unkeyed: Unkeyed::default(),
+            unkeyed: UnkeyedWriters::default(),
             cluster,
             chance,
             hardware,
@@ -118,8 +118,8 @@ impl Story {
     pub fn write_all(&mut self) {
         for writer in 0..WRITERS {
             let chance = Chance::new(self.chance.next_u64());
-            let has_home = self.cluster.alone_after.is_some() && !self.is_scattered;
-            let home = has_home.then_some(writer % self.cluster.founders + 1);
+            let has_home = self.cluster.isolate_after.is_some() && !self.is_scattered;
+            let home = has_home.then_some(writer % self.cluster.initial_members + 1);
             self.writers.spawn(write_all((writer, home), chance, self.clients.clone(), self.log.clone()));
         }
     }
@@ -129,15 +129,15 @@ impl Story {
         self.define_tasks().await?;
         self.define_task(unkeyed::TASK, unkeyed::SCRIPT).await?;
         let mut pager = Pager::define(self).await?;
-        let checks_health = !self.cluster.is_alone() && self.hardware.one_in(4);
+        let checks_health = !self.cluster.is_standalone() && self.hardware.one_in(4);
         if checks_health {
             self.define_probes().await?;
         }
-        if self.cluster.alone_after.is_some() {
+        if self.cluster.isolate_after.is_some() {
             self.prepare().await?;
         }
         if self.is_scattered {
-            self.isolate(self.hardware.below(self.cluster.founders) + 1).await;
+            self.isolate(self.hardware.below(self.cluster.initial_members) + 1).await;
         }
 
         self.write_all();
@@ -147,8 +147,8 @@ impl Story {
 
         let begun = Instant::now();
         while !self.writers.is_empty() && begun.elapsed() < FAULTS_MAX {
-            if self.cluster.is_alone() {
-                self.happen_alone().await?;
+            if self.cluster.is_standalone() {
+                self.inject_standalone_fault().await?;
             } else {
                 self.happen().await?;
             }
@@ -163,7 +163,7 @@ impl Story {
         if checks_health { self.check_health().await } else { Ok(()) }
     }
 
-    /// Waits for a moment, or until the writers get on.
+    /// Waits for a moment, or until the writers make progress.
     async fn pause(&self) {
         tokio::time::sleep(Duration::from_millis(10 + self.chance.below(150))).await;
         let wanted = self.log.written() + self.chance.below(40);
@@ -185,16 +185,16 @@ impl Story {
             9..=11 => self.cut(),
             12..=15 => self.heal(),
             16 => self.hand_over(),
-            17 if self.cluster.alone_after.is_none() => return self.join().await,
-            18 if self.cluster.alone_after.is_none() => self.remove(),
-            19 | 20 if self.cluster.alone_after.is_none() => return self.replace_disk().await,
-            21 if self.cluster.alone_after.is_none() => return self.damage_file().await,
+            17 if self.cluster.isolate_after.is_none() => return self.join().await,
+            18 if self.cluster.isolate_after.is_none() => self.remove(),
+            19 | 20 if self.cluster.isolate_after.is_none() => return self.replace_disk().await,
+            21 if self.cluster.isolate_after.is_none() => return self.damage_file().await,
             _ => self.happen_anywhere(),
         }
         Ok(())
     }
 
-    /// What may happen to a member alone as well.
+    /// The faults that also apply to a single server.
     pub fn happen_anywhere(&mut self) {
         self.free_series();
         match self.chance.below(8) {
@@ -203,18 +203,18 @@ impl Story {
             1 => self.jump_clock(),
             2 => {
                 Fault::ReceiverError.count();
-                self.log.note("the receiver of alerts answers 500".to_owned());
-                self.answer(500);
+                self.log.note("the receiver of alerts responds with 500".to_owned());
+                self.set_status(500);
             }
-            _ => self.answer(200),
+            _ => self.set_status(200),
         }
     }
 
     /// Sets the status with which all receivers respond.
-    pub fn answer(&self, status: u16) {
-        self.sink.answer(status);
+    pub fn set_status(&self, status: u16) {
+        self.sink.set_status(status);
         for pager in self.pager.iter() {
-            pager.answer(status);
+            pager.set_status(status);
         }
         self.receivers.set_down(status != 200);
     }
@@ -250,7 +250,7 @@ impl Story {
                         let keys = topic
                             .handlers()
                             .iter()
-                            .filter_map(|one| log.key(name, &one.spec.id, &id.as_str().into()));
+                            .filter_map(|handler| log.key(name, &handler.spec.id, &id.as_str().into()));
                         let log: Vec<_> = keys.map(|key| (log.get(&key).has, log.get(&key).sent)).collect();
                         lines.push(format!("{id} in {name}: {} at {}, {log:?}", state.level, state.time));
                     }
@@ -268,7 +268,7 @@ impl Story {
         }
     }
 
-    /// Tells the writers who runs.
+    /// Gives the writers the list of running members.
     pub fn list_clients(&self) {
         *self.clients.lock() = self.members.iter().filter_map(Member::client).collect();
     }
@@ -293,11 +293,11 @@ impl Story {
         self.list_clients();
     }
 
-    /// Starts all members that are down, and anew those that left a group because of their disk.
+    /// Starts all members that are down, and restarts those that left a group because of their disk.
     pub async fn restart_all(&mut self) -> Result<(), String> {
         for member in &mut self.members {
             if member.is_broken() {
-                self.log.note(format!("{} starts anew because of its disk", name(member.id)));
+                self.log.note(format!("{} restarts because of its disk", name(member.id)));
                 member.kill(false).await;
             }
             member.start().await?;
@@ -317,8 +317,8 @@ impl Story {
     /// Cuts one direction between two members, both directions, or all connections of a member.
     fn cut(&mut self) {
         let ids: Vec<MemberId> = self.members.iter().map(|member| member.id).collect();
-        let (Some(one), Some(other)) = (self.chance.pick(&ids), self.chance.pick(&ids)) else { return };
-        if one == other {
+        let (Some(first), Some(other)) = (self.chance.pick(&ids), self.chance.pick(&ids)) else { return };
+        if first == other {
             return;
         }
 
@@ -328,21 +328,21 @@ impl Story {
         match self.chance.below(3) {
             0 => {
                 Fault::OneWayCut.count();
-                self.log.note(format!("{} does not reach {}{how}", name(one), name(other)));
-                cut(one, other);
+                self.log.note(format!("{} does not reach {}{how}", name(first), name(other)));
+                cut(first, other);
             }
             1 => {
                 Fault::LinkCut.count();
-                self.log.note(format!("{} and {} do not reach each other{how}", name(one), name(other)));
-                cut(one, other);
-                cut(other, one);
+                self.log.note(format!("{} and {} do not reach each other{how}", name(first), name(other)));
+                cut(first, other);
+                cut(other, first);
             }
             _ => {
                 Fault::Partition.count();
-                self.log.note(format!("{} is alone{how}", name(one)));
-                for other in ids.into_iter().filter(|other| *other != one) {
-                    cut(one, other);
-                    cut(other, one);
+                self.log.note(format!("{} is cut off{how}", name(first)));
+                for other in ids.into_iter().filter(|other| *other != first) {
+                    cut(first, other);
+                    cut(other, first);
                 }
             }
         }
@@ -358,7 +358,7 @@ impl Story {
         clients.get(self.chance.below(clients.len() as u64) as usize).cloned()
     }
 
-    /// Hands leadership of a shard or of the control group to somebody else.
+    /// Transfers the leadership of a shard or of the control group.
     fn hand_over(&mut self) {
         let Some(client) = self.client() else { return };
         let shard = [None, Some(0), Some(1)][self.chance.below(3) as usize];
@@ -400,7 +400,7 @@ impl Story {
 
     /// Starts a new member, which joins by itself.
     pub async fn join(&mut self) -> Result<(), String> {
-        if self.members.len() as u64 > self.cluster.founders {
+        if self.members.len() as u64 > self.cluster.initial_members {
             return Ok(());
         }
 
@@ -415,12 +415,13 @@ impl Story {
 
     /// Removes a member, if three others are left. In the end it must be gone.
     pub fn remove(&mut self) {
-        if self.removed.is_some() || self.members.len() as u64 <= self.cluster.founders {
+        if self.removed.is_some() || self.members.len() as u64 <= self.cluster.initial_members {
             return;
         }
 
         let at = self.chance.below(self.members.len() as u64) as usize;
-        let (Some(client), removed) = (self.client(), self.members[at].id) else { return };
+        let Some(client) = self.client() else { return };
+        let removed = self.members[at].id;
         self.removed = Some(removed);
 
         let log = self.log.clone();

@@ -28,7 +28,9 @@ fn tune(options: &mut Options) {
 }
 
 async fn write_for_a_while(story: &Story) {
-    let (clients, begun, mut writes) = (story.clients.lock().clone(), Instant::now(), JoinSet::new());
+    let clients = story.clients.lock().clone();
+    let begun = Instant::now();
+    let mut writes = JoinSet::new();
     for number in 0..WRITES_PER_SECOND * SECONDS {
         sleep_until(begun + Duration::from_micros(number * 1_000_000 / WRITES_PER_SECOND)).await;
         // Each host keeps its member, as with a persistent connection.

@@ -122,12 +122,12 @@ impl Writers {
 }
 
 #[derive(Default)]
-pub struct Unkeyed {
+pub struct UnkeyedWriters {
     ledger: Arc<Mutex<Ledger>>,
     running: JoinSet<()>,
 }
 
-impl Unkeyed {
+impl UnkeyedWriters {
     pub fn start(&mut self, members: &Clients, chance: &Chance) {
         let writers =
             Writers { ledger: self.ledger.clone(), members: members.clone(), begun: Instant::now() };

@@ -14,7 +14,7 @@ use test_support::chance::Chance;
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 const TIMEOUT_MAX: Duration = Duration::from_secs(12);
 
-/// Time without an acknowledged write after which the story says so.
+/// Time without an acknowledged write after which the story logs the stall.
 const SILENCE: Duration = Duration::from_secs(5);
 
 /// The members that run.
@@ -51,7 +51,7 @@ pub async fn write_all((writer, home): (u64, Option<MemberId>), chance: Chance, 
     }
 }
 
-/// A write that fails may have been taken all the same, so it is repeated under the same name.
+/// A write that fails may still have been accepted, so it is repeated under the same name.
 async fn write_once(
     (writer, home): (u64, Option<MemberId>),
     number: u64,

@@ -1,19 +1,18 @@
-//! A member in a process of its own, to be killed. The process is this test program again, told
-//! by the environment to run nothing but [`serve`]; it reads operations from its standard input
-//! and answers each with a line.
+//! A member in a child process that can be killed. The child is the same test program, and runs only [`serve`]:
+//! it reads operations from standard input, and responds to each with a line.
 
-use super::op::{Op, Seen};
+use super::op::{Op, Snapshot};
 use super::{LIMIT, Member};
 use serde::{Deserialize, Serialize};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
-/// Names the data directory to the process.
+/// The environment variable that passes the data directory to the child.
 const DIR: &str = "FARAD_TEST_MEMBER";
 
-/// Marks the lines that are answers, among what the test harness prints.
-const ANSWER: &str = "answer ";
+/// Distinguishes responses from the output of the test harness.
+const RESPONSE: &str = "response ";
 
 #[derive(Serialize, Deserialize)]
 enum Request {
@@ -22,21 +21,21 @@ enum Request {
     Delivered,
 }
 
-/// A member in a process of its own.
-pub struct Killable {
+/// A member in a child process.
+pub struct ChildMember {
     child: Child,
     requests: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    responses: BufReader<ChildStdout>,
 }
 
-impl Killable {
+impl ChildMember {
     /// Starts a process. `test` is the name of the test that calls [`serve`].
-    pub fn start(test: &str, dir: &Path) -> Killable {
-        Killable::try_start(test, dir, &[]).expect("the process is ready")
+    pub fn start(test: &str, dir: &Path) -> ChildMember {
+        ChildMember::try_start(test, dir, &[]).expect("the process is ready")
     }
 
-    /// The same with variables for the process. `None`: it died before it was ready.
-    pub fn try_start(test: &str, dir: &Path, variables: &[(&str, String)]) -> Option<Killable> {
+    /// Like [`Self::start`], with environment variables. `None` if the process crashed before it was ready.
+    pub fn try_start(test: &str, dir: &Path, variables: &[(&str, String)]) -> Option<ChildMember> {
         let program = std::env::current_exe().expect("the path of this program");
         let mut child = Command::new(program)
             .args(["--exact", test, "--nocapture", "--test-threads=1"])
@@ -48,46 +47,46 @@ impl Killable {
             .expect("start a process");
         let requests = child.stdin.take().expect("it is piped");
 
-        let answers = BufReader::new(child.stdout.take().expect("it is piped"));
-        let mut member = Killable { child, requests, answers };
-        (member.try_answer()? == "ready").then_some(member)
+        let responses = BufReader::new(child.stdout.take().expect("it is piped"));
+        let mut member = ChildMember { child, requests, responses };
+        (member.try_response()? == "ready").then_some(member)
     }
 
-    /// Waits until the process has run all that it had taken. False: it died of it.
+    /// Waits until the member has processed all accepted writes. Returns false if it crashed.
     pub fn survives(&mut self) -> bool {
         let text = serde_json::to_string(&Request::See).expect("plain values");
-        writeln!(self.requests, "{text}").is_ok() && self.try_answer().is_some()
+        writeln!(self.requests, "{text}").is_ok() && self.try_response().is_some()
     }
 
     /// Does something that the process does not survive, and waits for its end.
     pub fn die_of(mut self, op: &Op) {
         self.send(&Request::Do(op.clone()));
         // It may have acknowledged the operation before.
-        while self.try_answer().is_some() {}
+        while self.try_response().is_some() {}
     }
 
-    /// Does it and waits until it is acknowledged, not until it is run.
+    /// Sends an operation, and waits until it is acknowledged but not until it is processed.
     pub fn apply(&mut self, op: &Op) {
         assert_eq!(self.ask(&Request::Do(op.clone())), "done");
     }
 
-    /// Sends all of them at once and waits until the first `acknowledged` are; the process goes on
-    /// with the others.
+    /// Sends all operations without waiting, then waits for the first `acknowledged` responses. The process
+    /// continues with the rest.
     pub fn flood(&mut self, ops: &[Op], acknowledged: usize) {
         for op in ops {
             self.send(&Request::Do(op.clone()));
         }
         for _ in 0..acknowledged {
-            assert_eq!(self.answer(), "done");
+            assert_eq!(self.response(), "done");
         }
     }
 
-    /// Looks at everything.
-    pub fn seen(&mut self) -> Seen {
+    /// The member's externally visible state.
+    pub fn seen(&mut self) -> Snapshot {
         serde_json::from_str(&self.ask(&Request::See)).expect("what the process saw")
     }
 
-    /// Waits until no delivery is on its way.
+    /// Waits until no delivery is pending.
     pub fn delivered(&mut self) {
         assert_eq!(self.ask(&Request::Delivered), "done");
     }
@@ -98,14 +97,14 @@ impl Killable {
     }
 
     fn end(&mut self) {
-        // One that is dead already is as good.
+        // The process may already have exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
     fn ask(&mut self, request: &Request) -> String {
         self.send(request);
-        self.answer()
+        self.response()
     }
 
     fn send(&mut self, request: &Request) {
@@ -113,58 +112,58 @@ impl Killable {
         writeln!(self.requests, "{text}").expect("the process reads");
     }
 
-    fn answer(&mut self) -> String {
-        self.try_answer().expect("the process answers before it ends")
+    fn response(&mut self) -> String {
+        self.try_response().expect("the process responds before it ends")
     }
 
     /// `None`: the process ended.
-    fn try_answer(&mut self) -> Option<String> {
+    fn try_response(&mut self) -> Option<String> {
         let mut line = String::new();
         loop {
             line.clear();
-            if self.answers.read_line(&mut line).expect("the process writes text") == 0 {
+            if self.responses.read_line(&mut line).expect("the process writes text") == 0 {
                 return None;
             }
-            if let Some((_, answer)) = line.split_once(ANSWER) {
-                return Some(answer.trim_end().to_owned());
+            if let Some((_, response)) = line.split_once(RESPONSE) {
+                return Some(response.trim_end().to_owned());
             }
         }
     }
 }
 
-impl Drop for Killable {
+impl Drop for ChildMember {
     fn drop(&mut self) {
         self.end();
     }
 }
 
-/// The process: serves operations until it is killed or its standard input ends. Returns at once
-/// when this is not such a process.
+/// The child's main loop: serves operations until it is killed or its standard input ends. Returns immediately
+/// in any other process.
 pub async fn serve() {
     let Some(dir) = std::env::var_os(DIR) else { return };
     let member = Member::open(Path::new(&dir)).await;
-    answer("ready");
+    respond("ready");
     for line in std::io::stdin().lines() {
         let request: Request = serde_json::from_str(&line.expect("a line")).expect("a request");
         match request {
             Request::Do(op) => {
                 member.apply(&op).await;
-                answer("done");
+                respond("done");
             }
             Request::See => {
-                let seen = tokio::time::timeout(LIMIT, member.seen()).await.expect("an answer in time");
-                answer(&serde_json::to_string(&seen).expect("plain values"));
+                let seen = tokio::time::timeout(LIMIT, member.seen()).await.expect("a response in time");
+                respond(&serde_json::to_string(&seen).expect("plain values"));
             }
             Request::Delivered => {
                 member.delivered().await;
-                answer("done");
+                respond("done");
             }
         }
     }
 }
 
-fn answer(text: &str) {
+fn respond(text: &str) {
     let mut out = std::io::stdout();
-    // Without a reader there is nobody to tell.
-    let _ = writeln!(out, "\n{ANSWER}{text}").and_then(|()| out.flush());
+    // The parent may have exited.
+    let _ = writeln!(out, "\n{RESPONSE}{text}").and_then(|()| out.flush());
 }

@@ -1,4 +1,4 @@
-//! An InfluxDB that knows Flux, as far as a test needs it: it notes what it is asked, and answers as it is told.
+//! A fake InfluxDB for Flux queries. It records requests, and returns the responses that the test has queued.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -18,17 +18,17 @@ pub struct Query {
 #[derive(Default)]
 pub struct State {
     pub queries: Vec<Query>,
-    /// Status and body of the next answers. Without one, the answer is empty.
-    pub answers: Vec<(u16, String)>,
+    /// Status and body of the next responses. Without one, the response is empty.
+    pub responses: Vec<(u16, String)>,
     /// Queries wait for ever.
     pub silent: bool,
-    /// Answers to queries are one line that does not end.
+    /// Responses to queries are one line that does not end.
     pub endless: bool,
-    /// What it says of itself.
+    /// The version that it reports.
     pub version: String,
     /// Path and body of each write.
     pub writes: Vec<(String, String)>,
-    /// Status and body of the next answers to other requests than queries and pings. Without one, it is 204.
+    /// Status and body of the next responses to other requests than queries and pings. Without one, it is 204.
     pub others: Vec<(u16, String)>,
 }
 
@@ -61,13 +61,13 @@ fn respond(request: &Request, state: &mut State) -> Response {
     let mut status = 204;
     let mut text = String::new();
     if path.starts_with("/api/v2/query") {
-        let asked = request.json();
-        let now: jiff::Timestamp = asked["now"].as_str().and_then(|now| now.parse().ok()).expect("a time");
-        let query = asked["query"].as_str().expect("a query").to_owned();
+        let json = request.json();
+        let now: jiff::Timestamp = json["now"].as_str().and_then(|now| now.parse().ok()).expect("a time");
+        let query = json["query"].as_str().expect("a query").to_owned();
         let authorization = request.header("authorization").unwrap_or_default().to_owned();
         state.queries.push(Query { path, authorization, query, now: now.as_second() });
         (status, text) =
-            if state.answers.is_empty() { (200, "\r\n".into()) } else { state.answers.remove(0) };
+            if state.responses.is_empty() { (200, "\r\n".into()) } else { state.responses.remove(0) };
 
         if state.silent {
             return Response::never();

@@ -15,7 +15,7 @@ pub struct Deployment {
     version: u64,
     /// The replicas that were set, in order.
     pub changes: Vec<i64>,
-    /// Changes are made, but not answered.
+    /// Changes are applied, but get no response.
     pub silent: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Fixtures of the engine's tests: a member in this process, one in a process of its own that can be killed,
-//! and the operations that both understand.
+//! Fixtures for the tests of `engine` and the crates built on it: a member in this process, one in a child
+//! process that can be killed, and fakes of the services that they call.
 #![allow(dead_code, unreachable_pub)] // Each test file uses its part.
 
 pub mod agent;
@@ -28,14 +28,14 @@ pub struct Member {
     pub engine: Arc<Engine>,
     pub jobs: Arc<jobs::Jobs>,
     pub listeners: Arc<listeners::Listeners>,
-    dir: Folder,
+    _dir: DataDirGuard,
 }
 
-/// The data directory of an engine. Nobody may use it any more when the test ends: threads of RocksDB that are still at
-/// work then end the process with an error.
-struct Folder(PathBuf);
+/// Waits on drop until the data directory is released. RocksDB threads that outlive the test would crash the
+/// process at exit.
+struct DataDirGuard(PathBuf);
 
-impl Drop for Folder {
+impl Drop for DataDirGuard {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             blocking::until(&format!("{} to be released", self.0.display()), || is_free(&self.0));
@@ -60,7 +60,7 @@ impl Member {
             .unwrap_or_else(|error| panic!("cannot open {}: {error}", dir.display()))
     }
 
-    /// The same, with what goes wrong.
+    /// Like [`Self::open_with`], but returns the error.
     pub async fn try_open(dir: &Path, change: impl FnOnce(&mut Options)) -> Result<Member, String> {
         let mut options = Options::new(dir);
         options.shards = 4;
@@ -76,7 +76,7 @@ impl Member {
         let jobs = jobs::Jobs::start(&engine).await;
         let listeners = listeners::Listeners::start(&engine);
         engine.reconcile().await;
-        Ok(Member { engine, jobs, listeners, dir: Folder(dir.to_owned()) })
+        Ok(Member { engine, jobs, listeners, _dir: DataDirGuard(dir.to_owned()) })
     }
 
     /// Defines and enables a task.
@@ -84,7 +84,7 @@ impl Member {
         self.try_define(id, script).await.unwrap_or_else(|error| panic!("task {id}: {error}"));
     }
 
-    /// The same, with what goes wrong.
+    /// Like [`Self::define`], but returns the error.
     pub async fn try_define(&self, id: &str, script: &str) -> Result<(), TaskError> {
         let new = NewTask {
             id: id.to_owned(),
@@ -100,7 +100,7 @@ impl Member {
         self.try_write(lines).await.unwrap_or_else(|error| panic!("write: {error}"));
     }
 
-    /// The same, with what goes wrong.
+    /// Like [`Self::write`], but returns the error.
     pub async fn try_write(&self, lines: &str) -> Result<(), engine::WriteError> {
         let mut write = self.engine.write("db", "rp", line::Precision::Second);
         write.feed(lines.as_bytes());
@@ -114,13 +114,13 @@ impl Member {
         shown.iter().flatten().map(|row| row_text(row)).collect()
     }
 
-    /// Saves every shard, and waits until that is on the platter.
+    /// Saves every shard, and waits until that is durable.
     pub async fn checkpoint(&self) {
         self.engine.checkpoint().await;
         self.engine.settle().await;
     }
 
-    /// Waits until no delivery is on its way.
+    /// Waits until no delivery is pending.
     pub async fn delivered(&self) {
         self.engine.settle().await;
         until("the outbox to be empty", || self.engine.catalog().deliveries().next().is_none()).await;
@@ -161,14 +161,14 @@ impl Member {
         closed.await.expect("the data directory to be released");
     }
 
-    /// Stops in order.
+    /// Shuts down gracefully.
     pub async fn stop(self) {
         self.engine.stop(LIMIT).await;
         self.crash().await;
     }
 }
 
-/// Opens three members that form a cluster, and waits until it takes writes.
+/// Opens three members that form a cluster, and waits until it accepts writes.
 pub async fn three(dirs: &[tempfile::TempDir; 3], change: impl Fn(&mut Options)) -> Vec<Member> {
     let addresses = cluster::three();
     let open = |number: usize| {
@@ -184,7 +184,7 @@ pub async fn three(dirs: &[tempfile::TempDir; 3], change: impl Fn(&mut Options))
     members
 }
 
-/// Waits until members form a cluster that takes writes, and goes on when it loses one of them.
+/// Waits until members form a cluster that accepts writes, and survives the loss of one of them.
 pub async fn formed(members: &[Member]) {
     for member in members {
         until_async("the member to accept writes", async || member.engine.ready().await).await;
@@ -197,7 +197,7 @@ pub async fn formed(members: &[Member]) {
 
 /// Changes the catalog behind the back of a member that is stopped.
 pub fn change_catalog(dir: &Path, commands: impl FnOnce(&Catalog) -> Vec<Command>) {
-    let data_dir = DataDir::open(dir).expect("the folder");
+    let data_dir = DataDir::open(dir).expect("the directory");
     let state = State::open(data_dir.state_dir()).expect("the state");
     let mut catalog = member::catalog_store::load_catalog(&state).expect("the catalog");
     for command in commands(&catalog) {

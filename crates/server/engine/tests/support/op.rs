@@ -1,4 +1,4 @@
-//! Operations on a member as data, and what is seen of it from outside.
+//! Operations on a member as data, and its externally visible state.
 
 use super::Member;
 use engine::TaskChange;
@@ -13,7 +13,7 @@ pub enum Op {
     Write(String),
     /// Defines and enables a task.
     Define(String, String),
-    /// Gives a task another script; a running one goes on with its old one.
+    /// Gives a task another script; a running one continues with its old one.
     Redefine(String, String),
     /// Enables or disables a task.
     Enable(String, bool),
@@ -25,9 +25,9 @@ pub enum Op {
     Checkpoint,
 }
 
-/// The state that a member shows once it has run everything that it took.
+/// The state that a member shows once it has processed all accepted writes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Seen {
+pub struct Snapshot {
     /// The rows of each endpoint by `task/endpoint`.
     pub rows: BTreeMap<String, Vec<String>>,
     /// The events of each topic that are not OK.
@@ -37,7 +37,7 @@ pub struct Seen {
 }
 
 impl Member {
-    /// Does it; a refusal is a failure of the test.
+    /// Applies an operation, and panics if it is rejected.
     pub async fn apply(&self, op: &Op) {
         let change = |change: TaskChange, id: &str| {
             let id = id.to_owned();
@@ -66,10 +66,10 @@ impl Member {
         }
     }
 
-    /// Looks at everything.
-    pub async fn seen(&self) -> Seen {
+    /// The member's externally visible state.
+    pub async fn seen(&self) -> Snapshot {
         self.engine.settle().await;
-        let mut seen = Seen::default();
+        let mut seen = Snapshot::default();
         for view in self.engine.local_task_views() {
             let task = &view.task;
             seen.tasks.insert(task.id.to_string(), format!("{:?} {:?}", task.status, view.error()));

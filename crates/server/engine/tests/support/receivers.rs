@@ -94,10 +94,10 @@ impl Receivers {
         let accepted = &mut self.state.lock().accepted;
         let before = accepted.len();
         let mut seen: BTreeMap<(String, String), BTreeSet<Time>> = BTreeMap::new();
-        accepted.retain(|one| {
-            let times = seen.entry((one.receiver.clone(), one.id.clone())).or_default();
-            let is_overtaken = !times.insert(one.time) && times.last() > Some(&one.time);
-            !(is_overtaken && matches(one))
+        accepted.retain(|notification| {
+            let times = seen.entry((notification.receiver.clone(), notification.id.clone())).or_default();
+            let is_overtaken = !times.insert(notification.time) && times.last() > Some(&notification.time);
+            !(is_overtaken && matches(notification))
         });
         before - accepted.len()
     }
@@ -125,12 +125,22 @@ impl Receivers {
 
     /// In the order of arrival.
     pub fn accepted(&self, receiver: &str) -> Vec<Notification> {
-        self.state.lock().accepted.iter().filter(|one| one.receiver == receiver).cloned().collect()
+        self.state
+            .lock()
+            .accepted
+            .iter()
+            .filter(|notification| notification.receiver == receiver)
+            .cloned()
+            .collect()
     }
 
     /// The levels of all notifications of one alert.
     pub fn levels(&self, receiver: &str, id: &str) -> Vec<String> {
-        self.accepted(receiver).into_iter().filter(|one| one.id == id).map(|one| one.level).collect()
+        self.accepted(receiver)
+            .into_iter()
+            .filter(|notification| notification.id == id)
+            .map(|notification| notification.level)
+            .collect()
     }
 
     /// [`Self::levels`] without repetitions.
@@ -154,7 +164,7 @@ impl Receivers {
         handler(receiver, "post", json!({ "url": self.url(receiver) }))
     }
 
-    /// Topics and handlers that bring the alerts of [`TOPIC`] to the receivers `topic`, `published`, `grouped` and
+    /// Topics and handlers that forward the alerts of [`TOPIC`] to the receivers `topic`, `published`, `grouped` and
     /// `escalated`, and to the routing tree.
     pub fn routes(&self) -> Vec<(&'static str, HandlerSpec)> {
         let group = json!({"by": ["dc"], "wait": "10ms", "interval": "100ms", "topic": "groups"});
@@ -198,7 +208,7 @@ impl Receivers {
         let routed = catalog.routes().map(|_| "routed");
         for receiver in ["script", "topic", "published", "escalated", "grouped"].into_iter().chain(routed) {
             let firing = if ["grouped", "routed"].contains(&receiver) { &groups } else { &alerts };
-            let notified = self.accepted(receiver).into_iter().map(|one| one.id);
+            let notified = self.accepted(receiver).into_iter().map(|notification| notification.id);
             for id in notified.chain(firing.keys().cloned()).collect::<BTreeSet<_>>() {
                 let level = firing.get(&id).unwrap_or(&Level::Ok).to_string();
                 let levels = self.levels(receiver, &id);
@@ -226,8 +236,11 @@ impl Receivers {
                 .insert(tag("host").to_owned(), state.level.name().to_owned());
         }
 
-        let last: BTreeMap<_, _> =
-            self.accepted("routed").into_iter().map(|one| (one.id, one.hosts)).collect();
+        let last: BTreeMap<_, _> = self
+            .accepted("routed")
+            .into_iter()
+            .map(|notification| (notification.id, notification.hosts))
+            .collect();
         groups
             .iter()
             .filter(|(id, hosts)| last.get(*id) != Some(hosts))
@@ -238,11 +251,12 @@ impl Receivers {
 
 /// A notification in Alertmanager's format as the event of its group. Its time is only in the idempotency key.
 fn routed_event(body: &Value, request: &Request) -> Value {
-    let firing = body["alerts"].as_array().expect("a list").iter().filter(|one| one["status"] == "firing");
-    let level = |one: &Value| Level::parse(one["labels"]["severity"].as_str()?);
+    let firing =
+        body["alerts"].as_array().expect("a list").iter().filter(|alert| alert["status"] == "firing");
+    let level = |alert: &Value| Level::parse(alert["labels"]["severity"].as_str()?);
     let hosts: BTreeMap<_, _> = firing
         .clone()
-        .filter_map(|one| Some((one["labels"]["host"].as_str()?, level(one)?.name())))
+        .filter_map(|alert| Some((alert["labels"]["host"].as_str()?, level(alert)?.name())))
         .collect();
 
     // An isolated member keeps a group open although the alerts that it knows have ended.
@@ -278,7 +292,7 @@ pub fn alert_script(measurement: &str, before: &str) -> String {
     )
 }
 
-/// A line that has this level in [`alert_script`]. Each host is in a data center of its own name.
+/// A line that has this level in [`alert_script`]. Each host is in a data center with the same name.
 pub fn point(measurement: &str, host: &str, level: &str, seconds: u64) -> String {
     let value = match level {
         CRITICAL => 25,

@@ -66,7 +66,7 @@ pub(super) fn unmatched_joins(evidence: &Evidence<'_>) -> Vec<String> {
         let is_scraped = sources
             .iter()
             .flat_map(|source| evidence.samples(source))
-            .any(|one| one.tags.contains_key(METRIC_NAME));
+            .any(|sample| sample.tags.contains_key(METRIC_NAME));
 
         let remedy = if by.all && is_scraped && !by.exclude.iter().any(|tag| &**tag == METRIC_NAME) {
             "its groups differ in the tag __name__; use |groupBy(*).exclude('__name__') above it"
@@ -81,8 +81,9 @@ pub(super) fn unmatched_joins(evidence: &Evidence<'_>) -> Vec<String> {
 /// The alert nodes whose groups can have several series.
 pub(super) fn shared_alerts(task: &Task) -> Vec<usize> {
     let is_shared = |at: &usize| {
-        let is_by_series =
-            task.operators[*at].as_ref().is_some_and(|one| one.by_in.all && one.by_in.exclude.is_empty());
+        let is_by_series = task.operators[*at]
+            .as_ref()
+            .is_some_and(|operator| operator.by_in.all && operator.by_in.exclude.is_empty());
         task.graph.nodes[*at].downcast::<Alert>().is_some() && !is_by_series
     };
     (0..task.names.len()).filter(is_shared).collect()

@@ -17,30 +17,33 @@ const KEEPING_FIELDS: [&str; 4] = ["from", "groupBy", "where", "window"];
 /// Why a source that has had no point will get none.
 pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> Option<String> {
     let places: Vec<_> = task.dbrps.iter().filter(|(db, rp)| source.reads_from(db, rp)).collect();
-    let is_read = |one: &&Ingress| places.iter().any(|(db, rp)| **db == *one.db && **rp == *one.rp);
+    let is_read =
+        |written: &&Ingress| places.iter().any(|(db, rp)| **db == *written.db && **rp == *written.rp);
     let (here, elsewhere): (Vec<&Ingress>, Vec<&Ingress>) = ingress.iter().partition(is_read);
     let node = &task.names[source.node];
 
     let wanted = source.measurement.as_deref();
-    if here.iter().any(|one| wanted.is_none_or(|wanted| wanted == one.measurement)) {
+    if here.iter().any(|written| wanted.is_none_or(|wanted| wanted == written.measurement)) {
         return None;
     }
 
-    let is_similar = |one: &Ingress| places.iter().any(|(db, _)| **db == *one.db || is_typo(db, &one.db));
-    let has_measurement = |one: &Ingress| wanted == Some(&one.measurement);
+    let is_similar =
+        |written: &Ingress| places.iter().any(|(db, _)| **db == *written.db || is_typo(db, &written.db));
+    let has_measurement = |written: &Ingress| wanted == Some(&written.measurement);
     let is_periodic =
         wanted.is_some_and(|wanted| PERIODIC.contains(&wanted) || wanted.starts_with(PERIODIC_PREFIX));
 
     // A rare event may occur in another database first.
-    let candidates = elsewhere.into_iter().filter(|one| {
-        if has_measurement(one) {
-            here.is_empty() || is_periodic || is_similar(one)
+    let candidates = elsewhere.into_iter().filter(|written| {
+        if has_measurement(written) {
+            here.is_empty() || is_periodic || is_similar(written)
         } else {
-            here.is_empty() && is_similar(one)
+            here.is_empty() && is_similar(written)
         }
     });
 
-    if let Some(Ingress { db, rp, .. }) = candidates.max_by_key(|one| (has_measurement(one), is_similar(one)))
+    if let Some(Ingress { db, rp, .. }) =
+        candidates.max_by_key(|written| (has_measurement(written), is_similar(written)))
     {
         let remedy = match rp.as_str() {
             "" => "set default-retention-policy in the configuration, or have the writer name the policy",
@@ -51,7 +54,7 @@ pub(super) fn wrong_place(task: &Task, source: &Source, ingress: &[Ingress]) -> 
 
     let wanted = wanted?;
     let other = here.first()?;
-    if let Some(near) = here.iter().find(|one| is_typo(wanted, &one.measurement)) {
+    if let Some(near) = here.iter().find(|written| is_typo(wanted, &written.measurement)) {
         let near = &near.measurement;
         return Some(format!(
             "{node} receives no points: no measurement {wanted:?} arrives; did you mean {near:?}?"
@@ -105,7 +108,8 @@ fn names(measurement: &Measurement) -> impl Iterator<Item = &str> {
     measurement.fields.keys().chain(measurement.tags.keys()).map(|name| &**name)
 }
 
-/// The node that fails on every point, and the name that its last error quotes.
+/// The node that fails on every point, and the name that its last error quotes. Members exchange a node's errors
+/// only as strings, so the name has to be parsed out.
 fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
     let node = evidence.view.failing_node()?;
     let reason = evidence.view.stats(evidence.task, node).failing_reason("")?;
@@ -118,30 +122,32 @@ fn missing_reference(evidence: &Evidence<'_>) -> Option<(usize, String)> {
 
 /// True if two names differ in letter case, or by one typing error. Names that differ in a digit, such as `http_4xx` and
 /// `http_5xx`, are meant to.
-pub(super) fn is_typo(one: &str, other: &str) -> bool {
+pub(super) fn is_typo(name: &str, other: &str) -> bool {
     let chars = |name: &str| name.to_lowercase().chars().collect::<Vec<char>>();
-    let left = chars(one);
+    let left = chars(name);
     let right = chars(other);
     let mut left = &left[..];
     let mut right = &right[..];
     while let ([a, rest @ ..], [b, other_rest @ ..]) = (left, right)
         && a == b
     {
-        (left, right) = (rest, other_rest);
+        left = rest;
+        right = other_rest;
     }
 
     while let ([rest @ .., a], [other_rest @ .., b]) = (left, right)
         && a == b
     {
-        (left, right) = (rest, other_rest);
+        left = rest;
+        right = other_rest;
     }
 
     let is_one_edit = match (left, right) {
         ([a, b], [c, d]) => a == d && b == c,
         _ => left.len().max(right.len()) <= 1,
     };
-    one != other
-        && one.len().min(other.len()) > 1
+    name != other
+        && name.len().min(other.len()) > 1
         && is_one_edit
         && !left.iter().chain(right).any(char::is_ascii_digit)
 }
@@ -152,16 +158,16 @@ mod tests {
 
     #[test]
     fn a_typo_is_one_edit_of_a_letter() {
-        for (one, other) in
+        for (name, other) in
             [("cpuu", "cpu"), ("cup", "cpu"), ("CPU", "cpu"), ("dsk", "disk"), ("disc", "disk")]
         {
-            assert!(is_typo(one, other) && is_typo(other, one), "{one}");
+            assert!(is_typo(name, other) && is_typo(other, name), "{name}");
         }
 
-        for (one, other) in
+        for (name, other) in
             [("cpu", "cpu"), ("oom", "mem"), ("http_5xx", "http_4xx"), ("http_errors", "http"), ("a", "b")]
         {
-            assert!(!is_typo(one, other), "{one}");
+            assert!(!is_typo(name, other), "{name}");
         }
     }
 }

@@ -17,7 +17,7 @@ const START: i64 = 1_700_000_000;
 /// Ticks in which all members must show a level, so that no notification from before it is still on its way.
 const OBSERVATIONS: u32 = 3;
 
-/// What a member has of the cluster's state.
+/// One member's view of the cluster's state.
 pub struct View {
     pub member: u64,
     pub is_isolated: bool,
@@ -194,7 +194,9 @@ impl Judge {
         }
 
         for (property, excuse) in excuses {
-            model.violations.remove(&property).inspect(|_| excuse.count());
+            if model.violations.remove(&property).is_some() {
+                excuse.count();
+            }
         }
         self.model();
     }

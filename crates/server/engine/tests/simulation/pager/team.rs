@@ -32,7 +32,7 @@ pub fn host_name(host: usize) -> String {
     format!("p{host}")
 }
 
-/// The engine that takes silences and acknowledgements.
+/// The engine that accepts silences and acknowledgements.
 fn on_call(engine: Arc<Engine>) -> Arc<Engine> {
     engine.alone().unwrap_or(engine)
 }
@@ -64,7 +64,8 @@ impl Team {
 
     /// Writes the levels of a host.
     pub async fn report(&self, host: usize) {
-        let (time, name) = (self.judge.lock().timestamp(), host_name(host));
+        let time = self.judge.lock().timestamp();
+        let name = host_name(host);
         let line = |(rule, (task, _))| {
             let value = 10 * self.judge.lock().model().level((rule, host));
             format!("{task},host={name},team=pager v={value} {time}\n")
@@ -171,7 +172,9 @@ impl Team {
 
             let mut alerts = Vec::new();
             for (name, topic) in engine.catalog().alerting().topics.iter() {
-                let firing = topic.firing().filter(|(of, alert)| ***of == *id && *alert.source.task == *task);
+                let firing = topic
+                    .firing()
+                    .filter(|(alert_id, alert)| ***alert_id == *id && *alert.source.task == *task);
                 alerts.extend(firing.map(|(id, alert)| Selected {
                     topic: name.clone(),
                     id: id.clone(),
