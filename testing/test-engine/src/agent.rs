@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// An agent of `crates/tasks/udf/tests/agent.py`.
 pub fn function(kind: &str, timeout: Duration) -> udf::Function {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tasks/udf/tests/agent.py");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/tasks/udf/tests/agent.py");
     udf::Function {
         prog: "python3".into(),
         args: ["-B", script, kind].map(str::to_owned).into(),

@@ -1,8 +1,8 @@
 //! A member in a child process that can be killed. The child is the same test program, and runs only [`serve`]:
 //! it reads operations from standard input, and responds to each with a line.
 
-use super::op::{Op, Snapshot};
-use super::{LIMIT, Member};
+use crate::op::{Op, Snapshot};
+use crate::{LIMIT, Member};
 use serde::{Deserialize, Serialize};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;

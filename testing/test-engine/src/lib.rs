@@ -1,6 +1,5 @@
 //! Fixtures for the tests of `engine` and the crates built on it: a member in this process, one in a child
 //! process that can be killed, and fakes of the services that they call.
-#![allow(dead_code, unreachable_pub)] // Each test file uses its part.
 
 pub mod agent;
 pub mod child;
@@ -13,7 +12,8 @@ pub mod sink;
 pub use test_cluster::options as cluster;
 
 use catalog::{Catalog, Command};
-use engine::{Engine, NewTask, Options, TaskError};
+use engine::{Engine, InfluxClusters, NewTask, Options, Subscriptions, TaskError};
+use influx::{Cluster, Settings};
 use jobs::{Comparison, TrialData};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -165,6 +165,16 @@ impl Member {
     pub async fn stop(self) {
         self.engine.stop(LIMIT).await;
         self.crash().await;
+    }
+}
+
+/// Changes the options so that the default InfluxDB is the one at `url`.
+pub fn with_influxdb(url: &str, subscriptions: Option<Subscriptions>) -> impl FnOnce(&mut Options) {
+    let settings = Settings { urls: vec![url.to_owned()], ..Settings::default() };
+    let cluster = Cluster::new(settings).expect("settings");
+    move |options| {
+        options.influx = InfluxClusters::new("here".into());
+        options.influx.add("here".into(), cluster, subscriptions);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Operations on a member as data, and its externally visible state.
 
-use super::Member;
+use crate::Member;
 use engine::TaskChange;
 use model::Level;
 use serde::{Deserialize, Serialize};

@@ -1,12 +1,12 @@
 //! Each cause of a missing notification is planted in a cluster, and every member names it.
 
-use crate::support::receivers::{handler, silence};
-use crate::support::{Member, cluster, formed};
 use engine::{InfluxClusters, Options};
 use futures::future::join_all;
 use influx::{Cluster, Settings};
 use model::Time;
 use serde_json::json;
+use test_engine::receivers::{handler, silence};
+use test_engine::{Member, cluster, formed};
 use test_support::http::{Response, Server};
 use test_support::until_async;
 

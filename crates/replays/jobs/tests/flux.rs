@@ -1,7 +1,5 @@
 //! Flux tasks: due runs are made once, also when members die, and end up in the history.
 
-use crate::support::fake_influxdb::{FakeInfluxdb, State};
-use crate::support::{Member, three, until};
 use catalog::{FluxRun, FluxStatus};
 use config::Config;
 use config::tables::Fluxtask;
@@ -12,6 +10,8 @@ use limits::MemoryBudget;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use test_engine::fake_influxdb::{FakeInfluxdb, State};
+use test_engine::{Member, three, until};
 use test_support::influxd::Influxd;
 use test_support::until_async;
 

@@ -1,7 +1,5 @@
 //! Recordings and replays on one member, and what goes wrong with them.
 
-use crate::support;
-use crate::support::{LIMIT, Member, lines};
 use catalog::{JobStatus, TaskKind};
 use engine::{NewTask, TaskError};
 use jobs::TrialData;
@@ -9,6 +7,7 @@ use jobs::{NewReplay, ReplayData};
 use recording::{StreamReader, StreamWriter};
 use std::path::Path;
 use std::time::Duration;
+use test_engine::{LIMIT, Member, lines};
 use timeline::Difference;
 
 const ALERT: &str =
@@ -137,8 +136,10 @@ async fn running_jobs_can_be_deleted() {
     member.jobs.delete_recording("r").await.expect("it runs");
     assert!(member.jobs.recording("r").await.is_none());
     let replay_dir = dir.path().join("replay");
-    support::until("the file to go", || std::fs::read_dir(&replay_dir).expect("a directory").count() == 0)
-        .await;
+    test_engine::until("the file to go", || {
+        std::fs::read_dir(&replay_dir).expect("a directory").count() == 0
+    })
+    .await;
 
     // Files that people put there are found, and a replay continues without its recording.
     member.stop().await;

@@ -1,18 +1,17 @@
 //! Recordings in a cluster: the points of all members, in a file on one of them.
 
-use crate::support;
-use crate::support::{lines, until};
 use catalog::JobStatus;
 use engine::NewTask;
 use jobs::TrialData;
 use jobs::{NewReplay, ReplayData};
+use test_engine::{lines, until};
 use test_support::until_async;
 use timeline::Difference;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_recording_has_the_points_of_all_members() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let members = support::three(&dirs, |_| {}).await;
+    let members = test_engine::three(&dirs, |_| {}).await;
     let log = dirs[0].path().join("alerts.log");
     let script = format!(
         "dbrp \"db\".\"rp\"\nstream|from().measurement('cpu')|alert().crit(lambda: TRUE).id('{{{{ index .Tags \"n\" }}}}').log('{}')",

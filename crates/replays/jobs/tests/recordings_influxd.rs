@@ -1,6 +1,5 @@
 //! Recordings of query results from a real InfluxDB, and their replays.
 
-use crate::support::Member;
 use catalog::{JobStatus, TaskKind};
 use engine::{InfluxClusters, NewTask};
 use flate2::Compression;
@@ -12,6 +11,7 @@ use replay::EffectKind;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::Path;
+use test_engine::Member;
 use test_support::influxd::Influxd;
 
 const MINUTE: i64 = 60_000_000_000;

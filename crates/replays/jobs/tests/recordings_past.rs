@@ -1,7 +1,5 @@
 //! Recordings of what a running task has received, after checkpoints, restarts and changes of leaders.
 
-use crate::support;
-use crate::support::Member;
 use catalog::{JobStatus, Task};
 use jobs::TrialData;
 use jobs::{NewReplay, ReplayData};
@@ -9,6 +7,7 @@ use recording::StreamReader;
 use std::path::Path;
 use std::time::Duration;
 use store::{Log, Options};
+use test_engine::Member;
 use test_support::until_async;
 use timeline::Difference;
 
@@ -167,7 +166,7 @@ async fn missing_data_is_reported() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn new_leaders_have_the_past_of_a_cluster() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let mut members = support::three(&dirs, |_| {}).await;
+    let mut members = test_engine::three(&dirs, |_| {}).await;
     members[0].define("hosts", BY_HOST).await;
     members[0].define("all", ALL).await;
 

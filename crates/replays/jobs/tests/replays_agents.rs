@@ -1,7 +1,5 @@
 //! Replays of tasks with user-defined functions, whose agents are separate processes.
 
-use crate::support::agent::{function, kill, runs};
-use crate::support::{LIMIT, Member, lines, until};
 use catalog::JobStatus;
 use engine::NewTask;
 use jobs::ReplayView;
@@ -9,6 +7,8 @@ use jobs::{NewReplay, Outcome, ReplayData};
 use recording::StreamWriter;
 use std::path::Path;
 use std::time::Duration;
+use test_engine::agent::{function, kill, runs};
+use test_engine::{LIMIT, Member, lines, until};
 use test_support::has_python;
 use test_support::until_async;
 

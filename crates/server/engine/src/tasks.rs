@@ -1,13 +1,13 @@
 //! The task master: defines, starts, stops and shows tasks. The catalog records which tasks should run, and each
 //! shard's log records the entry at which they start.
 
-mod before;
 mod change;
 pub(crate) mod diagnosis;
 mod end;
 mod functions;
 mod loops;
 mod placement;
+mod previous_run;
 mod reload;
 mod sources;
 mod templates;
@@ -22,7 +22,7 @@ pub use view::node_counters_of;
 
 use crate::engine::Engine;
 use crate::error::TaskError;
-use crate::tasks::before::{PreviousRun, not_started};
+use crate::tasks::previous_run::{PreviousRun, not_started};
 use catalog::{Command, Status, TaskStart};
 use cluster::raft::PROPOSAL_BYTES_MAX;
 use handler::failed_to_create;

@@ -1,14 +1,13 @@
 //! A single server becomes the first member of a cluster and keeps all its data. It cannot become standalone
 //! again, because the cluster may have moved on.
 
-use crate::support;
-use crate::support::receivers::{CRITICAL, Receivers, alert_script, point};
-use crate::support::{Member, until};
 use engine::{ClusterOptions, Options};
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 use store::{DataDir, Family, Log, State};
+use test_engine::receivers::{CRITICAL, Receivers, alert_script, point};
+use test_engine::{Member, until};
 use test_support::until_async;
 
 const COUNT: &str = "stream|from().measurement('cpu').groupBy('host')
@@ -120,7 +119,7 @@ async fn restore(member: &Member, dir: &Path) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_backup_has_the_shards_that_other_members_lead() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let members = support::three(&dirs, |_| {}).await;
+    let members = test_engine::three(&dirs, |_| {}).await;
     // The first member has all shards at first. A backup lacks those of which its member has no replica yet.
     for member in &members {
         let placed =
@@ -219,11 +218,11 @@ async fn a_backup_is_restored_as_a_cluster_and_as_a_single_server() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let addresses = support::cluster::three();
+    let addresses = test_engine::cluster::three();
     let open = |number: usize, shards: u32| {
         let addresses = &addresses;
         Member::open_with(dirs[number - 1].path(), move |options| {
-            support::cluster::clustered(options, number, addresses);
+            test_engine::cluster::clustered(options, number, addresses);
             let cluster = options.cluster.as_mut().expect("set above");
             cluster.bootstrap_expect = usize::from(number == 1);
             cluster.peers.truncate(1);
@@ -231,15 +230,16 @@ async fn a_joining_member_takes_the_number_of_shards_unless_it_is_configured() {
         })
     };
     let first = open(1, 4).await;
-    support::formed(std::slice::from_ref(&first)).await;
+    test_engine::formed(std::slice::from_ref(&first)).await;
 
     let configured = open(3, 5).await;
-    let why = tokio::time::timeout(support::LIMIT, configured.engine.ended()).await.expect("it is refused");
+    let why =
+        tokio::time::timeout(test_engine::LIMIT, configured.engine.ended()).await.expect("it is refused");
     assert!(why.starts_with("the cluster has 4 shards, this member's data directory 5"), "{why}");
     configured.stop().await;
 
     let second = open(2, 0).await;
-    tokio::time::timeout(support::LIMIT, second.engine.restart()).await.expect("it asks for a restart");
+    tokio::time::timeout(test_engine::LIMIT, second.engine.restart()).await.expect("it asks for a restart");
     second.stop().await;
     let members = [first, open(2, 0).await];
     assert_eq!(members[1].engine.options().shards, 4);

@@ -1,10 +1,10 @@
 //! Tests user-defined functions with real agents, which are processes of `python3`.
 
-use crate::support::agent::{function, kill, runs};
-use crate::support::{Member, lines, until};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+use test_engine::agent::{function, kill, runs};
+use test_engine::{Member, lines, until};
 use test_support::has_python;
 use test_support::until_async;
 

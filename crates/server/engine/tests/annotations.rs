@@ -1,7 +1,7 @@
 //! The annotations of alerts that Prometheus sends to one member of a cluster.
 
-use crate::support::{self, until};
 use model::{EventState, Level, TagSet, Value};
+use test_engine::until;
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ const DAY: i64 = 86_400_000_000_000;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_member_has_the_full_annotations_of_the_last_renewal() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let members = support::three(&dirs, |_| {}).await;
+    let members = test_engine::three(&dirs, |_| {}).await;
     let now = engine::clock::wall();
     for runbook in ["first".to_owned(), "long ".repeat(1000)] {
         let state = EventState {

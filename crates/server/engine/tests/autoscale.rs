@@ -1,11 +1,11 @@
 //! Autoscaling by a member that dies and comes back.
 
-use crate::support::kubernetes::Kubernetes;
-use crate::support::{Member, until};
 use engine::Scalers;
 use pipeline::nodes::autoscale::Platform;
 use scaler::Scaler;
 use std::path::Path;
+use test_engine::kubernetes::Kubernetes;
+use test_engine::{Member, until};
 use test_support::until_async;
 
 const SCRIPT: &str = "stream|from().measurement('m').groupBy('app')

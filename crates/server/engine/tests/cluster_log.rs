@@ -1,6 +1,5 @@
 //! The log of a cluster, as clients of one member follow it.
 
-use crate::support;
 use engine::cluster_log::{LogQuery, MemberLog};
 use std::sync::Arc;
 
@@ -15,7 +14,7 @@ impl MemberLog for Log {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn each_member_has_the_lines_of_the_others() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let members = support::three(&dirs, |_| {}).await;
+    let members = test_engine::three(&dirs, |_| {}).await;
     let query = LogQuery { reader: 7, tags: [("task".to_owned(), "cpu".to_owned())].into(), json: false };
     assert!(members[0].engine.other_log_lines(&query).await.is_empty(), "nobody serves an API yet");
 

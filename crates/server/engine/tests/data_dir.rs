@@ -1,7 +1,6 @@
 //! An unusable data directory is left unchanged, and the error names the problem and the remedy.
 
-use crate::support;
-use crate::support::Member;
+use test_engine::Member;
 
 async fn refused(dir: &std::path::Path, change: impl FnOnce(&mut engine::Options)) -> String {
     match Member::try_open(dir, change).await {
@@ -28,7 +27,7 @@ async fn other_number_of_shards() {
     Member::open(dir.path()).await.stop().await;
     let error = refused(dir.path(), |options| options.shards = 8).await;
     assert_eq!(error, "the data directory has 4 shards, the configuration says 8: set [cluster] shards = 4");
-    support::released(dir.path()).await;
+    test_engine::released(dir.path()).await;
     Member::open(dir.path()).await.stop().await;
 }
 

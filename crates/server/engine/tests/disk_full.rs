@@ -2,11 +2,9 @@
 //! disk is filled by a limit on the size of this process's files, so this test has a program to
 //! itself.
 
-mod support;
-
 use engine::WriteError;
-use support::Member;
-use support::op::Op;
+use test_engine::Member;
+use test_engine::op::Op;
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
 

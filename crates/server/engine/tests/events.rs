@@ -1,16 +1,15 @@
 //! Events on their way to topics and handlers: once into a topic, at least once to a handler, past
 //! receivers that are dead.
 
-use crate::support;
-use crate::support::op::Op;
-use crate::support::sink::{SILENT, Sink};
-use crate::support::{LIMIT, Member, lines, until};
 use catalog::{Command, OutboxLimits};
 use model::{Event, Identity, Level};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use test_engine::op::Op;
+use test_engine::sink::{SILENT, Sink};
+use test_engine::{LIMIT, Member, lines, until};
 
 /// Every point above 10 is an event.
 fn alert(rest: &str) -> String {
@@ -119,7 +118,7 @@ async fn new_entries_in_the_places_of_lost_ones_have_events() {
     member.engine.settle().await;
     member.crash().await;
 
-    support::change_catalog(dir.path(), |catalog| {
+    test_engine::change_catalog(dir.path(), |catalog| {
         let known = catalog.deliveries().next().expect("a delivery that waits").event.clone();
         let of_lost = |shard| {
             let identity = Identity { shard, index: 1000, sequence: 0 };

@@ -1,8 +1,8 @@
 //! Small writes of independent clients share log entries, and their points keep their order.
 
-use crate::support::{self, Member};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::time::Duration;
+use test_engine::Member;
 
 /// The sum is the last square less the first only if no point is lost or overtaken.
 const SUM_OF_STEPS: &str = "stream|from().measurement('m').groupBy('host')|derivative('square').nonNegative().as('step')\
@@ -55,7 +55,7 @@ async fn write_as_a_fleet(members: Vec<Member>) {
             }
         }
     };
-    tokio::time::timeout(support::LIMIT, rounds).await.expect("writes share entries");
+    tokio::time::timeout(test_engine::LIMIT, rounds).await.expect("writes share entries");
     drop(pending);
     futures::future::join_all(members.iter().map(|member| member.engine.settle())).await;
 
@@ -74,5 +74,5 @@ async fn on_a_single_server() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn in_a_cluster() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    write_as_a_fleet(support::three(&dirs, |_| {}).await).await;
+    write_as_a_fleet(test_engine::three(&dirs, |_| {}).await).await;
 }

@@ -1,6 +1,6 @@
 //! The cost of an operation must not grow with the number of tasks, series or alerts. It is measured in allocated bytes.
 
-use crate::support::Member;
+use test_engine::Member;
 use test_support::allocator;
 
 const FEW: usize = 30;

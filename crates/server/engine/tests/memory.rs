@@ -2,9 +2,8 @@
 
 mod growth;
 mod script_memory;
-mod support;
 
-use support::Member;
+use test_engine::Member;
 use test_support::allocator;
 
 #[global_allocator]
@@ -54,7 +53,7 @@ async fn tasks_that_come_and_go_leave_nothing() {
         for number in measurement * ROUNDS..(measurement + 1) * ROUNDS {
             round(&member, number, &file).await;
         }
-        support::until("their alerts to be resolved", || {
+        test_engine::until("their alerts to be resolved", || {
             member.engine.catalog().alerting().topics.iter().next().is_none()
         })
         .await;
@@ -63,7 +62,7 @@ async fn tasks_that_come_and_go_leave_nothing() {
     let grown = bytes.windows(2).map(|two| two[1] - two[0]).min().expect("there are several");
     assert!(grown < ROUNDS as isize * 400, "{grown} bytes more after each {ROUNDS} rounds: {bytes:?}");
     assert_eq!(member.engine.catalog().topics().count(), 0);
-    support::until("the lanes to be gone", || member.engine.stats().lanes.is_empty()).await;
+    test_engine::until("the lanes to be gone", || member.engine.stats().lanes.is_empty()).await;
     member.stop().await;
 
     let data_dir = store::DataDir::open(dir.path().join("data")).expect("the directory");

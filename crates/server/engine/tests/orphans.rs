@@ -1,12 +1,12 @@
 //! Alerts end with their sources, and reminders have current values.
 
-use crate::support::receivers::handler;
-use crate::support::{Member, lines, until};
 use engine::TaskChange;
 use model::Level;
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
+use test_engine::receivers::handler;
+use test_engine::{Member, lines, until};
 use test_support::http::{Response, Server};
 
 async fn open(dir: &Path) -> Member {

@@ -1,9 +1,5 @@
 //! Overrides of the configuration: applied while tasks run, agreed on by all members, and kept.
 
-use crate::support;
-use crate::support::cluster::{Address, clustered};
-use crate::support::sink::Sink;
-use crate::support::{Member, until};
 use config::Config;
 use config::tables::{Mqtt, Slack};
 use engine::status::ServiceView;
@@ -12,6 +8,9 @@ use pipeline::nodes::http_post::Endpoint;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
+use test_engine::cluster::{Address, clustered};
+use test_engine::sink::Sink;
+use test_engine::{Member, until};
 use test_support::until_async;
 
 const SCRIPT: &str = "stream|from().measurement('m')|alert().crit(lambda: TRUE).slack()";
@@ -277,7 +276,7 @@ async fn join(dir: &Path, number: usize, addresses: &[Address]) -> Member {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn all_members_have_the_same_overrides() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let addresses = support::cluster::three();
+    let addresses = test_engine::cluster::three();
     let joined = (1..=3).map(|number| join(dirs[number - 1].path(), number, &addresses));
     let mut members = futures::future::join_all(joined).await;
     let channel = |member: &Member| member.engine.configuration().borrow().slack[0].channel.clone();

@@ -1,15 +1,13 @@
 //! A log entry crashes the process at most twice. Then the task or entry that causes the crash is set aside, and
 //! everything else continues.
 
-mod support;
-
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use store::{Log, Record};
-use support::Member;
-use support::child::ChildMember;
-use support::op::{Op, Snapshot};
+use test_engine::Member;
+use test_engine::child::ChildMember;
+use test_engine::op::{Op, Snapshot};
 
 /// The system allocator, with a maximum allocation size. A larger allocation aborts the process, as on a machine
 /// that is out of memory.
@@ -56,7 +54,7 @@ async fn member_process() {
     if let Some(max) = std::env::var(VARIABLE).ok().and_then(|max| max.parse().ok()) {
         PIECE_MAX.store(max, Relaxed);
     }
-    support::child::serve().await;
+    test_engine::child::serve().await;
 }
 
 fn start(dir: &Path, piece_max: usize) -> Option<ChildMember> {

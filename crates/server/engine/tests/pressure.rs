@@ -1,12 +1,11 @@
 //! Tasks that do not keep up: writers wait and are then rejected, and all acknowledged writes are processed.
 
-use crate::support;
-use crate::support::op::Op;
-use crate::support::{Member, lines, until};
 use engine::{Waiting, WriteError};
 use std::sync::Arc;
 use std::sync::mpsc;
 use std::time::Duration;
+use test_engine::op::Op;
+use test_engine::{Member, lines, until};
 
 const QUEUE_BYTES: usize = 20_000;
 
@@ -90,7 +89,7 @@ async fn a_writer_is_refused_when_nothing_moves() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_writers_do_not_claim_the_same_capacity() {
     let dir = tempfile::tempdir().expect("a directory");
-    let member = Arc::new(open(dir.path(), support::LIMIT).await);
+    let member = Arc::new(open(dir.path(), test_engine::LIMIT).await);
     let held = hold(&member);
 
     // Fills the queue of the control thread.
@@ -172,7 +171,7 @@ async fn events_of_a_large_write_leave_before_all_of_it_has_run() {
     const EVENTS: u64 = 12_000;
 
     let dir = tempfile::tempdir().expect("a directory");
-    let mut member = open(dir.path(), support::LIMIT).await;
+    let mut member = open(dir.path(), test_engine::LIMIT).await;
     let held = hold(&member);
     let body: String = (0..EVENTS).map(|at| format!("m v=1 {at}\n")).collect();
     member.write(&body).await;
@@ -267,8 +266,8 @@ async fn tasks_that_are_stopped_in_a_storm_lose_no_event() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_engine_responds() {
     let dir = tempfile::tempdir().expect("a directory");
-    let member = open(dir.path(), support::LIMIT).await;
-    member.engine.stop(support::LIMIT).await;
+    let member = open(dir.path(), test_engine::LIMIT).await;
+    member.engine.stop(test_engine::LIMIT).await;
     assert!(matches!(member.try_write("m v=1 1\n").await, Err(WriteError::Stopping)));
     let refused = member.try_define("u", SCRIPT).await.expect_err("it is stopping").to_string();
     assert_eq!(refused, "the server is stopping");

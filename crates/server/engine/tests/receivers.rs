@@ -1,10 +1,5 @@
 //! What receivers get from a single server when inhibitors, silences and operators interfere with an alert.
 
-use crate::support::receivers::{
-    CRITICAL, OK, Receivers, TOPIC, WARNING, alert_script, group_id, handler, point, prometheus_alert,
-    silence,
-};
-use crate::support::{Member, until};
 use alert_types::HandlerSpec;
 use alerting::record::Selected;
 use catalog::Status;
@@ -13,6 +8,11 @@ use engine::TaskChange;
 use model::Level;
 use serde_json::json;
 use tempfile::TempDir;
+use test_engine::receivers::{
+    CRITICAL, OK, Receivers, TOPIC, WARNING, alert_script, group_id, handler, point, prometheus_alert,
+    silence,
+};
+use test_engine::{Member, until};
 
 /// A node that changes the number of the alert node behind it.
 const INSERTED: &str = "|where(lambda: \"v\" > 0)";

@@ -1,10 +1,10 @@
 //! Tasks whose scripts are edited while they run.
 
-use crate::support::{Member, change_catalog, lines, until};
 use catalog::Command;
 use engine::{Reloaded, TaskChange};
 use pipeline::partition::Placement;
 use shard::definition::Definition;
+use test_engine::{Member, change_catalog, lines, until};
 
 /// A count, and an alert that notifies only of changes.
 fn script(file: &std::path::Path, between: &str, message: &str) -> String {

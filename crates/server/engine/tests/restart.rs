@@ -1,13 +1,12 @@
 //! Nothing is forgotten when the process dies: a member that is killed between any two operations
 //! shows and delivers what one that was never killed does.
 
-use crate::support;
-use crate::support::child::ChildMember;
-use crate::support::op::{Op, Snapshot};
-use crate::support::{Member, lines};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::path::Path;
+use test_engine::child::ChildMember;
+use test_engine::op::{Op, Snapshot};
+use test_engine::{Member, lines};
 
 /// Every kind of state: a window that slides, one that tumbles, one that spans all groups, counts,
 /// durations, differences, a join and alert levels. `LOG` is a file.
@@ -51,7 +50,7 @@ fn definitions(log: &Path) -> Vec<Op> {
 /// The process that [`ChildMember`] starts; nothing when the tests run.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_process() {
-    support::child::serve().await;
+    test_engine::child::serve().await;
 }
 
 /// The events in a log handler's file, each once, in order, by event id.

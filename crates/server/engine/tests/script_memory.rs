@@ -1,7 +1,5 @@
 //! Scripts that are checked at the same time take no more memory than one.
 
-use crate::support;
-use crate::support::Member;
 use catalog::{Dbrp, Status};
 use engine::SCRIPT_BYTES_MAX;
 use engine::{NewTask, TaskError};
@@ -9,6 +7,7 @@ use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use test_engine::Member;
 use test_support::allocator;
 
 /// Concurrent requests.
@@ -121,7 +120,7 @@ async fn many_checks_do_not_hold_up_a_definition() {
         })
         .collect();
 
-    support::until("the first check to end", || done.load(Relaxed) > 0).await;
+    test_engine::until("the first check to end", || done.load(Relaxed) > 0).await;
     member.define("t", "stream|from()|log()").await;
     let done = done.load(Relaxed);
     assert!(done < CHECKS / 2, "the definition waited for {done} checks");

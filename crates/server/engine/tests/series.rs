@@ -1,10 +1,10 @@
 //! Series are freed when no group needs them, and refused with a warning when there is no memory for more.
 
-use crate::support::{self, Member, until};
 use engine::Options;
 use engine::unread::Reason;
 use member::freeing::Collector;
 use std::ops::Range;
+use test_engine::{Member, until};
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
 
@@ -138,7 +138,7 @@ async fn series_that_no_task_groups_by_never_reach_the_limit() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_members_free_the_series_of_expired_groups_and_results_are_unchanged() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().expect("a directory"));
-    let members = support::three(&dirs, |_| {}).await;
+    let members = test_engine::three(&dirs, |_| {}).await;
     members[0]
         .define("pods", "stream|from().measurement('m').groupBy('pod').groupTTL(1s)|httpOut('n')")
         .await;

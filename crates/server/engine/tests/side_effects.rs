@@ -1,11 +1,11 @@
 //! Tests the side effects of tasks: posts, points written back, and sources that are read.
 
-use crate::support::sink::{SILENT, Sink};
-use crate::support::{Member, until};
 use catalog::Status;
 use engine::{NewTask, TaskError};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use test_engine::sink::{SILENT, Sink};
+use test_engine::{Member, until};
 use test_support::http::{Response, Server};
 use test_support::until_async;
 

@@ -1,4 +1,3 @@
 //! Whole clusters in a deterministic simulation.
 
 mod simulation;
-mod support;

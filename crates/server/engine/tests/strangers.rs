@@ -1,6 +1,5 @@
 //! A caller that knows the secret of a cluster but is no member of it may ask to join, and nothing else.
 
-use crate::support::{LIMIT, Member, until};
 use bytes::Bytes;
 use cluster::carrier::kind;
 use cluster::rpc::{Address, Identity, Link, LinkOptions, Security};
@@ -10,6 +9,7 @@ use futures::StreamExt;
 use futures::stream;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use test_engine::{LIMIT, Member, until};
 
 const SECRET: &str = "of this test, 1f6a0c4e9b7d2358";
 const CLUSTER: &str = "80b451da-7ca8-48f7-9d49-54839aec9dda";

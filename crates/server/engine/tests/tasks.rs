@@ -1,9 +1,5 @@
 //! A task changes at one position in each shard's log, and the catalog determines which tasks run after a crash.
 
-use crate::support;
-use crate::support::Member;
-use crate::support::fake_influxdb::FakeInfluxdb;
-use crate::support::op::Op;
 use catalog::{Command, Status};
 use engine::{InfluxClusters, TaskChange};
 use influx::{Cluster, Settings};
@@ -12,6 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Duration;
+use test_engine::Member;
+use test_engine::fake_influxdb::FakeInfluxdb;
+use test_engine::op::Op;
 use test_support::until_async;
 
 const COUNT: &str = "stream|from().measurement('m').groupBy('host')|stateCount(lambda: TRUE)|httpOut('n')";
@@ -264,7 +263,7 @@ async fn a_crash_between_catalog_and_log_is_repaired() {
         Command::UpdateTask { id: "stops".into(), patch: patch(Status::Disabled), now: 1 },
         Command::DeleteTask { id: "goes".into() },
     ];
-    support::change_catalog(dir.path(), |_| commands.into());
+    test_engine::change_catalog(dir.path(), |_| commands.into());
 
     let member = Member::open(dir.path()).await;
     write_all(&member, 2).await;

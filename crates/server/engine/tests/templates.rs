@@ -1,11 +1,10 @@
 //! Tasks that have their script from a template.
 
-use crate::support;
-use crate::support::{Member, until};
 use catalog::{Command, Status, Template, TemplateTask, TemplateUpdate, Var, VarKind};
 use engine::{NewTask, TaskChange, TaskError};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use test_engine::{Member, until};
 
 /// Counts the points above a threshold, and all points.
 const SCRIPT: &str = "dbrp \"db\".\"rp\"
@@ -232,7 +231,7 @@ async fn a_task_that_cannot_follow_does_not_keep_the_server_from_starting() {
     member.define("other", "stream|from().measurement('m')|stateCount(lambda: TRUE)|httpOut('n')").await;
     member.stop().await;
 
-    support::change_catalog(dir.path(), |catalog| {
+    test_engine::change_catalog(dir.path(), |catalog| {
         let before = catalog.template("t").expect("it is there");
         let script = SCRIPT.replace("var limit int", "var limit int\nvar new int");
         let tasks = catalog.tasks_of_template("t").map(|task| TemplateTask {

@@ -1,10 +1,10 @@
 //! Topics and their handlers: inhibition between two tasks, chains of topics, and aggregation across a restart.
 
-use crate::support::{Member, lines, until};
 use alert_types::HandlerSpec;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
+use test_engine::{Member, lines, until};
 
 fn handler(id: &str, kind: &str, options: Value) -> HandlerSpec {
     HandlerSpec::new(id, kind, options.as_object().expect("an object").clone())

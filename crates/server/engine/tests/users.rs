@@ -1,7 +1,7 @@
 //! Authentication on a member that was down while users were deleted.
 
-use crate::support::{Member, cluster, formed, until};
 use catalog::User;
+use test_engine::{Member, cluster, formed, until};
 use test_support::until_async;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

@@ -1,6 +1,6 @@
 //! Defining, changing and deleting tasks, with Kapacitor's rules for what a request must hold.
 
-use super::before::PreviousRun;
+use super::previous_run::PreviousRun;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, Dbrp, Status, TaskKind, TaskPatch, Var, task_bytes};

@@ -1,6 +1,6 @@
 //! Chooses how a run is spread over shards. The choice is stored in its definition, so that all members route alike.
 
-use super::before::{PreviousRun, not_started};
+use super::previous_run::{PreviousRun, not_started};
 use crate::engine::Engine;
 use crate::error::TaskError;
 use pipeline::reload::kept_placement;

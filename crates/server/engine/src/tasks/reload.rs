@@ -1,8 +1,8 @@
 //! Reloads a running task with its current definition. Unchanged nodes keep their state.
 
-use super::before::PreviousRun;
 use super::change::TaskChange;
 use super::end::RETRY_DELAY;
+use super::previous_run::PreviousRun;
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{Command, Status};

@@ -1,8 +1,8 @@
 //! Templates: scripts that tasks share. A change of a template changes all of its tasks, or nothing.
 
 use super::Reloaded;
-use super::before::{PreviousRun, not_started};
 use super::change::{ScriptInfo, require_script};
+use super::previous_run::{PreviousRun, not_started};
 use crate::engine::Engine;
 use crate::error::TaskError;
 use catalog::{

@@ -1,9 +1,9 @@
 //! A backup from a member whose disk is full.
 
 use super::stage::{HOSTS, Scene};
-use crate::support::receivers::{CRITICAL, TOPIC};
 use member::catalog_store::{SAVE_INTERVAL, load_catalog};
 use store::{DataDir, State};
+use test_engine::receivers::{CRITICAL, TOPIC};
 use tokio::time::sleep;
 
 #[test]

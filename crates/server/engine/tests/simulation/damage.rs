@@ -2,10 +2,10 @@
 
 use super::health::can_stop;
 use super::stage::{HOSTS, Scene};
-use crate::support::receivers::{CRITICAL, OK};
 use std::path::Path;
 use std::time::Duration;
 use store::{Batch, Family, State};
+use test_engine::receivers::{CRITICAL, OK};
 use test_support::until_async;
 
 /// Damages a block that no start reads.

@@ -1,9 +1,9 @@
 //! A deadman judges only the time and the hosts that it has observed.
 
 use super::stage::{HOSTS, Scene};
-use crate::support::receivers::{CRITICAL, OK};
 use engine::clock::wall;
 use std::time::Duration;
+use test_engine::receivers::{CRITICAL, OK};
 use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(4);

@@ -1,9 +1,9 @@
 //! Receivers that one member, or every member, cannot reach.
 
 use super::stage::{HOSTS, Scene};
-use crate::support::receivers::{CRITICAL, OK, TOPIC, WARNING, group_id, handler};
 use serde_json::json;
 use std::time::{Duration, Instant};
+use test_engine::receivers::{CRITICAL, OK, TOPIC, WARNING, group_id, handler};
 use test_support::http::{Response, Server};
 use test_support::{until, until_async};
 use tokio::time::sleep;

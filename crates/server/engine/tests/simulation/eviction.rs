@@ -3,9 +3,9 @@
 use super::scenes::cluster;
 use super::stage::Scene;
 use super::story::Story;
-use crate::support::receivers::{CRITICAL, OK, alert_script};
 use std::time::Duration;
 use store::Sync;
+use test_engine::receivers::{CRITICAL, OK, alert_script};
 use test_support::chance::Chance;
 use tokio::time::sleep;
 

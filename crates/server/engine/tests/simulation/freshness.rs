@@ -2,11 +2,11 @@
 
 use super::stage::Scene;
 use super::writers::write_lines;
-use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, handler, prometheus_alert};
 use catalog::received::RECEIVED;
 use engine::clock::wall;
 use serde_json::json;
 use std::time::{Duration, Instant};
+use test_engine::receivers::{CRITICAL, OK, TOPIC, group_id, handler, prometheus_alert};
 use test_support::http::{Response, Server};
 use test_support::{until, until_async};
 use tokio::time::sleep;

@@ -7,13 +7,13 @@ use super::points::{self, DATA_CENTERS, VISITORS, WRITERS};
 use super::scenes::{end, leader, open_with};
 use super::story::Story;
 use super::writers::{write, write_lines};
-use crate::support::receivers::TOPIC;
 use engine::status::{ClusterError, ClusterStatus, Health, RecoverySource, ShardRecovery};
 use futures::future::join_all;
 use model::Level;
 use std::fmt::Write;
 use std::time::{Duration, Instant};
 use store::Sync;
+use test_engine::receivers::TOPIC;
 use test_support::until_async;
 
 /// A member that has been healthy for this long must accept a write.

@@ -3,9 +3,6 @@
 use super::member::name;
 use super::stage::{HOSTS, ISOLATED_AFTER, Scene};
 use super::writers::write_lines;
-use crate::support::receivers::{
-    CRITICAL, OK, TOPIC, WARNING, group_id, handler, point, prometheus_alert, silence,
-};
 use catalog::received::RECEIVED;
 use catalog::rejoin::BUILT_IN;
 use engine::clock::wall;
@@ -13,6 +10,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
+use test_engine::receivers::{
+    CRITICAL, OK, TOPIC, WARNING, group_id, handler, point, prometheus_alert, silence,
+};
 
 use test_support::{LIMIT, until, until_async};
 
@@ -351,7 +351,7 @@ async fn wait_for_count(scene: &Scene, task: &'static str, points: usize) {
     until_async(&format!("{points} points to be counted"), async || {
         let shown = scene.on(1, async move |engine| engine.endpoint(task, "n").await).await;
         let rows = shown.map(|(shown, _)| shown).unwrap_or_default();
-        let row = rows.iter().flatten().next().map(|row| crate::support::row_text(row)).unwrap_or_default();
+        let row = rows.iter().flatten().next().map(|row| test_engine::row_text(row)).unwrap_or_default();
         let count = serde_json::from_str::<Value>(&row).unwrap_or_default()["values"][0][1].clone();
         if count == points { Ok(()) } else { Err(row) }
     })

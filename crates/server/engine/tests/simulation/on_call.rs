@@ -2,11 +2,11 @@
 
 use super::freshness::{DELAY, fire, pages, with_timers};
 use super::stage::Scene;
-use crate::support::receivers::{CRITICAL, OK, TOPIC, group_id, silence};
 use alerting::record::Selected;
 use catalog::{Permission, User};
 use model::Level;
 use std::time::Duration;
+use test_engine::receivers::{CRITICAL, OK, TOPIC, group_id, silence};
 use tokio::time::sleep;
 
 async fn acknowledge(scene: &Scene, host: &str) {

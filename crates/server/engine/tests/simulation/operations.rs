@@ -3,11 +3,11 @@
 use super::coverage::Fault;
 use super::member::name;
 use super::story::{ORDER_TIMEOUT, Story};
-use crate::support::receivers::{TOPIC, alert_script, silence};
 use alert_types::{HandlerSpec, SilenceSpec};
 use engine::{Engine, TaskChange, TaskError};
 use futures::future::join_all;
 use std::time::Duration;
+use test_engine::receivers::{TOPIC, alert_script, silence};
 
 /// The id of the task, the handler and the silence that come and go.
 pub const SPARE: &str = "spare";

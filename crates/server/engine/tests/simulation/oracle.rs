@@ -4,10 +4,10 @@ mod tests;
 
 use super::coverage::Excuse;
 use super::points::{self, BODIES, ENDPOINTS, WRITERS};
-use crate::support::receivers::{OK, Receivers, TOPIC};
-use crate::support::{Member, row_text, sink::Sink};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use test_engine::receivers::{OK, Receivers, TOPIC};
+use test_engine::{Member, row_text, sink::Sink};
 
 /// Most differences that are shown.
 const SHOWN_MAX: usize = 4;

@@ -1,9 +1,9 @@
 //! The points that are written and the tasks that read them. Every seed writes the same points, so that one
 //! reference serves all.
 
-use crate::support::receivers::TOPIC;
 use engine::NewTask;
 use std::fmt::Write;
+use test_engine::receivers::TOPIC;
 use test_support::chance::Chance;
 
 /// Concurrent writers. They share no hosts, so the order within a group is deterministic.

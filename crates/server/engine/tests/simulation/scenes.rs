@@ -7,7 +7,6 @@ use super::oracle::Reference;
 use super::points::VISITORS;
 use super::story::Story;
 use super::writers::write;
-use crate::support::receivers::silence;
 use catalog::{Command, ShardPlace};
 use cluster::carrier::kind;
 use cluster::{MemberId, Topic};
@@ -15,6 +14,7 @@ use engine::status::{ClusterStatus, Role};
 use std::time::{Duration, Instant};
 use store::Sync;
 use test_cluster::net::Net;
+use test_engine::receivers::silence;
 use test_support::chance::Chance;
 use test_support::{LIMIT, until_async};
 

@@ -4,10 +4,10 @@ use super::member::Client;
 use super::scenes::open_with;
 use super::story::Story;
 use super::writers::write_lines;
-use crate::support::receivers::{TOPIC, alert_script, group_id, point};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use store::Sync;
+use test_engine::receivers::{TOPIC, alert_script, group_id, point};
 use test_support::until_async;
 
 /// Several election timeouts, so that a busy machine alone rarely isolates a member.

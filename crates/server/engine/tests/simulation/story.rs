@@ -8,11 +8,11 @@ use super::pager::Pager;
 use super::points::WRITERS;
 use super::unkeyed::{self, UnkeyedWriters};
 use super::writers::{Clients, write_all};
-use crate::support::{receivers::Receivers, sink::Sink};
 use cluster::MemberId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use test_cluster::net::Net;
+use test_engine::{receivers::Receivers, sink::Sink};
 use test_support::chance::Chance;
 use tokio::task::JoinSet;
 

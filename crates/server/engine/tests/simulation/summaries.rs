@@ -3,9 +3,9 @@
 use super::scenes::cluster;
 use super::stage::Scene;
 use super::story::Story;
-use crate::support::receivers::{OK, WARNING};
 use std::time::Duration;
 use store::Sync;
+use test_engine::receivers::{OK, WARNING};
 use test_support::chance::Chance;
 use test_support::until_async;
 use tokio::time::sleep;

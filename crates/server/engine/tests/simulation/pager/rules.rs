@@ -1,10 +1,10 @@
 //! The tasks, handlers and routes whose notifications the model checks. Durations are in its ticks.
 
 use super::TICK;
-use crate::support::receivers::handler;
 use alert_types::HandlerSpec;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use test_engine::receivers::handler;
 use test_support::chance::Chance;
 use test_support::specification::Endpoint;
 
