@@ -189,7 +189,7 @@ impl Standalone {
         Ok((position, written))
     }
 
-    /// Runs the new entries of one of these shards on each of their workers.
+    /// Has each worker of these shards run its queued entries, once.
     fn run_entries(&self, shards: &[u32]) {
         let workers = self.host.workers.len();
         for (at, &shard) in shards.iter().enumerate() {
