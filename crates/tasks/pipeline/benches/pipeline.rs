@@ -1,5 +1,5 @@
 //! The pipeline alone: entries of 5000 points of 1000 hosts into one shard, by task. The scripts
-//! and the points are those of the load script for whole servers, so the figures can be compared.
+//! and the points are those of the load script for whole servers, so the results can be compared.
 
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
 use jiff::tz::TimeZone;
@@ -105,7 +105,7 @@ impl Load {
     }
 
     fn series(&self) -> Vec<Series> {
-        let of = |name: &str| {
+        let series_of = |name: &str| {
             let origin = Load::origin(name);
             (0..HOSTS).map(move |host| Series {
                 origin: origin.clone(),
@@ -116,23 +116,31 @@ impl Load {
                 ]),
             })
         };
-        if self.with_mem { of("cpu").chain(of("mem")).collect() } else { of("cpu").collect() }
+        if self.with_mem {
+            series_of("cpu").chain(series_of("mem")).collect()
+        } else {
+            series_of("cpu").collect()
+        }
     }
 
     fn entry(&mut self) -> Entry {
         let measurements: &[&str] = if self.with_mem { &["cpu", "mem"] } else { &["cpu"] };
-        let each = POINTS / measurements.len() as u32;
+        let per_measurement = POINTS / measurements.len() as u32;
         let run = |(number, name): (usize, &&str)| {
             let value = |i: u32| f64::from((i * 31) & 4095) * 0.02;
             let field = if *name == "cpu" { "usage" } else { "used" };
-            let floats = |f: fn(u32) -> f64| Column::from((0..each).map(f).collect::<Vec<f64>>());
+            let floats = |f: fn(u32) -> f64| Column::from((0..per_measurement).map(f).collect::<Vec<f64>>());
             SourceRun {
                 origin: Load::origin(name),
-                times: (0..each).map(|i| (self.second + i64::from(i / HOSTS)) * 1_000_000_000).collect(),
-                series: (0..each).map(|i| i % HOSTS + number as u32 * HOSTS).collect(),
-                ordinals: (0..each).map(|i| i * measurements.len() as u32 + number as u32).collect(),
+                times: (0..per_measurement)
+                    .map(|i| (self.second + i64::from(i / HOSTS)) * 1_000_000_000)
+                    .collect(),
+                series: (0..per_measurement).map(|i| i % HOSTS + number as u32 * HOSTS).collect(),
+                ordinals: (0..per_measurement)
+                    .map(|i| i * measurements.len() as u32 + number as u32)
+                    .collect(),
                 fields: vec![
-                    (field.into(), Column::from((0..each).map(value).collect::<Vec<f64>>())),
+                    (field.into(), Column::from((0..per_measurement).map(value).collect::<Vec<f64>>())),
                     ("sys".into(), floats(|_| 1.5)),
                 ],
             }
@@ -140,7 +148,7 @@ impl Load {
         let runs = measurements.iter().enumerate().map(run).collect();
         let entry =
             Entry { clock: self.second, first_series: 0, new_series: Vec::new(), runs, named: Vec::new() };
-        self.second += i64::from(each.div_ceil(HOSTS));
+        self.second += i64::from(per_measurement.div_ceil(HOSTS));
         entry
     }
 
@@ -164,20 +172,20 @@ fn bench(c: &mut Criterion, name: &str, scripts: Vec<String>, with_mem: bool) {
 }
 
 fn all(c: &mut Criterion) {
-    let one = |script: &str| vec![script.to_owned()];
-    bench(c, "alert", one(ALERT), false);
-    bench(c, "alert firing", one(FIRING), false);
-    bench(c, "window", one(WINDOW), false);
-    bench(c, "window sliding", one(SLIDING), false);
-    bench(c, "eval", one(EVAL), false);
-    bench(c, "join", one(JOIN), true);
-    bench(c, "union", one(UNION), true);
-    bench(c, "flatten", one(FLATTEN), false);
-    bench(c, "combine", one(COMBINE), false);
+    let single = |script: &str| vec![script.to_owned()];
+    bench(c, "alert", single(ALERT), false);
+    bench(c, "alert firing", single(FIRING), false);
+    bench(c, "window", single(WINDOW), false);
+    bench(c, "window sliding", single(SLIDING), false);
+    bench(c, "eval", single(EVAL), false);
+    bench(c, "join", single(JOIN), true);
+    bench(c, "union", single(UNION), true);
+    bench(c, "flatten", single(FLATTEN), false);
+    bench(c, "combine", single(COMBINE), false);
 
     for (name, node) in ROWS {
         let script = format!("stream|from().measurement('cpu').groupBy('host'){node}");
-        bench(c, name, one(&script), false);
+        bench(c, name, single(&script), false);
     }
 
     let hundred = (0..100).map(|i| {

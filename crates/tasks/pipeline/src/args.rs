@@ -1,5 +1,5 @@
 //! The arguments of chain methods and properties, with Kapacitor's errors. Kapacitor calls Go
-//! methods by reflection, and users search the web for what Go says about a wrong argument.
+//! methods by reflection, and users search the web for Go's message about a wrong argument.
 
 use std::sync::Arc;
 use tick::Value;
@@ -108,12 +108,15 @@ impl Arg for serde_json::Value {
 }
 
 /// Go's error about a call with too many arguments.
-pub const TOO_MANY: &str = "reflect: Call with too many input arguments";
+const TOO_MANY: &str = "reflect: Call with too many input arguments";
 
 #[derive(Clone, Debug, PartialEq)]
+#[deprecated = "RENAME Refused ArgumentError"]
 pub enum Refused {
     /// The error names the place of the call.
     Here(String),
+    /// Like `Here`, for a call with too many arguments.
+    TooMany(String),
     /// The error is about the whole script, as in Kapacitor.
     Script(String),
 }
@@ -125,8 +128,12 @@ impl From<String> for Refused {
 }
 
 impl Args<'_> {
+    fn call_message(&self, why: &str) -> String {
+        format!("error calling func {:?} on obj {}: {why}", self.name, self.receiver)
+    }
+
     fn wrong(&self, why: String) -> Refused {
-        Refused::Here(format!("error calling func {:?} on obj {}: {why}", self.name, self.receiver))
+        Refused::Here(self.call_message(&why))
     }
 
     pub fn len(&self) -> usize {
@@ -146,7 +153,7 @@ impl Args<'_> {
             return Err(self.wrong("reflect: Call with too few input arguments".into()));
         }
         if self.len() > most {
-            return Err(self.wrong(TOO_MANY.into()));
+            return Err(Refused::TooMany(self.call_message(TOO_MANY)));
         }
         Ok(())
     }
@@ -212,7 +219,7 @@ impl Args<'_> {
             .collect()
     }
 
-    /// A property without arguments, which switches something on.
+    /// A property without arguments, which enables an option.
     pub fn flag(&self) -> Result<bool, Refused> {
         self.exactly(0)?;
         Ok(true)

@@ -22,7 +22,7 @@ pub struct Budget {
     summary_bytes: [AtomicI64; 2],
 }
 
-/// The kinds of summaries have separate limits, so that many series leave room for the groups of alerts.
+/// The kinds of summaries have separate limits, so that many series cannot use up the capacity for the groups of alerts.
 #[derive(Clone, Copy)]
 pub enum SummaryPool {
     Activity,
@@ -81,7 +81,7 @@ impl Budget {
         self.traces_max > 0
     }
 
-    fn is_kept(&self) -> bool {
+    fn is_within_limit(&self) -> bool {
         self.held.load(Relaxed) <= self.max
     }
 
@@ -98,7 +98,7 @@ impl Budget {
     }
 }
 
-/// A part of the memory for traces that holds something else. Dropping it gives the part back.
+/// A part of the memory for traces that holds something else. Dropping it releases the reservation.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     budget: Arc<Budget>,
@@ -128,7 +128,7 @@ impl Drop for Reservation {
     }
 }
 
-/// The part of one shard in a [`Budget`]. Dropping it gives the part back.
+/// The part of one shard in a [`Budget`]. Dropping it releases that part.
 #[derive(Debug, Default)]
 pub(crate) struct Share {
     /// Bytes that the shard's tasks hold.
@@ -153,7 +153,7 @@ impl Share {
     pub fn exceeded(&mut self) -> Option<Arc<Budget>> {
         let unchanged = (self.held - self.reported).abs() < REPORTED_MIN;
         // Memory may have become short since.
-        if unchanged && self.budget.as_ref()?.is_kept() { None } else { self.report(1.0) }
+        if unchanged && self.budget.as_ref()?.is_within_limit() { None } else { self.report(1.0) }
     }
 
     /// Like [`Self::exceeded`], but compares with a `part` of the budget, and always reports.
@@ -163,6 +163,7 @@ impl Share {
         let new = self.held - self.reported;
         self.reported = self.held;
         let all = budget.held.fetch_add(new, Relaxed) + new;
+
         let equal_part = budget.max / budget.shards.load(Relaxed).max(1);
         let exceeded = all as f64 > budget.max as f64 * part && self.held > equal_part / 2;
         (exceeded && (budget.is_memory_short)()).then(|| budget.clone())
@@ -185,18 +186,18 @@ mod tests {
     #[test]
     fn the_larger_shard_pays() {
         let budget = Arc::new(Budget::new(100 << 20, || true, || ()));
-        let mut one = Share::new(budget.clone());
+        let mut larger = Share::new(budget.clone());
         let mut other = Share::new(budget.clone());
-        one.held = 80 << 20;
-        assert!(one.exceeded().is_none());
+        larger.held = 80 << 20;
+        assert!(larger.exceeded().is_none());
 
         other.held = 22 << 20;
         assert!(other.exceeded().is_none(), "it has less than its part");
 
-        one.held += 1 << 20;
-        assert!(one.exceeded().is_some());
+        larger.held += 1 << 20;
+        assert!(larger.exceeded().is_some());
 
-        drop(one);
+        drop(larger);
         assert_eq!(budget.held.load(Relaxed), 22 << 20);
 
         other.held = 99 << 20;

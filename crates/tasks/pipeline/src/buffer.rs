@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// The part of each point that is kept.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Wanted {
+pub enum Projection {
     All,
     /// One field and the time, which is all that an aggregate needs.
     Field(String),
@@ -59,16 +59,16 @@ impl Buffer {
         (self.len() * 2 + columns.sum::<usize>()) * size_of::<f64>()
     }
 
-    pub fn push(&mut self, rows: &Rows, row: usize, series: &SeriesTable, wanted: &Wanted) {
+    pub fn push(&mut self, rows: &Rows, row: usize, series: &SeriesTable, wanted: &Projection) {
         let before = self.times.len();
         self.times.push(rows.times[row]);
         match wanted {
-            Wanted::Field(name) => {
+            Projection::Field(name) => {
                 if let Some(field) = rows.fields.iter().find(|f| *f.name == **name) {
                     self.push_field(field, row, before);
                 }
             }
-            Wanted::All => {
+            Projection::All => {
                 self.tags.push(rows.tags.get(row, series).clone());
                 for field in &rows.fields {
                     if field.column.mask.get(row) {

@@ -1,5 +1,5 @@
 //! When a node emits, relative to its timestamps, while the task's sources are live. Nodes that compare data with the clock
-//! use this to tell the effects of the script from a silent source or a wrong timestamp.
+//! use this to distinguish the effects of the script from a silent source or a wrong timestamp.
 
 /// The assumed interval of a source's points, in nanoseconds: Telegraf's default.
 const SOURCE_INTERVAL: i64 = 10_000_000_000;

@@ -18,7 +18,7 @@ use tick::{Arg, Diagnostic, Host, Mode, ObjectId, TaskType, Value, VarInfo};
 
 /// Codes of the diagnostics made here; `tick::codes` has the language's own.
 mod codes {
-    /// The arguments of a call do not fit.
+    /// The arguments of a call are invalid.
     pub const ARGUMENTS: &str = "P001";
     /// The script as a whole does not describe a pipeline.
     pub const PIPELINE: &str = "P002";
@@ -27,6 +27,7 @@ mod codes {
 /// Nodes of one task. An alert takes 10 KB, and the time to place the nodes grows faster than their number.
 const NODES_MAX: usize = 5000;
 
+#[deprecated = "RENAME Compiled CompiledScript"]
 pub struct Compiled {
     pub graph: Graph,
     pub vars: BTreeMap<String, VarInfo>,
@@ -63,7 +64,7 @@ pub fn compile_with(
         && let Some(source) = builder.root(source_kind(task_type).name)
     {
         builder.deadman(source.0 as usize, &switch).map_err(|refused| match refused {
-            Refused::Here(why) | Refused::Script(why) => whole(why),
+            Refused::Here(why) | Refused::TooMany(why) | Refused::Script(why) => whole(why),
         })?;
     }
 
@@ -87,7 +88,7 @@ pub struct Builder<'a> {
     functions: &'a Functions,
 }
 
-/// Nodes without output. Kapacitor says that they have no edge.
+/// Nodes without output. In Kapacitor's errors, their edge type is `noedge`.
 const SINKS: [&str; 2] = ["kapacitorLoopback", "influxDBOut"];
 
 fn is_sink(node: &GraphNode) -> bool {
@@ -99,13 +100,13 @@ fn followers(parent: &GraphNode) -> impl Iterator<Item = &'static Kind> {
     let source = parent.parents.is_empty();
     let sink = is_sink(parent);
     let is = |kind: &'static Kind| std::ptr::eq(parent.kind, kind);
-    let selects = is(&nodes::stream::KIND) || is(&nodes::from::KIND);
-    let asks = is(&nodes::batch::KIND);
+    let is_stream_source = is(&nodes::stream::KIND) || is(&nodes::from::KIND);
+    let is_batch_source = is(&nodes::batch::KIND);
 
     nodes::all().filter(move |kind| match kind.name {
         "stats" | "deadman" => true,
-        "from" => selects,
-        "query" | "queryFlux" => asks,
+        "from" => is_stream_source,
+        "query" | "queryFlux" => is_batch_source,
         _ => !source && !sink,
     })
 }
@@ -165,7 +166,7 @@ impl<'a> Builder<'a> {
 
     fn link(&mut self, receiver: ObjectId, member: &Ident, args: &[Arg]) -> Result<Value, Refused> {
         let parent = self.node(receiver);
-        let kind = followers(parent).find(|k| same_name(&member.name, k.name)).expect("has_member said so");
+        let kind = followers(parent).find(|k| same_name(&member.name, k.name)).expect("has_member found it");
         let receiver_type = self.describe(receiver);
         let values: Vec<Value> = args.iter().map(|arg| arg.value.clone()).collect();
         let call = Args { values: &values, name: &member.name, receiver: &receiver_type };
@@ -259,27 +260,29 @@ impl<'a> Builder<'a> {
 
     /// Adds a `stats` node to a node. A node without children gets a `noop` child, to have
     /// somewhere to send to.
-    fn tap(&mut self, of: usize, definition: Box<dyn Definition>) -> usize {
-        let at = self.push(&nodes::stats::KIND, definition, vec![of]);
-        self.nodes[of].taps.push(at);
-        if self.nodes[of].children.is_empty() {
+    fn tap(&mut self, tapped: usize, definition: Box<dyn Definition>) -> usize {
+        let at = self.push(&nodes::stats::KIND, definition, vec![tapped]);
+        self.nodes[tapped].taps.push(at);
+        if self.nodes[tapped].children.is_empty() {
             let number = self.nodes[at].number + 1;
-            let sink = &self.nodes[of];
+            let sink = &self.nodes[tapped];
             let refused = is_sink(sink).then(|| {
                 let stem = sink.stem();
-                let of = sink.number;
-                format!("cannot add child no edge expected: {stem}{of}:noedge -> noop{number}:noedge")
+                let sink_number = sink.number;
+                format!(
+                    "cannot add child no edge expected: {stem}{sink_number}:noedge -> noop{number}:noedge"
+                )
             });
-            self.add(&nodes::noop::KIND, Box::new(Noop { refused }), vec![of]);
+            self.add(&nodes::noop::KIND, Box::new(Noop { refused }), vec![tapped]);
         }
         at
     }
 
     /// Adds the nodes that a `deadman` call stands for. Returns the last one, which the rest of the
     /// chain refers to.
-    fn deadman(&mut self, of: usize, switch: &Deadman) -> Result<usize, Refused> {
+    fn deadman(&mut self, tapped: usize, switch: &Deadman) -> Result<usize, Refused> {
         let interval = switch.stats();
-        let stats = self.tap(of, create(&nodes::stats::KIND, &interval)?);
+        let stats = self.tap(tapped, create(&nodes::stats::KIND, &interval)?);
         write_call(&mut self.nodes[stats].calls, nodes::stats::KIND.name, &interval);
         self.set_all(stats, [("align", Vec::new())])?;
 
@@ -288,7 +291,7 @@ impl<'a> Builder<'a> {
         self.set_all(derivative, switch.derivative())?;
 
         let alert = self.add(&nodes::alert::KIND, create(&nodes::alert::KIND, &[])?, vec![derivative]);
-        let name = format!("{}{}", self.nodes[of].stem(), self.nodes[of].number);
+        let name = format!("{}{}", self.nodes[tapped].stem(), self.nodes[tapped].number);
         self.set_all(alert, switch.alert(&name, self.deadman))?;
         Ok(alert)
     }
@@ -326,7 +329,7 @@ impl<'a> Builder<'a> {
     fn set_property(&mut self, at: usize, call: &Args<'_>) -> Result<(), Refused> {
         let node = &mut self.nodes[at];
         let mut properties = node.kind.properties.iter();
-        let property = properties.find(|p| same_name(call.name, p.name)).expect("has_member said so");
+        let property = properties.find(|p| same_name(call.name, p.name)).expect("has_member found it");
         (property.set)(&mut *node.definition, call)?;
         if node.definition.shapes_state(property.name) {
             write_call(&mut node.calls, property.name, call.values);
@@ -389,13 +392,13 @@ impl Host for Builder<'_> {
         }
 
         done.map_err(|refused| match refused {
-            Refused::Here(why) => Diagnostic::eval(codes::ARGUMENTS, call_span, why),
+            Refused::Here(why) | Refused::TooMany(why) => Diagnostic::eval(codes::ARGUMENTS, call_span, why),
             Refused::Script(why) => Diagnostic::plain(codes::ARGUMENTS, call_span, why),
         })
     }
 
     fn property(&mut self, receiver: ObjectId, name: &Ident) -> Result<Option<Value>, Diagnostic> {
-        // The value of a property is of no use, except to go on with its node.
+        // Reading a property yields its node, so that the chain can continue.
         let known = self.has_member(receiver, Link::Property, &name.name);
         Ok(known.then_some(Value::Object(receiver)))
     }

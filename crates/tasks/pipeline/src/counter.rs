@@ -5,11 +5,11 @@ use model::Time;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The points that have arrived for several tasks, whether or not they were given to them.
+/// The points that have arrived for several tasks, whether or not they were passed to them.
 #[derive(Debug)]
 pub(crate) struct Tally {
     pub points: AtomicU64,
-    /// The clock of the last entry with a point that was kept from a task, whose filter would have dropped it.
+    /// The clock of the last entry with a point that was withheld from a task, whose filter would have dropped it.
     pub skipped_at: AtomicI64,
 }
 
@@ -19,13 +19,13 @@ impl Default for Tally {
     }
 }
 
-pub(crate) type Shared = Arc<Tally>;
+pub(crate) type SharedTally = Arc<Tally>;
 
 #[derive(Debug, Default)]
 pub struct Counter {
     own: AtomicU64,
     /// The counts that it follows, each with its value at the beginning.
-    followed: Mutex<Vec<(Shared, u64)>>,
+    followed: Mutex<Vec<(SharedTally, u64)>>,
 }
 
 impl Counter {
@@ -50,14 +50,14 @@ impl Counter {
     }
 
     /// Includes the growth of `shared` from now on.
-    pub(crate) fn follow(&self, shared: &Shared) {
+    pub(crate) fn follow(&self, shared: &SharedTally) {
         self.followed().push((shared.clone(), shared.points.load(Relaxed)));
     }
 
     /// Stops following `shared`, and keeps its growth so far.
-    pub(crate) fn unfollow(&self, shared: &Shared) {
+    pub(crate) fn unfollow(&self, shared: &SharedTally) {
         let mut followed = self.followed();
-        if let Some(at) = followed.iter().position(|(one, _)| Arc::ptr_eq(one, shared)) {
+        if let Some(at) = followed.iter().position(|(tally, _)| Arc::ptr_eq(tally, shared)) {
             self.add(shared.points.load(Relaxed) - followed.swap_remove(at).1);
         }
     }
@@ -67,7 +67,7 @@ impl Counter {
         self.followed().iter().map(|(shared, _)| shared.skipped_at.load(Relaxed)).max()
     }
 
-    fn followed(&self) -> MutexGuard<'_, Vec<(Shared, u64)>> {
+    fn followed(&self) -> MutexGuard<'_, Vec<(SharedTally, u64)>> {
         // A panic with the lock held leaves the list intact.
         self.followed.lock().unwrap_or_else(PoisonError::into_inner)
     }

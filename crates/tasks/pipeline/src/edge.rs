@@ -58,7 +58,7 @@ pub struct Batch {
     pub rows: Rows,
 }
 
-/// Sent along an edge when no points came. A clock tick, an answer to a call or the end of the task
+/// Sent along an edge when no points came. A clock tick, a response to a call or the end of the task
 /// can release data, and marks can follow it.
 #[derive(Clone, Debug)]
 pub enum Flow {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 /// The row of one group, with a key that sorts the rows of all shards.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Shown EndpointRow"]
 pub struct Shown {
     /// When the group was first seen: the entry's clock and the point's ordinal in it.
     pub since: (i64, u32),
@@ -20,7 +21,7 @@ impl Shown {
     }
 }
 
-/// Names are shared between rows, so only the texts of tags and values count.
+/// Names are shared between rows, so only the strings of tags and values count.
 fn row_bytes(row: &Row) -> usize {
     let tags: usize = row.tags.iter().map(|(key, value)| key.len() + value.len()).sum();
     let text = |cell: &Option<Value>| match cell {

@@ -39,8 +39,8 @@ impl Sink for Store {
 }
 
 impl Source for Store {
-    fn scan(&self, prefix: &[u8], each: Each<'_>) -> Result<(), Error> {
+    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error> {
         let below = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
-        below.into_iter().try_for_each(|(key, value)| each(key, value))
+        below.into_iter().try_for_each(|(key, value)| visit(key, value))
     }
 }

@@ -46,7 +46,7 @@ pub fn build(
     of_window: &Arc<NodeStats>,
 ) -> Option<Box<dyn AnyNode>> {
     match half(graph, at)? {
-        Half::Window => Some(Box::new(window_fused::HandThrough)),
+        Half::Window => Some(Box::new(window_fused::PassThrough)),
         Half::Function => {
             let parent = *graph.nodes[at].parents.first()?;
             let (window, function) = pair(graph, parent)?;

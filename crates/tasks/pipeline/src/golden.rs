@@ -112,8 +112,8 @@ fn formats_are_unchanged() {
         responses(samples);
         shared_types(samples);
 
-        // `Kept` is stored as `Plain`.
-        samples.require_types("pipeline", &["pipeline::merge::kept::Kept"]);
+        // `RowQueue` is stored as `Plain`.
+        samples.require_types("pipeline", &["pipeline::merge::queue::RowQueue"]);
         samples.require_types("lambda", &[]);
     });
 }
@@ -153,9 +153,9 @@ fn build(script: &str) -> Result<Task, String> {
 }
 
 /// Declares each value of a checkpoint under its key.
-struct Saved<'a>(&'a mut Samples);
+struct SampleSink<'a>(&'a mut Samples);
 
-impl Sink for Saved<'_> {
+impl Sink for SampleSink<'_> {
     fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
         self.0.bytes(&format!("checkpoint key {}", key.escape_ascii()), &value);
     }
@@ -192,7 +192,7 @@ fn checkpoint(samples: &mut Samples) {
         Entry { clock: 3000, first_series: 0, new_series, runs: vec![run], named: Vec::new() },
         &mut Effects::default(),
     );
-    shard.save(&mut Saved(samples));
+    shard.save(&mut SampleSink(samples));
 
     // The state of a group is in the shard that its points hash to.
     let tags = TagSet::new([("dc", "eu"), ("host", "a")]);
@@ -208,7 +208,7 @@ fn checkpoint(samples: &mut Samples) {
     }
 }
 
-/// The bytes within an [`Answer`].
+/// The bytes within a [`NodeResponse`].
 fn responses(samples: &mut Samples) {
     use postcard::from_bytes;
 

@@ -34,7 +34,7 @@ impl GraphNode {
         definition.downcast_ref()
     }
 
-    /// True for a `stats` node. It counts what its parent sends to others, and begins a stream of its own.
+    /// True for a `stats` node. It counts what its parent sends to others, and begins a separate stream.
     pub fn is_tap(&self) -> bool {
         std::ptr::eq(self.kind, &nodes::stats::KIND)
     }
@@ -57,6 +57,7 @@ pub struct Graph {
 }
 
 /// The statistics of a running task, for DOT.
+#[deprecated = "RENAME Figures GraphStats"]
 pub trait Figures {
     /// As `0.00 points/s`.
     fn throughput(&self) -> String;
@@ -75,8 +76,8 @@ pub enum DotView {
     Labels,
 }
 
-/// Ways through a graph up to which a small entry is little work.
-const WAYS_MAX: u64 = 64;
+/// With up to this many paths to each node, a small entry is cheap to process.
+const PATHS_MAX: u64 = 64;
 
 impl Graph {
     /// Whether an alert has `.resolveOnExpiry()`.
@@ -90,19 +91,19 @@ impl Graph {
     /// Whether a value that an alert compares is a forecast's "never".
     pub fn is_never(&self, field: &str, value: f32) -> bool {
         let regression = GraphNode::downcast::<nodes::linear_regression::Regression>;
-        self.nodes.iter().filter_map(regression).any(|one| one.is_never(field, value))
+        self.nodes.iter().filter_map(regression).any(|node| node.is_never(field, value))
     }
 
     /// False if a few points may keep a shard busy for long: each union of a node with itself doubles its points, and a
     /// forecast fits a model.
     pub fn is_light(&self) -> bool {
-        let mut ways: Vec<u64> = Vec::with_capacity(self.nodes.len());
+        let mut paths: Vec<u64> = Vec::with_capacity(self.nodes.len());
         for node in &self.nodes {
-            let of_parents = node.parents.iter().map(|&parent| ways[parent]);
-            ways.push(of_parents.fold(0, u64::saturating_add).max(1));
+            let of_parents = node.parents.iter().map(|&parent| paths[parent]);
+            paths.push(of_parents.fold(0, u64::saturating_add).max(1));
         }
         let forecasts = |node: &GraphNode| node.kind.name.starts_with("holtWinters");
-        ways.into_iter().all(|ways| ways <= WAYS_MAX) && !self.nodes.iter().any(forecasts)
+        paths.into_iter().all(|paths| paths <= PATHS_MAX) && !self.nodes.iter().any(forecasts)
     }
 
     /// The nodes whose output reaches a node, without the source.
@@ -177,9 +178,9 @@ impl Graph {
     }
 
     /// The graph of a running task with its statistics, in DOT.
-    pub fn running_dot(&self, task: &str, figures: &dyn Figures, view: DotView) -> String {
+    pub fn running_dot(&self, task: &str, stats: &dyn Figures, view: DotView) -> String {
         let walk = self.shown();
-        let throughput = figures.throughput();
+        let throughput = stats.throughput();
         let mut dot = match view {
             DotView::Attributes => format!("digraph {task} {{\ngraph [throughput=\"{throughput}\"];\n"),
             DotView::Labels => format!(
@@ -188,24 +189,24 @@ impl Graph {
         };
 
         for &node in &walk {
-            let figures_of = figures.node(node);
+            let node_stats = stats.node(node);
             let name = self.name(node);
             dot.push_str(&match view {
                 DotView::Attributes => {
                     let all: String =
-                        figures_of.iter().map(|(key, value)| format!("{key}=\"{value}\" ")).collect();
+                        node_stats.iter().map(|(key, value)| format!("{key}=\"{value}\" ")).collect();
                     format!("\n{name} [{all}];\n")
                 }
                 DotView::Labels => {
                     let all: Vec<String> =
-                        figures_of.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                        node_stats.iter().map(|(key, value)| format!("{key}={value}")).collect();
                     format!("\n{name} [xlabel=\"{}\"];\n", all.join("\\r"))
                 }
             });
 
             for &child in walk.iter().filter(|child| self.nodes[node].children.contains(child)) {
                 let to = self.name(child);
-                let n = figures.edge(node, child);
+                let n = stats.edge(node, child);
                 dot.push_str(&match view {
                     DotView::Attributes => format!("{name} -> {to} [processed=\"{n}\"];\n"),
                     DotView::Labels => format!("{name} -> {to} [label=\"processed={n}\"];\n"),

@@ -236,14 +236,14 @@ impl GroupTable {
         }
 
         // One pass over all series, however many groups have ended.
-        let mut over = vec![false; self.tags.len() + 1];
+        let mut has_ended = vec![false; self.tags.len() + 1];
         for &group in groups.iter() {
-            over[group as usize + 1] = true;
+            has_ended[group as usize + 1] = true;
         }
 
         let mut series = 0;
         for known in &mut self.by_series {
-            if over[*known as usize] {
+            if has_ended[*known as usize] {
                 *known = 0;
                 series += 1;
             }

@@ -1,12 +1,12 @@
 //! The groups that have reached a node in one shard, for `working_cardinality`. All tasks with the
-//! same grouping share group numbers, so the highest number says nothing about one node.
+//! same grouping share group numbers, so the highest number does not give the count for one node.
 
 use crate::edge::Message;
 use crate::state::is_dense;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct GroupSet {
     bits: Vec<u64>,
     /// The groups beyond `bits`, while they are too few to extend it.
     sparse: BTreeSet<u32>,
@@ -15,7 +15,7 @@ pub struct Seen {
     whole_to: u32,
 }
 
-impl Seen {
+impl GroupSet {
     pub fn count(&self) -> u64 {
         self.count
     }
@@ -23,7 +23,7 @@ impl Seen {
     pub fn add_message(&mut self, message: &Message) {
         match message {
             Message::None => {}
-            // Usually the set has every group already, and one comparison tells.
+            // Usually the set has every group already, which takes only one comparison to check.
             Message::Stream(run) if run.groups_end <= self.whole_to => {}
             Message::Stream(run) => self.add_all(run.groups.iter().copied()),
             Message::Batches(batches) => self.add_all(batches.iter().map(|batch| batch.group)),
@@ -82,7 +82,7 @@ impl Seen {
 
 #[cfg(test)]
 mod tests {
-    use super::Seen;
+    use super::GroupSet;
     use crate::fixture::task;
     use crate::task::Restored;
     use crate::{Effects, Shard};
@@ -117,7 +117,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_counts_what_a_set_counts(runs in prop::collection::vec(prop::collection::vec(prop_oneof![8 => 0u32..200, 1 => 0u32..30_000], 0..40), 0..20)) {
-            let (mut seen, mut set) = (Seen::default(), BTreeSet::new());
+            let mut seen = GroupSet::default();
+            let mut set = BTreeSet::new();
             for run in runs {
                 set.extend(run.iter().copied());
                 seen.add_all(run.iter().copied());

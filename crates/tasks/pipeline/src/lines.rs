@@ -54,8 +54,8 @@ pub fn put<'v>(
     Ok(left_out)
 }
 
-/// Appends a text with a backslash before each of the characters `ends`. A backslash in the text stands for
-/// itself. If it would be read as an escape, the text cannot be written.
+/// Appends a string, escaping each of the characters `ends` with a backslash. A backslash in the string is
+/// literal. If it would be parsed as an escape, the string cannot be written.
 fn word(out: &mut Vec<u8>, text: &str, ends: &[u8], what: &str) -> Result<(), String> {
     let bytes = text.as_bytes();
     let refused = || format!("no line of line protocol can have the {what} {text:?}");

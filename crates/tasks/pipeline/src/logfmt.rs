@@ -32,7 +32,7 @@ pub fn pairs(mut text: &str) -> impl Iterator<Item = (&str, Cow<'_, str>)> {
     })
 }
 
-/// The value of a text in Rust's quotes, of which the first is already read, and what follows the last.
+/// Parses a Rust string literal after its opening quote. Returns its value and the rest of the input.
 fn unquote(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut value = String::new();
     let mut chars = text.chars();
@@ -86,7 +86,9 @@ mod tests {
         #[test]
         fn pairs_are_read_as_they_were_written(values: Vec<String>, any: String) {
             let mut text = String::new();
-            values.iter().for_each(|value| pair(&mut text, "key", value));
+            for value in &values {
+                pair(&mut text, "key", value);
+            }
             let read: Vec<String> = pairs(&text).map(|(_, value)| value.into_owned()).collect();
             proptest::prop_assert_eq!(read, values);
             pairs(&any).count();

@@ -9,7 +9,7 @@ pub struct Lookback {
     pub span: i64,
     /// The number of messages of a group that come from count windows that are not full.
     pub messages: i64,
-    /// The fields that say how long a state has lasted. They are negative outside of it.
+    /// The fields that record how long a state has lasted. They are negative outside of it.
     pub counters: Vec<Name>,
 }
 

@@ -1,6 +1,6 @@
 //! Limits the memory that a task takes in a shard. The limit is checked after each node, and before
-//! a node makes much data from little. A task that exceeds it is unwound at once. [`crate::Shard`]
-//! then ends the task, and everything else goes on.
+//! a node amplifies its input. A task that exceeds it is unwound immediately. [`crate::Shard`]
+//! then marks the task as failed, and the other tasks continue.
 
 use model::Name;
 use std::cell::Cell;
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_leaves_less_for_the_next_run() {
+    fn retained_memory_reduces_the_next_allowance() {
         let limit = Some(Limit { bytes: 800, meter: || TAKEN.get() });
         let mut account = Account::default();
         let first = account.open(limit, |_| unreachable!("nothing is held"));

@@ -1,10 +1,10 @@
 //! Merges the rows of several runs, in the order in which their points were written or in any
-//! other. [`order`] iterates over the input of several parents, [`kept`] holds rows from one entry
-//! to the next, and [`limit`] says how many.
+//! other. [`order`] iterates over the input of several parents, [`queue`] holds rows from one entry
+//! to the next, and [`limit`] bounds their number.
 
-pub mod kept;
 pub mod limit;
 pub mod order;
+pub mod queue;
 
 use crate::pieces::CELLS_MAX;
 use model::{Column, Data, Field, Mask, Name, Origin, OriginColumn, Rows, SeriesTable, TagColumn};
@@ -68,18 +68,18 @@ pub fn gather_all(parts: &[&Rows], series: &SeriesTable) -> Rows {
 }
 
 fn origins(parts: &[&Rows], picks: &[Pick]) -> OriginColumn {
-    let mut one: Option<&Arc<Origin>> = None;
+    let mut common: Option<&Arc<Origin>> = None;
     let same = parts.iter().filter(|part| !part.is_empty()).all(|part| match &part.origins {
-        OriginColumn::One(origin) => *one.get_or_insert(origin) == origin,
+        OriginColumn::One(origin) => *common.get_or_insert(origin) == origin,
         OriginColumn::Many(_) => false,
     });
 
-    if let Some(one) = one.filter(|_| same) {
-        return OriginColumn::One(one.clone());
+    if let Some(common) = common.filter(|_| same) {
+        return OriginColumn::One(common.clone());
     }
 
-    let of = |pick: &Pick| parts[pick.part as usize].origins.get(pick.row as usize).clone();
-    OriginColumn::Many(Arc::new(picks.iter().map(of).collect()))
+    let origin_of = |pick: &Pick| parts[pick.part as usize].origins.get(pick.row as usize).clone();
+    OriginColumn::Many(Arc::new(picks.iter().map(origin_of).collect()))
 }
 
 fn tags(parts: &[&Rows], picks: &[Pick], series: &SeriesTable) -> TagColumn {
@@ -98,8 +98,8 @@ fn tags(parts: &[&Rows], picks: &[Pick], series: &SeriesTable) -> TagColumn {
         ));
     }
 
-    let of = |at: &Pick| parts[at.part as usize].tags.get(at.row as usize, series).clone();
-    TagColumn::Sets(Arc::new(picks.iter().map(of).collect()))
+    let tags_of = |at: &Pick| parts[at.part as usize].tags.get(at.row as usize, series).clone();
+    TagColumn::Sets(Arc::new(picks.iter().map(tags_of).collect()))
 }
 
 /// The fields of the picked rows. A field that none of them has is left out.

@@ -110,7 +110,7 @@ pub trait Definition: Any + Send + Sync {
     }
 
     /// Cadence of the output, given those of the parents and the type of their edges. A node that buffers messages or changes
-    /// timestamps must say so here.
+    /// timestamps must declare that here.
     fn cadence(&self, parents: &[Cadence], _edge: EdgeKind) -> Cadence {
         Cadence::of(parents)
     }
@@ -148,7 +148,7 @@ pub trait Definition: Any + Send + Sync {
         false
     }
 
-    /// True if the node sends on exactly what it gets. Such nodes can come and go without new states for those below.
+    /// True if the node emits exactly what it gets. Such nodes can come and go without new states for those below.
     fn is_transparent(&self) -> bool {
         false
     }
@@ -225,7 +225,7 @@ pub struct Build<'a> {
 ///
 /// A group's number is the index of the group's own state. It is reused after the group has ended.
 /// So whatever a node keeps about *other* groups, or for later, must name them by [`Group`], and
-/// get their number when it is sent on.
+/// get their number when it is emitted.
 pub trait Node: Send + Sync + 'static {
     /// The state of one group. Checkpoints store it, so it is a format (`docs/internals/formats.md`).
     type State: GroupState;
@@ -262,7 +262,7 @@ pub trait Node: Send + Sync + 'static {
         for mark in marks {
             if let Mark::Delete { group } = *mark {
                 cx.seen.remove(group);
-                for traces in cx.traces.iter_mut() {
+                if let Some(traces) = &mut cx.traces {
                     traces.remove(group);
                 }
                 if Self::BY_GROUP {
@@ -277,7 +277,7 @@ pub trait Node: Send + Sync + 'static {
         states.forget(group);
     }
 
-    /// Called before groups are dropped because their TTL is over, if the task [asks](crate::graph::Graph::resolves_on_expiry).
+    /// Called before groups are dropped at the end of their TTL, if the task [needs it](crate::graph::Graph::resolves_on_expiry).
     fn expire(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>, _groups: &[u32]) {}
 
     /// The events that the latest points of firing alerts would have given, if they were suppressed.
@@ -307,12 +307,17 @@ pub trait Node: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Processes the answer to a [`Call`] of this node.
-    fn answer(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>, _answer: &Answer) -> Vec<Flow> {
+    /// Processes the response to a [`Call`] of this node.
+    fn on_response(
+        &self,
+        _cx: &mut Cx<'_>,
+        _states: &mut States<Self::State>,
+        _response: &Answer,
+    ) -> Vec<Flow> {
         Vec::new()
     }
 
-    /// Called when no more data comes. Returns what can only be sent on now.
+    /// Called when no more data comes. Returns what can only be emitted now.
     fn finish(&self, _cx: &mut Cx<'_>, _states: &mut States<Self::State>) -> Vec<Flow> {
         Vec::new()
     }
@@ -365,7 +370,7 @@ pub struct LiveRequest<'a> {
 pub enum Turn<'a> {
     Mark(usize, Vec<Mark>),
     Tick,
-    Answer(&'a Answer),
+    Response(&'a Answer),
     Expire(&'a [u32]),
     Finish,
 }
@@ -428,7 +433,7 @@ impl<N: Node> AnyNode for N {
                 }
                 flows
             }
-            Turn::Answer(answer) => self.answer(cx, states, answer),
+            Turn::Response(response) => self.on_response(cx, states, response),
             Turn::Expire(groups) => {
                 self.expire(cx, states, groups);
                 Vec::new()
@@ -512,7 +517,7 @@ pub struct Cx<'a> {
     /// Event states that topics remember, for alerts of a group seen for the first time.
     pub restored: &'a crate::restored::Restored,
     /// The groups that have reached the node in this shard.
-    pub seen: &'a mut crate::seen::Seen,
+    pub seen: &'a mut crate::group_set::GroupSet,
     /// Present if the node [traces a value](Definition::traced) and the shard has memory for that.
     pub traces: Option<&'a mut crate::traces::Traces>,
     /// Present for an alert node, if the shard has memory for summaries.
@@ -623,7 +628,7 @@ impl Cx<'_> {
         });
     }
 
-    /// The identity of the next event, call or write. Each can be large, so this looks at the memory.
+    /// The identity of the next event, call or write. Each can be large, so this checks the memory limit.
     pub fn next_identity(&mut self) -> Identity {
         self.expect_bytes(0);
         let identity = *self.identity;

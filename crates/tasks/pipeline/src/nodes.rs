@@ -50,7 +50,7 @@ pub mod r#where;
 pub mod window;
 pub mod window_fused;
 
-/// Every kind of node, by its chain method. The 21 InfluxQL methods have a list of their own.
+/// Every kind of node, by its chain method. The 21 InfluxQL methods have a separate list.
 pub fn all() -> impl Iterator<Item = &'static Kind> {
     static NODES: &[&Kind] = &[
         &alert::KIND,

@@ -1,6 +1,6 @@
-//! Points that a node keeps until an answer comes.
+//! Points that a node keeps until a response comes.
 
-use crate::buffer::{Buffer, Wanted};
+use crate::buffer::{Buffer, Projection};
 use crate::group::Group;
 use model::{Name, Origin, Rows, SeriesTable};
 use serde::{Deserialize, Serialize};
@@ -8,20 +8,20 @@ use std::sync::Arc;
 
 /// Points of one origin in one group.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Kept {
+pub struct PendingPoints {
     pub group: Group,
     origin: (Name, Name, Name),
     points: Buffer,
 }
 
-impl Kept {
-    pub fn new(origin: &Origin, group: Group) -> Kept {
+impl PendingPoints {
+    pub fn new(origin: &Origin, group: Group) -> PendingPoints {
         let origin = (origin.db.clone(), origin.rp.clone(), origin.name.clone());
-        Kept { group, origin, points: Buffer::default() }
+        PendingPoints { group, origin, points: Buffer::default() }
     }
 
     pub fn push(&mut self, rows: &Rows, row: usize, series: &SeriesTable) {
-        self.points.push(rows, row, series, &Wanted::All);
+        self.points.push(rows, row, series, &Projection::All);
     }
 
     pub fn origin(&self) -> Arc<Origin> {

@@ -1,4 +1,4 @@
-//! A value for each of several series, for nodes that tell the series of a group apart.
+//! A value for each of several series, for nodes that distinguish the series of a group.
 
 use model::{TagSet, Time};
 use serde::{Deserialize, Serialize};

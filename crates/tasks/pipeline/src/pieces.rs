@@ -1,4 +1,4 @@
-//! Cuts an entry into pieces if the nodes of a task could make too much of it at once. This happens
+//! Cuts an entry into pieces if the nodes of a task could otherwise produce too much data in one step. This happens
 //! below a window, which may send each point on thousands of times, and where points with so many
 //! different fields are merged that their columns would be nearly empty.
 //!
@@ -26,7 +26,7 @@ pub const CELLS_MAX: usize = 1 << 20;
 pub struct Pace(usize);
 
 impl Pace {
-    /// Begins with `first`. A task that does not multiply its points gets everything at once.
+    /// Begins with `first`. A task that does not multiply its points gets the whole entry.
     pub fn new(task_multiplies: bool, first: usize) -> Pace {
         Pace(if task_multiplies { first } else { usize::MAX })
     }
@@ -36,11 +36,11 @@ impl Pace {
         self.0
     }
 
-    /// Reports that the nodes have made `points` points of the last piece, which had the size `of`.
-    pub fn made(&mut self, of: usize, points: u64) {
+    /// Reports that the nodes have made `points` points of the last piece, which had the size `size`.
+    pub fn record_output(&mut self, size: usize, points: u64) {
         if self.0 < usize::MAX {
-            let fitting = (of as u64 * POINTS_GOAL / points.max(1)) as usize;
-            self.0 = fitting.clamp(1, of.max(1) * GROWTH);
+            let fitting = (size as u64 * POINTS_GOAL / points.max(1)) as usize;
+            self.0 = fitting.clamp(1, size.max(1) * GROWTH);
         }
     }
 }
@@ -54,29 +54,29 @@ pub struct Pieces {
     pace: Pace,
 }
 
-/// A run whose first `gone` rows were taken.
+/// A run whose first `taken` rows were taken.
 #[derive(Debug)]
 struct Part {
     run: Run,
-    gone: usize,
+    taken: usize,
 }
 
 impl Part {
     fn ordinals(&self) -> &[u32] {
-        &self.run.rows.ordinals[self.gone..]
+        &self.run.rows.ordinals[self.taken..]
     }
 
     /// Takes the rows before an ordinal.
     fn take(&mut self, upto: u32) -> Option<Run> {
         let rows = self.ordinals().partition_point(|&ordinal| ordinal < upto);
-        let from = self.gone;
-        self.gone += rows;
-        (rows > 0).then(|| self.run.slice(from, self.gone))
+        let from = self.taken;
+        self.taken += rows;
+        (rows > 0).then(|| self.run.slice(from, self.taken))
     }
 }
 
 impl Pieces {
-    /// `multiplies` says that the task's nodes may make many points of one.
+    /// `multiplies` is true if the task's nodes may make many points of one.
     pub fn new(sources: usize, multiplies: bool) -> Pieces {
         let mut pieces = Pieces { sources: Vec::new(), pace: Pace::new(multiplies, ROWS_FIRST) };
         pieces.sources.resize_with(sources, Vec::new);
@@ -84,7 +84,7 @@ impl Pieces {
     }
 
     pub fn add(&mut self, source: usize, run: Run) {
-        self.sources[source].push(Part { run, gone: 0 });
+        self.sources[source].push(Part { run, taken: 0 });
     }
 
     /// Takes the next piece, which has the runs of each source. `None` if nothing is left.
@@ -97,12 +97,13 @@ impl Pieces {
         let rows = self.pace.next().div_ceil(parts);
         let paced = self.sources.iter().flatten().filter_map(|part| part.ordinals().get(rows)).min();
         let narrow = self.sources.iter().filter_map(|parts| widened_at(parts)).min();
-        let goes = |upto: &u32| self.sources.iter().flatten().any(|part| part.ordinals()[0] < *upto);
+        let makes_progress =
+            |upto: &u32| self.sources.iter().flatten().any(|part| part.ordinals()[0] < *upto);
 
-        let Some(upto) = paced.copied().into_iter().chain(narrow).min().filter(goes) else {
-            let whole = |part: Part| match part.gone {
+        let Some(upto) = paced.copied().into_iter().chain(narrow).min().filter(makes_progress) else {
+            let whole = |part: Part| match part.taken {
                 0 => part.run,
-                gone => part.run.slice(gone, part.run.rows.len()),
+                taken => part.run.slice(taken, part.run.rows.len()),
             };
             let sources = self.sources.iter_mut();
             return Some(sources.map(|parts| parts.drain(..).map(whole).collect()).collect());
@@ -117,8 +118,8 @@ impl Pieces {
     }
 
     /// Reports that the nodes have made `points` points of the last piece, which had `rows` rows.
-    pub fn made(&mut self, rows: usize, points: u64) {
-        self.pace.made(rows, points);
+    pub fn record_output(&mut self, rows: usize, points: u64) {
+        self.pace.record_output(rows, points);
     }
 }
 

@@ -12,7 +12,7 @@ use lambda::{Env, Lambda, TagScope};
 use model::TagSet;
 use std::sync::Arc;
 
-/// Kinds of nodes that keep the measurement, make groups as their grouping says, and declare the tags that they change.
+/// Kinds of nodes that keep the measurement, form groups only by their declared grouping, and declare the tags that they change.
 const PLAIN: &[&str] = &[
     "alert",
     "barrier",
@@ -44,6 +44,7 @@ const KEEPING_TAGS: &[&str] = &["join", "stats", "union"];
 
 /// An alert as a topic has it.
 #[derive(Clone, Copy)]
+#[deprecated = "RENAME Recorded RecordedAlert"]
 pub struct Recorded<'a> {
     pub id: &'a str,
     pub measurement: &'a str,
@@ -130,11 +131,12 @@ impl<'a> Reach<'a> {
             return None;
         }
         if self.may_have_id(alert) {
-            return self
-                .is_filtered(&self.id_tags.project(&self.by.project(alert.tags)))
-                .then_some(Mismatch::Filter);
+            let tags = self.id_tags.project(&self.by.project(alert.tags));
+            return self.is_filtered(&tags).then_some(Mismatch::Filter);
         }
-        words(self.template).iter().all(|tag| self.is_known(alert.tags, tag)).then_some(Mismatch::Id)
+
+        let knows_all_tags = words(self.template).iter().all(|tag| self.is_known(alert.tags, tag));
+        knows_all_tags.then_some(Mismatch::Id)
     }
 
     fn is_known(&self, tags: &TagSet, tag: &str) -> bool {
@@ -145,6 +147,7 @@ impl<'a> Reach<'a> {
         let first = self.above.first().filter(|_| self.is_plain).map(|(at, _)| *at);
         let source = self.task.sources.iter().find(|source| Some(source.node) == first);
         let name = source.and_then(|source| source.measurement.as_deref()).unwrap_or(alert.measurement);
+
         let yields = |group: &str| {
             let subject = Subject { name, task: &self.task.id, group, tags: alert.tags };
             self.templates.id(subject, &mut String::new()).ok().is_none_or(|id| id == alert.id)

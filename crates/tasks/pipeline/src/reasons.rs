@@ -54,11 +54,12 @@ impl Reasons {
                 self.0.len() - 1
             })
         });
+
         let known = &mut self.0[at];
         known.points += reason.points;
-
         if reason.at >= known.at {
-            (known.last, known.at) = (reason.last, reason.at);
+            known.last = reason.last;
+            known.at = reason.at;
         }
     }
 }
@@ -80,13 +81,13 @@ mod tests {
         reasons.add("no field: \"b\" is missing", 3, 12);
         let mut both = reasons.clone();
         both.merge(&reasons);
-        let told: Vec<(&str, u64, &str, Time)> =
+        let counted: Vec<(&str, u64, &str, Time)> =
             both.iter().map(|r| (&*r.what, r.points, &*r.last, r.at)).collect();
-        assert_eq!(told, [("no field", 10, "\"b\" is missing", 12), ("no time", 2, "", 11)]);
+        assert_eq!(counted, [("no field", 10, "\"b\" is missing", 12), ("no time", 2, "", 11)]);
     }
 
     #[test]
-    fn reasons_without_end_take_no_memory_without_end() {
+    fn the_number_of_reasons_is_bounded() {
         let mut reasons = Reasons::default();
         for n in 0..1000 {
             reasons.add(&format!("reason {n} {}: é{}", "x".repeat(1000), "é".repeat(1000)), 1, n);

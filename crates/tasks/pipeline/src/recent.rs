@@ -1,5 +1,5 @@
-//! The latest results of a node, for people who look at it. One result a minute is always kept, so that there is
-//! something to see at once. While somebody looks, all are, up to a limit.
+//! The latest results of a node, for live inspection. One result a minute is always kept, so that there is something
+//! to show immediately. While a client watches the node, all results are kept, up to a limit.
 
 use crate::edge::{Batch, Message};
 use crate::endpoint::Shown;
@@ -17,26 +17,26 @@ const BATCH_POINTS_MAX: usize = 20;
 
 const BYTES_MAX: usize = 64 << 10;
 
-/// Interval between two results that are kept while nobody looks, in nanoseconds.
+/// Interval between two results that are kept while no client is watching, in nanoseconds.
 const INTERVAL: Time = 60_000_000_000;
 
 #[derive(Debug, Default)]
-pub struct Recent {
+pub struct RecentResults {
     /// Results of entries with an earlier clock are not kept.
     due: AtomicI64,
-    /// Somebody looks until this time, by the clock of the entries.
+    /// A client is watching until this time, by the clock of the entries.
     watched_until: AtomicI64,
     results: Mutex<VecDeque<Shown>>,
 }
 
-impl Recent {
+impl RecentResults {
     /// Keeps all results until a time.
     pub fn watch(&self, until: Time) {
         self.watched_until.store(until, Relaxed);
         self.due.store(Time::MIN, Relaxed);
     }
 
-    /// Nobody looks any more: frees all but the last result.
+    /// Ends the watch and frees all but the last result.
     pub fn unwatch(&self) {
         self.watched_until.store(Time::MIN, Relaxed);
         let mut results = self.lock();
@@ -130,7 +130,7 @@ mod tests {
         Message::Stream(Run { rows, groups: Arc::new(vec![0; values.len()]), groups_end: 1 })
     }
 
-    fn values(recent: &Recent) -> Vec<String> {
+    fn values(recent: &RecentResults) -> Vec<String> {
         let value = |shown: &Shown| match &shown.row.as_ref().expect("a row").values[0][1] {
             Some(model::Value::Str(text)) => text.to_string(),
             other => panic!("{other:?}"),
@@ -139,8 +139,8 @@ mod tests {
     }
 
     #[test]
-    fn all_results_are_kept_only_while_somebody_looks() {
-        let recent = Recent::default();
+    fn all_results_are_kept_only_while_watched() {
+        let recent = RecentResults::default();
         let series = SeriesTable::default();
         let note = |values: &[&str], now| recent.note(&message(values), &series, now);
         note(&["a", "b"], 1);
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn the_results_are_bounded_in_number_and_bytes() {
-        let recent = Recent::default();
+        let recent = RecentResults::default();
         let series = SeriesTable::default();
         recent.watch(Time::MAX);
         for _ in 0..RESULTS_MAX * 2 {

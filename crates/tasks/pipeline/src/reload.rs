@@ -7,14 +7,14 @@ use crate::node::Effects;
 use crate::nodes::alert::{Alert, continue_clocks};
 use crate::nodes::join;
 use crate::partition::Placement;
-use crate::shard::{Running, Shard};
+use crate::shard::{RunningTask, Shard};
 use crate::task::{Restored, Task, demand};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
 use std::sync::Arc;
 
-/// For each node of `new`, the node of `old` whose state it takes over. All others begin anew.
+/// For each node of `new`, the node of `old` whose state it takes over. All others start from scratch.
 ///
 /// Nodes are compared by what they do, so the layout of the script, the names of its variables and the numbers
 /// of its nodes do not matter. The order of a node's properties does. Nodes that do the same keep their order.
@@ -47,7 +47,7 @@ fn unchanged_nodes(old: &Task, new: &Task) -> Vec<Option<usize>> {
         (has_handlers(old, from) || !has_handlers(new, node)).then_some(from)
     };
     let mut kept: Vec<Option<usize>> = classes.of(&new.graph).into_iter().enumerate().map(kept).collect();
-    keep_step(&new.graph, &mut kept);
+    reset_joined_windows(&new.graph, &mut kept);
     kept
 }
 
@@ -60,7 +60,8 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
         return Vec::new();
     }
 
-    let grouping = |task: &Task, node: usize| task.operators[node].as_ref().map(|one| one.by_in.clone());
+    let grouping =
+        |task: &Task, node: usize| task.operators[node].as_ref().map(|operator| operator.by_in.clone());
     let is_continued = |&node: &usize| {
         let before = &old.graph.nodes[node];
         let now = &new.graph.nodes[node];
@@ -74,9 +75,9 @@ fn continued_alerts(old: &Task, new: &Task, kept: &[Option<usize>]) -> Vec<usize
     (0..kept.len()).filter(is_continued).filter(is_reset).collect()
 }
 
-/// Has the batches that a join waits for begin anew together. One that began later than the others would never have the
-/// same times as they, and the join would be silent for good.
-fn keep_step(graph: &Graph, kept: &mut [Option<usize>]) {
+/// Resets the windows above a join together. The batches of a window that started later than the others would never
+/// have matching times, and the join would emit nothing again.
+fn reset_joined_windows(graph: &Graph, kept: &mut [Option<usize>]) {
     let joins = graph.nodes.iter().filter(|node| std::ptr::eq(node.kind, &join::KIND));
     let joined: Vec<Vec<usize>> = joins.map(|join| rhythms_above(graph, &join.parents)).collect();
 
@@ -94,7 +95,7 @@ fn keep_step(graph: &Graph, kept: &mut [Option<usize>]) {
     }
 }
 
-/// The nodes with a rhythm of their own whose batches reach the given ones.
+/// The nearest nodes at or above `nodes` whose batch times depend on when they started.
 fn rhythms_above(graph: &Graph, nodes: &[usize]) -> Vec<usize> {
     let mut found = BTreeSet::new();
     let mut waiting = nodes.to_vec();
@@ -115,7 +116,7 @@ fn public_name(task: &Task, node: usize) -> Option<&Name> {
     task.graph.nodes[node].definition.is_known_by_name().then(|| &task.names[node])
 }
 
-/// True for an alert with handlers of its own, and so with an anonymous topic.
+/// True for an alert with inline handlers, and so with an anonymous topic.
 fn has_handlers(task: &Task, node: usize) -> bool {
     task.alerts.iter().any(|alert| alert.anonymous.is_some() && *alert.node == *task.names[node])
 }
@@ -149,8 +150,8 @@ impl<'g> Classes<'g> {
         let mut outputs: Vec<usize> = Vec::with_capacity(graph.nodes.len());
         for (at, node) in graph.nodes.iter().enumerate() {
             // A `stats` node counts what one certain node sends.
-            let of = if node.is_tap() { &classes } else { &outputs };
-            let parents: Vec<usize> = node.parents.iter().map(|&parent| of[parent]).collect();
+            let inputs = if node.is_tap() { &classes } else { &outputs };
+            let parents: Vec<usize> = node.parents.iter().map(|&parent| inputs[parent]).collect();
             let passed = parents.first().copied().filter(|_| node.definition.is_transparent());
             let kind = node.kind.name;
             let provides = node.provides.name();
@@ -178,8 +179,8 @@ fn wanted_below(graph: &Graph, at: usize) -> String {
 
 impl Shard {
     /// Applies an entry of the log that replaces a task. Like [`Self::start`], but the nodes in [`kept_nodes`]
-    /// take over the state of the task that runs under the same id. Its other nodes send on what they still hold.
-    /// If no task runs under the id, or it has failed, all nodes begin anew.
+    /// take over the state of the task that runs under the same id. Its other nodes emit what they still hold.
+    /// If no task runs under the id, or it has failed, all nodes start from scratch.
     pub fn reload(
         &mut self,
         (index, clock): (u64, Time),
@@ -237,9 +238,9 @@ impl Shard {
     }
 }
 
-impl Running {
+impl RunningTask {
     /// Continues with a node where the node `from` of another task has stopped.
-    fn take_state(&mut self, node: usize, old: &mut Running, from: usize) {
+    fn take_state(&mut self, node: usize, old: &mut RunningTask, from: usize) {
         self.states[node] = old.states[from].take();
         if let Some(states) = &mut self.states[node] {
             states.transfer();
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_with_another_edge_begins_anew() {
+    fn an_agent_with_another_edge_is_reset() {
         let old = task(EdgeKind::Stream);
         let all = [0, 1, 2, 3].map(Some);
         assert_eq!(kept_nodes(&old, &task(EdgeKind::Stream)), all);
@@ -300,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_that_are_joined_begin_anew_together() {
+    fn joined_windows_are_reset_together() {
         let kept = |window: &str, changed: &str| {
             let script = |field: &str| {
                 let branch = |name, function| format!("var {name} = s|window(){window}|{function}.as('v')\n");

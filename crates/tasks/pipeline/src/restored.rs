@@ -1,4 +1,4 @@
-//! The alert states that alert nodes restore from their topics. [`Restored`] is a stored format, so start times and
+//! The alert states that alert nodes restore from their topics. [`RestoredLevels`] is a stored format, so start times and
 //! resets are additional tables in its map, under names that no node has.
 
 use model::{Level, Time};
@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 /// The states from which alert nodes continue when they first see a group: the level and the time of each event
 /// that is not OK, by node name and event id.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Restored RestoredLevels"]
 pub struct Restored(pub BTreeMap<String, BTreeMap<String, (Level, Time)>>);
 
 type Table = BTreeMap<String, (Level, Time)>;
@@ -90,7 +91,7 @@ impl Restored {
         self.0.entry(format!("{node}{RESETS}")).or_default().insert(imported_key(id), (Level::Ok, 0));
     }
 
-    /// Has a node continue from `level`, if its last event for the alert has the time `after`.
+    /// Makes a node continue from `level`, if its last event for the alert has the time `after`.
     pub fn add_reset(&mut self, node: &str, (after, id): (Time, &str), level: Level, begun: Time) {
         self.0.entry(format!("{node}{RESETS}")).or_default().insert(reset_key(after, id), (level, begun));
     }

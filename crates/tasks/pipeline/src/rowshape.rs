@@ -19,7 +19,7 @@ pub fn point_row_of(rows: &Rows, row: usize, series: &SeriesTable, fields: &[(Na
     shaped(rows, row, series, fields.iter().cloned(), fields.len())
 }
 
-/// Maximum number of fields to reserve room for. Rows are kept, and most points may lack most of the
+/// Maximum number of fields to reserve capacity for. Rows are kept, and most points may lack most of the
 /// fields in their columns.
 pub const FIELDS_LIKELY: usize = 32;
 

@@ -26,7 +26,7 @@ pub struct Verdicts {
 }
 
 /// The lambda states of rows, found through the groups.
-struct Grouped<'a, S, G, P> {
+struct GroupedStates<'a, S, G, P> {
     states: &'a mut States<S>,
     group: G,
     part: P,
@@ -34,7 +34,7 @@ struct Grouped<'a, S, G, P> {
     node: &'a Name,
 }
 
-impl<S, G, P> lambda::States for Grouped<'_, S, G, P>
+impl<S, G, P> lambda::States for GroupedStates<'_, S, G, P>
 where
     S: GroupState,
     G: Fn(usize) -> u32,
@@ -94,7 +94,7 @@ impl Predicate {
     ) -> Verdicts {
         let mut verdicts = Verdicts { truth: Vec::new(), errors: Errors::new() };
         let mut binding = states.take_binding(slot);
-        let mut grouped = Grouped { states, group, part, allowance: cx.allowance, node: cx.name };
+        let mut grouped = GroupedStates { states, group, part, allowance: cx.allowance, node: cx.name };
         let input = Input::new(rows, cx.series, cx.env);
 
         self.lambda.predicate_rows(
@@ -180,7 +180,7 @@ impl Expression {
         let mut errors = Errors::new();
         let mut column = Column::default();
         let mut binding = states.take_binding(slot);
-        let mut grouped = Grouped { states, group, part, allowance: cx.allowance, node: cx.name };
+        let mut grouped = GroupedStates { states, group, part, allowance: cx.allowance, node: cx.name };
         let some = (!active.is_full()).then_some(&*active);
         let input = Input { rows, table: cx.series, results, active: some, env: cx.env };
         self.0.eval_rows(&input, &mut binding, &mut grouped, &mut column, &mut errors);

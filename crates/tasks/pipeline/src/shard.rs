@@ -17,7 +17,7 @@ mod walk;
 pub use forget::GroupSelector;
 pub use latest::{AlertIds, ExpiringAlerts};
 pub use series::SeriesUse;
-pub(crate) use tasks::Running;
+pub(crate) use tasks::RunningTask;
 
 use crate::budget::{Budget, Share};
 use crate::endpoint::Shown;
@@ -40,7 +40,7 @@ use tasks::Tasks;
 /// Reads a clock in nanoseconds, for the statistics. Nothing that the pipeline computes depends on it.
 pub type Stopwatch = fn() -> u64;
 
-/// Called with the task that is about to run. If the process dies, this tells which task it was.
+/// Called with the task that is about to run. If the process dies, this identifies the task that was running.
 pub type RunHook = Arc<dyn Fn(&Name) + Send + Sync>;
 
 pub struct Shard {
@@ -53,7 +53,7 @@ pub struct Shard {
     /// Number of operators that use each space. 0 frees the slot.
     pub(crate) space_users: Vec<u32>,
     pub(crate) tasks: Tasks,
-    pub(crate) saved: checkpoint::Saved,
+    pub(crate) saved: checkpoint::SaveTracker,
     views: Views,
     pub(crate) zone: TimeZone,
     pub(crate) stopwatch: Option<Stopwatch>,
@@ -83,7 +83,7 @@ impl Shard {
             spaces: Vec::new(),
             space_users: Vec::new(),
             tasks: Tasks::new(number, shards),
-            saved: checkpoint::Saved::default(),
+            saved: checkpoint::SaveTracker::default(),
             views: Views::default(),
             zone,
             stopwatch,
@@ -104,7 +104,7 @@ impl Shard {
         Shard { lifetimes, ..self }
     }
 
-    /// Limits the memory of each task that has no limit of its own.
+    /// Limits the memory of each task that does not override the limit.
     pub fn with_memory(self, memory: Option<Limit>) -> Shard {
         Shard { memory, ..self }
     }
@@ -154,7 +154,7 @@ impl Shard {
         let arrivals = Vec::new();
         self.saved.task_started(&task.id);
 
-        self.tasks.insert(Running {
+        self.tasks.insert(RunningTask {
             definition,
             restored,
             states,
@@ -182,7 +182,7 @@ impl Shard {
     }
 
     /// Frees the groups, the views and the memory of a task that was removed.
-    pub(crate) fn release(&mut self, running: Running) {
+    pub(crate) fn release(&mut self, running: RunningTask) {
         self.share.held -= running.account.held();
         for (operator, &(input, output)) in running.task.operators.iter().zip(&running.spaces) {
             if operator.is_some() {
@@ -258,8 +258,8 @@ impl Shard {
         }
     }
 
-    /// Runs something of one task. If the task exceeds its memory limit, or panics, which is a bug
-    /// of Farad, it fails, and all others go on.
+    /// Runs a step of one task. If the task exceeds its memory limit, or panics, which is a bug
+    /// of Farad, it fails, and all others continue.
     pub(crate) fn guarded(
         &mut self,
         at: usize,
@@ -272,14 +272,15 @@ impl Shard {
             run_hook(&self.tasks[at].task.id);
         }
 
-        let Running { task, account, states, .. } = self.tasks[at].allocate();
+        let RunningTask { task, account, states, .. } = self.tasks[at].allocate();
         let limit = task.memory(self.memory);
         let measure = |meter| states.iter().flatten().map(|states| states.bytes(meter)).sum();
-        self.share.held -= account.held();
 
+        self.share.held -= account.held();
         let allowance = account.open(limit, measure);
         let opened = account.held();
         self.share.held += opened;
+
         match catch_unwind(AssertUnwindSafe(|| run(self, allowance, effects))) {
             Ok(()) => {
                 let account = &mut self.tasks[at].account;
@@ -317,12 +318,12 @@ impl Shard {
     #[cold]
     fn end_largest(&mut self, budget: &Budget, now: Time) {
         let Some(Limit { meter, .. }) = self.memory else { return };
-        for Running { account, states, .. } in self.tasks.iter_mut() {
+        for RunningTask { account, states, .. } in self.tasks.iter_mut() {
             account.measure(states.iter().flatten().map(|states| states.bytes(meter)).sum());
         }
 
         self.share.held = self.tasks.iter().map(|running| running.account.held()).sum();
-        // Ends tasks until a little room is left. Otherwise everything would be measured again and again.
+        // Ends tasks until an eighth of the budget is free. Otherwise everything would be measured again and again.
         while self.share.report(7.0 / 8.0).is_some() {
             let largest = self.tasks.slots().max_by_key(|&at| self.tasks[at].account.held());
             let Some(at) = largest else { return };
@@ -379,14 +380,8 @@ impl Shard {
     pub fn show(&self, task: &str, node: usize) -> Option<Vec<Shown>> {
         let running = &self.tasks[self.position(task)?];
         let operator = running.task.operators.get(node)?.as_ref()?;
-        Some(
-            running
-                .states
-                .get(node)
-                .and_then(Option::as_deref)
-                .map(|states| operator.node.show(states))
-                .unwrap_or_default(),
-        )
+        let states = running.states.get(node).and_then(Option::as_deref);
+        Some(states.map(|states| operator.node.show(states)).unwrap_or_default())
     }
 
     /// The tasks of this shard that have stopped working.
@@ -402,12 +397,12 @@ impl Shard {
 
 /// Merges errors of the same node with the same reason, from `first` on, so that each is logged once per
 /// entry, however many pieces the entry came in. Adds up the points and keeps the first example.
-pub(crate) fn tell_once(logs: &mut Vec<Log>, first: usize) {
+pub(crate) fn merge_repeated_errors(logs: &mut Vec<Log>, first: usize) {
     if logs.len() - first < 2 {
         return;
     }
 
-    let mut told: HashMap<(Name, String), usize> = HashMap::new();
+    let mut positions: HashMap<(Name, String), usize> = HashMap::new();
     for log in logs.split_off(first) {
         // Lines of `log` nodes are all kept. There can be tens of thousands.
         if log.points == 0 {
@@ -416,7 +411,7 @@ pub(crate) fn tell_once(logs: &mut Vec<Log>, first: usize) {
         }
 
         let what = log.message.split_once(": ").map_or(&*log.message, |(what, _)| what);
-        let at = *told.entry((log.node.clone(), what.to_owned())).or_insert(logs.len());
+        let at = *positions.entry((log.node.clone(), what.to_owned())).or_insert(logs.len());
         match logs.get_mut(at) {
             Some(same) => same.points += log.points,
             None => logs.push(log),

@@ -178,7 +178,7 @@ impl<S: GroupState> States<S> {
         let chunk = group as usize / CHUNK;
         if !self.is_used(group) {
             self.count += 1;
-            self.make_room(group);
+            self.grow_if_dense(group);
         }
 
         if at >= self.values.len() {
@@ -193,7 +193,7 @@ impl<S: GroupState> States<S> {
     }
 
     /// Extends `values` to a new group if that is worthwhile, or if it has a part of the group's chunk.
-    fn make_room(&mut self, group: u32) {
+    fn grow_if_dense(&mut self, group: u32) {
         let last = self.sparse.last_key_value().map_or(group, |(last, _)| group.max(*last));
         let end = if is_dense(self.count, last) { last } else { group };
         let is_wanted = is_dense(self.count, last) || (group as usize / CHUNK) < self.used.len();
@@ -261,7 +261,7 @@ pub trait AnyStates: Any + Send {
     /// They are damaged, or from another version of Farad.
     fn load(&mut self, chunk: u32, bytes: &[u8]) -> Result<(), postcard::Error>;
 
-    /// Bytes of all states, without the spare room in their buffers.
+    /// Bytes of all states, without the spare capacity of their buffers.
     fn bytes(&self, meter: Meter) -> usize;
 
     fn is_used(&self, group: u32) -> bool;
@@ -285,7 +285,7 @@ impl<S: GroupState> AnyStates for States<S> {
                 let chunk = word * 64 + bits.trailing_zeros() as usize;
                 bits &= bits - 1;
                 self.touched[chunk] = 0;
-                // Groups that have ended take no room at the end of a chunk.
+                // Groups that have ended take no space at the end of a chunk.
                 let end = (chunk + 1) * CHUNK - self.used[chunk].leading_zeros() as usize;
                 let values: Vec<&S> = self.values[chunk * CHUNK..end].iter().collect();
                 put(chunk as u32, self.encode(self.used[chunk], &values));
@@ -340,7 +340,7 @@ impl<S: GroupState> AnyStates for States<S> {
             let bytes =
                 postcard::serialize_with_flavor(state, Size::default()).expect("plain values always encode");
             if bytes > COPIED_MAX {
-                // Almost all of it is values, in buffers with room for up to twice as many.
+                // Almost all of it is values, in buffers with capacity for up to twice as many.
                 return 2 * bytes;
             }
 
@@ -368,7 +368,8 @@ impl<S: GroupState> AnyStates for States<S> {
     }
 
     fn cancel_tick(&mut self) {
-        (self.due, self.due_saved) = (Time::MAX, None);
+        self.due = Time::MAX;
+        self.due_saved = None;
     }
 }
 
@@ -382,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn few_groups_with_high_numbers_take_little_room() {
+    fn few_groups_with_high_numbers_take_little_memory() {
         let mut states = States::<u64>::default();
         for group in [3, 500_000, 1_000_000] {
             *states.get(group) = 1;

@@ -4,7 +4,7 @@
 use crate::counter::Counter;
 use crate::health::{Health, Verdict};
 use crate::reasons::{Reason, Reasons};
-use crate::recent::Recent;
+use crate::recent::RecentResults;
 use model::Time;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -28,7 +28,7 @@ pub struct NodeStats {
     pub groups: Vec<AtomicU64>,
     /// The node has one group, however many shards its points are in.
     pub ungrouped: bool,
-    pub recent: Recent,
+    pub recent: RecentResults,
     pub health: Health,
 }
 
@@ -44,7 +44,7 @@ impl NodeStats {
         self.health.verdict(self.collected.skipped_at())
     }
 
-    /// Says that the node `name` fails on every point, with its last error.
+    /// The warning that the node `name` fails on every point, with its last error.
     pub fn failing_reason(&self, name: &str) -> Option<String> {
         let reasons = self.reasons();
         let Reason { what, last, .. } = reasons.iter().max_by_key(|reason| reason.at)?;
@@ -64,7 +64,7 @@ impl NodeStats {
     }
 
     /// Counts points that the node could not use. The message reads `what failed: why`; `at` is the
-    /// clock of the entry that brought them.
+    /// clock of the entry that contained them.
     pub fn error(&self, points: u64, message: &str, at: Time) {
         self.errors.fetch_add(points, Relaxed);
         self.reasons().add(message, points, at);
@@ -76,7 +76,7 @@ impl NodeStats {
     }
 
     /// Takes the counts of a node that this one replaces. Each shard calls it when it replaces the node there.
-    /// Until then, the shard goes on counting with `old`.
+    /// Until then, the shard keeps counting with `old`.
     pub(crate) fn take_over(&self, old: &NodeStats, shard: u32) {
         self.collected.take_over(&old.collected);
         self.emitted.take_over(&old.emitted);

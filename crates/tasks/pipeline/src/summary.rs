@@ -1,5 +1,5 @@
 //! What has happened to each series and group in the last day, to explain why an alert did not fire. Summaries are not state:
-//! nothing that the pipeline computes depends on them, and they have a budget of their own.
+//! nothing that the pipeline computes depends on them, and they have a separate budget.
 //!
 //! They count in the time of the shard's clock. Only [`crate::Shard::save`] writes them, unless groups have ended.
 

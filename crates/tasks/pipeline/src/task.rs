@@ -90,7 +90,7 @@ pub struct Task {
     pub alerts: Vec<AlertTopics>,
     /// Places in the server itself that its nodes write to.
     pub loopbacks: Vec<Target>,
-    /// The queries of a batch task, in order: the node, and what it asks.
+    /// The queries of a batch task, in order: the node, and its query.
     pub queries: Vec<(Name, Box<dyn PastRuns>)>,
     /// Sources that must be read when it starts.
     pub sideloads: Vec<Sideload>,
@@ -193,7 +193,7 @@ impl Task {
         Ok(task)
     }
 
-    /// Has the placement [prefer](Placement::preferring) a tag. Must be called before the task runs.
+    /// Makes the placement [prefer](Placement::preferring) a tag. Must be called before the task runs.
     pub fn set_locality(&mut self, tag: Option<Name>) {
         if let Some(tag) = &tag {
             self.placement = self.placement.clone().preferring(tag);
@@ -233,11 +233,15 @@ impl Task {
     /// The longest lookback of its alerts, and the nanoseconds by which the script can delay one of them.
     pub fn alert_lookback(&self) -> (Lookback, i64) {
         let inputs = lookbacks(&self.graph).into_iter().zip(cadences(&self.graph));
-        let alerts =
-            self.graph.nodes.iter().zip(inputs).filter(|(node, _)| node.downcast::<Alert>().is_some());
-        alerts.fold((Lookback::default(), 0), |(longest, delay), (_, (lookback, parents))| {
-            (longest.merged(&lookback), delay.max(Cadence::of(&parents).latency()))
-        })
+        let mut longest = Lookback::default();
+        let mut delay: i64 = 0;
+        for (node, (lookback, parents)) in self.graph.nodes.iter().zip(inputs) {
+            if node.downcast::<Alert>().is_some() {
+                longest = longest.merged(&lookback);
+                delay = delay.max(Cadence::of(&parents).latency());
+            }
+        }
+        (longest, delay)
     }
 
     /// About how long its slowest alert needs to fire after a start: the window and the pending period.
@@ -308,14 +312,17 @@ impl Task {
     /// feed it.
     pub fn condition(&self, topic: &str, level: Level) -> Option<String> {
         let mut feeding = self.nodes_feeding(topic);
-        let (at, None) = (feeding.next()?, feeding.next()) else { return None };
+        let at = feeding.next()?;
+        if feeding.next().is_some() {
+            return None;
+        }
         self.graph.nodes[at].definition.condition(level)
     }
 
     /// The numbers of the alert nodes that publish to a topic.
     pub fn nodes_feeding(&self, topic: &str) -> impl Iterator<Item = usize> {
         let feeds = move |alert: &&AlertTopics| {
-            [&alert.anonymous, &alert.named].into_iter().flatten().any(|one| one == topic)
+            [&alert.anonymous, &alert.named].into_iter().flatten().any(|name| name == topic)
         };
         self.alerts
             .iter()
@@ -335,7 +342,7 @@ impl Task {
 
     /// Clears the failure in a shard, where the task starts again.
     pub(crate) fn start(&self, shard: u32) {
-        self.lock_failed().take_if(|(of, _)| *of == shard);
+        self.lock_failed().take_if(|(failed_shard, _)| *failed_shard == shard);
     }
 
     /// The first shard in which it failed, and why.
@@ -375,12 +382,12 @@ fn multiplies(graph: &Graph, at: usize) -> bool {
 }
 
 /// The lifetime of groups on which the `from` nodes of a task agree.
-fn agreed_ttl(one: Option<i64>, other: Option<i64>) -> Result<Option<i64>, String> {
-    match (one, other) {
-        (Some(one), Some(other)) if one != other => {
+fn agreed_ttl(first: Option<i64>, second: Option<i64>) -> Result<Option<i64>, String> {
+    match (first, second) {
+        (Some(first), Some(second)) if first != second => {
             Err("the from nodes of a task must agree on groupTTL: its groups are those of all of them".into())
         }
-        _ => Ok(other.or(one)),
+        _ => Ok(second.or(first)),
     }
 }
 

@@ -4,11 +4,11 @@
 #[cfg(test)]
 mod tests;
 
-use crate::counter::Shared;
+use crate::counter::SharedTally;
 use crate::partition::Placement;
 use crate::stats::NodeStats;
 use crate::task::Task;
-use crate::view::{Arrived, Candidates};
+use crate::view::{Candidates, IncomingRun};
 use hashbrown::HashMap;
 use model::{Name, Origin, SeriesTable, TagSet, Time};
 use slab::Slab;
@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering::Relaxed;
 type Readers = BTreeMap<(Name, usize), usize>;
 
 /// A run that a `from` node must look at.
-pub(crate) struct Wanted {
+pub(crate) struct Reader {
     /// The task's slot in its shard.
     pub slot: usize,
     pub source: usize,
@@ -56,7 +56,7 @@ struct Partition {
     /// By series: a cached [`Route`], or 0.
     routes: Vec<u32>,
     /// Points of this shard that have arrived, whatever their tags.
-    arrived: Shared,
+    arrived: SharedTally,
 }
 
 /// Where the points of a series go: the number of a list plus [`FIRST_LIST`], or one of the other constants.
@@ -74,11 +74,11 @@ pub(crate) struct Arrivals {
     stats: Arc<NodeStats>,
     /// The source of a task also emits all that it collects.
     is_source: bool,
-    arrived: Shared,
+    arrived: SharedTally,
 }
 
 impl Arrivals {
-    fn new(task: &Task, node: usize, arrived: &Shared) -> Arrivals {
+    fn new(task: &Task, node: usize, arrived: &SharedTally) -> Arrivals {
         let stats = task.stats(node).clone();
         let is_source = node == 0;
         stats.collected.follow(arrived);
@@ -187,7 +187,7 @@ impl TaskIndex {
     }
 
     /// The readers of the runs of an entry, in no particular order.
-    pub fn find(&mut self, runs: &[Arrived], series: &SeriesTable, now: Time) -> Vec<Wanted> {
+    pub fn find(&mut self, runs: &[IncomingRun], series: &SeriesTable, now: Time) -> Vec<Reader> {
         let mut wanted = Vec::new();
         for (run, arrived) in runs.iter().enumerate() {
             let named: &Origin = arrived.rows.origins.get(0);
@@ -196,7 +196,7 @@ impl TaskIndex {
             for origin in std::iter::once(named).chain(&all) {
                 let Some(readers) = self.origins.get_mut(origin) else { continue };
                 let mut add = |readers: &Readers, candidates: Option<Arc<Candidates>>| {
-                    wanted.extend(readers.iter().map(|(&(_, source), &slot)| Wanted {
+                    wanted.extend(readers.iter().map(|(&(_, source), &slot)| Reader {
                         slot,
                         source,
                         run,
@@ -238,7 +238,7 @@ impl Partition {
             by_values: HashMap::new(),
             lists: Slab::new(),
             routes: Vec::new(),
-            arrived: Shared::default(),
+            arrived: SharedTally::default(),
         }
     }
 
@@ -291,7 +291,7 @@ impl Partition {
     /// Counts the points of a run, and returns the rows for each list that has any.
     fn split(
         &mut self,
-        run: &Arrived,
+        run: &IncomingRun,
         table: &SeriesTable,
         shard: (u32, u32),
         now: Time,
@@ -321,13 +321,13 @@ impl Partition {
         matched.sort_unstable();
         let rows_of = |matches: &[(usize, u32)]| matches.iter().map(|&(_, row)| row).collect::<Vec<u32>>();
         if undecided.is_empty() {
-            let by_list = matched.chunk_by(|one, other| one.0 == other.0);
+            let by_list = matched.chunk_by(|a, b| a.0 == b.0);
             return by_list.map(|matches| (matches[0].0, candidates(rows_of(matches)))).collect();
         }
 
         let with_undecided = |(list, _)| {
-            let from = matched.partition_point(|&(of, _)| of < list);
-            let to = matched.partition_point(|&(of, _)| of <= list);
+            let from = matched.partition_point(|&(other, _)| other < list);
+            let to = matched.partition_point(|&(other, _)| other <= list);
             let mut rows = rows_of(&matched[from..to]);
             rows.extend(&undecided);
             rows.sort();

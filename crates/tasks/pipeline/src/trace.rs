@@ -76,12 +76,13 @@ impl Trace {
             .map_or(Time::MIN, |(at, _)| Time::from(at.saturating_add(self.gap.max(1))) * SECOND)
     }
 
-    /// Returns true if the reading became a sample. `id` is asked when an alert begins.
+    /// Returns true if the reading became a sample. `id` is called when an alert begins.
     pub(crate) fn add(&mut self, reading: Reading, id: impl FnOnce() -> Option<Name>) -> bool {
         let Reading { time, value, limits, level } = reading;
         let is_late = self.latest.is_some_and(|(latest, _)| time < latest);
         if !is_late {
-            (self.latest, self.limits) = (Some((time, value)), limits);
+            self.latest = Some((time, value));
+            self.limits = limits;
         }
 
         let was_firing = self.is_firing();

@@ -1,5 +1,5 @@
 //! The [`Trace`]s of one alert node in one shard. They are not state: nothing that the pipeline computes depends on them,
-//! they have a budget of their own, and only those of alerts are saved.
+//! they have a separate budget, and only those of alerts are saved.
 
 use crate::budget::Budget;
 use crate::trace::{Reading, Trace};
@@ -88,7 +88,9 @@ impl Traces {
     pub(crate) fn remove(&mut self, group: u32) {
         let Some(Slot { trace, .. }) = self.by_group.remove(&group) else { return };
         self.budget.count_traces(-1);
-        self.changed.extend(trace.alert().map(|_| group));
+        if trace.alert().is_some() {
+            self.changed.insert(group);
+        }
         self.unlist(trace.alert(), group);
     }
 
@@ -143,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn alerts_have_room_when_other_groups_have_none_and_only_they_are_saved() {
+    fn alerts_have_reserved_capacity_and_only_they_are_saved() {
         let budget = Arc::new(Budget::new(0, || false, || ()).with_traces(8 * Trace::BYTES as u64));
         let mut traces = Traces::new("v".into(), budget.clone());
         for group in 0..20 {

@@ -1,4 +1,4 @@
-//! The common part of `stateCount` and `stateDuration`: a state expression, and a field that says
+//! The common part of `stateCount` and `stateDuration`: a state expression, and a field that records
 //! how long it has been true.
 
 use crate::edge::Message;
@@ -63,7 +63,7 @@ impl<T: Track> Node for Tracking<T> {
                         self.state.verdicts(cx, &batch.rows, |_| batch.group, states, 0, |s| &mut s.lambda);
                     let kept = verdicts.decided();
 
-                    // Each batch starts afresh.
+                    // Each batch starts from scratch.
                     let mut memory = T::Memory::default();
                     let times = &batch.rows.times;
                     let value =

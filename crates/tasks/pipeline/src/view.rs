@@ -45,11 +45,11 @@ struct View {
     /// Number of `from` nodes that use it.
     users: u32,
     /// By series: does the placement put it in this shard?
-    here: Vec<Answer>,
+    here: Vec<Verdict>,
     /// By series: the result of `filter`, if the tags alone decide.
-    passes: Vec<Answer>,
+    passes: Vec<Verdict>,
     /// The same for an indexed view, which may be one of very many that each see few series.
-    passes_few: HashMap<u32, Answer>,
+    passes_few: HashMap<u32, Verdict>,
     /// The cache of `filter` about the series.
     binding: Binding,
 }
@@ -65,7 +65,7 @@ pub struct Candidates {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Answer {
+enum Verdict {
     #[default]
     Unknown,
     Yes,
@@ -75,7 +75,7 @@ enum Answer {
 }
 
 /// The points of one run that a view selects.
-pub struct Selected {
+pub struct Selection {
     pub rows: Rows,
     /// Number of points that reached the source, including those that the filter dropped.
     pub arrived: u64,
@@ -86,29 +86,29 @@ pub struct Selected {
 }
 
 /// A run of an entry as rows, with the selections of the views so far.
-pub struct Arrived {
+pub struct IncomingRun {
     pub rows: Rows,
     pub series: Arc<Vec<u32>>,
     /// By the number of the view.
-    selected: HashMap<usize, Selected>,
+    selected: HashMap<usize, Selection>,
 }
 
 /// Facts about the shard that views need.
-pub struct Surroundings<'a> {
+pub struct ViewContext<'a> {
     pub series: &'a SeriesTable,
     pub shard: u32,
     pub shards: u32,
     /// The entry's clock, and the zone of time functions.
     pub env: &'a Env,
-    /// The memory of the task that asks, and its `from` node.
+    /// The memory of the requesting task, and its `from` node.
     pub allowance: Allowance,
     pub node: &'a Name,
 }
 
 /// Filters of views have no state, but may take memory.
-struct Stateless<'a>(&'a Surroundings<'a>, State);
+struct FilterStates<'a>(&'a ViewContext<'a>, State);
 
-impl States for Stateless<'_> {
+impl States for FilterStates<'_> {
     fn state(&mut self, _: usize) -> &mut State {
         &mut self.1
     }
@@ -170,55 +170,61 @@ impl Views {
 }
 
 impl View {
-    fn is_here(&mut self, series: u32, at: &Surroundings<'_>) -> bool {
-        let answer = slot(&mut self.here, series);
-        if *answer == Answer::Unknown {
+    fn is_here(&mut self, series: u32, at: &ViewContext<'_>) -> bool {
+        let verdict = slot(&mut self.here, series);
+        if *verdict == Verdict::Unknown {
             let tags = &at.series.get(series).tags;
             let here = self.conditions.placement.shard(tags, at.shards) == at.shard;
-            *answer = if here { Answer::Yes } else { Answer::No };
+            *verdict = if here { Verdict::Yes } else { Verdict::No };
         }
-        *answer == Answer::Yes
+        *verdict == Verdict::Yes
     }
 
-    fn passes(&mut self, series: u32, at: &Surroundings<'_>) -> Answer {
-        let Some(filter) = &self.filter else { return Answer::Yes };
-        let answer = if self.conditions.is_indexed {
+    fn passes(&mut self, series: u32, at: &ViewContext<'_>) -> Verdict {
+        let Some(filter) = &self.filter else { return Verdict::Yes };
+        let verdict = if self.conditions.is_indexed {
             self.passes_few.entry(series).or_default()
         } else {
             slot(&mut self.passes, series)
         };
 
-        if *answer == Answer::Unknown {
-            *answer = match filter.fold_tags(&|_| false, &at.series.get(series).tags) {
-                Some(true) => Answer::Yes,
-                Some(false) => Answer::No,
-                None => Answer::Depends,
+        if *verdict == Verdict::Unknown {
+            *verdict = match filter.fold_tags(&|_| false, &at.series.get(series).tags) {
+                Some(true) => Verdict::Yes,
+                Some(false) => Verdict::No,
+                None => Verdict::Depends,
             };
         }
-        *answer
+        *verdict
     }
 
-    fn select(&mut self, run: &Arrived, at: &Surroundings<'_>) -> Selected {
-        // Mostly all points are here: the others are here for other tasks.
-        let away = at.shards > 1 && !run.series.iter().all(|series| self.is_here(*series, at));
-        let here: Option<Vec<u32>> = away.then(|| {
+    fn select(&mut self, run: &IncomingRun, at: &ViewContext<'_>) -> Selection {
+        // Usually the placement assigns all points to this shard. Any others were routed here for other tasks.
+        let has_foreign_points = at.shards > 1 && !run.series.iter().all(|series| self.is_here(*series, at));
+        let here: Option<Vec<u32>> = has_foreign_points.then(|| {
             (0..run.rows.len() as u32).filter(|&row| self.is_here(run.series[row as usize], at)).collect()
         });
         let rows = here.map_or_else(|| run.rows.clone(), |here| run.rows.gather(&here));
+
         let arrived = rows.len();
         let (rows, failed) = self.filter_rows(&rows, at);
-        Selected { rows, arrived: arrived as u64, failed, groups: Vec::new() }
+        Selection { rows, arrived: arrived as u64, failed, groups: Vec::new() }
     }
 
-    fn select_among(&mut self, run: &Arrived, candidates: &Candidates, at: &Surroundings<'_>) -> Selected {
+    fn select_among(
+        &mut self,
+        run: &IncomingRun,
+        candidates: &Candidates,
+        at: &ViewContext<'_>,
+    ) -> Selection {
         let is_all = candidates.rows.len() == run.rows.len();
         let rows = if is_all { run.rows.clone() } else { run.rows.gather(&candidates.rows) };
         let is_decided = self.is_tags_only && candidates.has_tags;
         let (rows, failed) = if is_decided { (rows, (0, None)) } else { self.filter_rows(&rows, at) };
-        Selected { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
+        Selection { rows, arrived: candidates.arrived, failed, groups: Vec::new() }
     }
 
-    fn filter_rows(&mut self, rows: &Rows, at: &Surroundings<'_>) -> (Rows, (u64, Option<String>)) {
+    fn filter_rows(&mut self, rows: &Rows, at: &ViewContext<'_>) -> (Rows, (u64, Option<String>)) {
         let Some(filter) = self.filter.clone() else { return (rows.clone(), (0, None)) };
         let TagColumn::Series(series) = &rows.tags else { unreachable!("a source run has series") };
 
@@ -229,8 +235,8 @@ impl View {
         if !shadowed {
             for row in 0..rows.len() {
                 match self.passes(series[row], at) {
-                    Answer::Yes => keep.push(row as u32),
-                    Answer::No => {}
+                    Verdict::Yes => keep.push(row as u32),
+                    Verdict::No => {}
                     _ => {
                         depends = true;
                         break;
@@ -249,37 +255,37 @@ impl View {
     }
 }
 
-fn slot(answers: &mut Vec<Answer>, series: u32) -> &mut Answer {
+fn slot(verdicts: &mut Vec<Verdict>, series: u32) -> &mut Verdict {
     let at = series as usize;
-    if at >= answers.len() {
-        answers.resize((at + 1).next_power_of_two(), Answer::Unknown);
+    if at >= verdicts.len() {
+        verdicts.resize((at + 1).next_power_of_two(), Verdict::Unknown);
     }
-    &mut answers[at]
+    &mut verdicts[at]
 }
 
 fn filter_by_row(
     filter: &Lambda,
     rows: &Rows,
-    at: &Surroundings<'_>,
+    at: &ViewContext<'_>,
     binding: &mut Binding,
 ) -> (Vec<u32>, (u64, Option<String>)) {
     let mut passed = Vec::new();
     let mut errors = Errors::new();
     let input = Input::new(rows, at.series, at.env);
-    filter.predicate_rows(&input, binding, &mut Stateless(at, State::default()), &mut passed, &mut errors);
+    filter.predicate_rows(&input, binding, &mut FilterStates(at, State::default()), &mut passed, &mut errors);
     let keep = (0..rows.len() as u32).filter(|&row| passed[row as usize]).collect();
     let first = errors.kept().first();
     (keep, (errors.count() as u64, first.map(|(_, e)| format!("{FILTER_FAILED}: {e}"))))
 }
 
-impl Arrived {
-    pub fn new(run: SourceRun) -> Arrived {
+impl IncomingRun {
+    pub fn new(run: SourceRun) -> IncomingRun {
         let mut fields: Vec<Field> =
             run.fields.into_iter().map(|(name, column)| Field { name, column: Arc::new(column) }).collect();
         fields.sort_by(|a, b| a.name.cmp(&b.name));
 
         let series = Arc::new(run.series);
-        Arrived {
+        IncomingRun {
             rows: Rows {
                 origins: OriginColumn::One(run.origin),
                 times: Arc::new(run.times),
@@ -298,8 +304,8 @@ impl Arrived {
         number: usize,
         views: &mut Views,
         candidates: Option<&Candidates>,
-        at: &Surroundings<'_>,
-    ) -> &mut Selected {
+        at: &ViewContext<'_>,
+    ) -> &mut Selection {
         if !self.selected.contains_key(&number) {
             let view = &mut views.views[number];
             let selected = match candidates {
@@ -317,7 +323,7 @@ impl Arrived {
     }
 }
 
-impl Selected {
+impl Selection {
     /// The points with their groups in `space`, which are computed once.
     pub fn run(&mut self, space: usize, table: &mut GroupTable, series: &SeriesTable) -> Run {
         let found = self.groups.iter().position(|(s, ..)| *s == space);

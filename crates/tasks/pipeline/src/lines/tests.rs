@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 /// Takes all series into one lane.
 #[derive(Default)]
-struct One {
+struct SingleLaneRouter {
     seen: Vec<(Arc<Origin>, TagSet)>,
 }
 
-impl Router for One {
+impl Router for SingleLaneRouter {
     fn resolve(&mut self, measurement: &str, tags: &TagSet) -> Slot {
         let origin = Arc::new(Origin { db: "d".into(), rp: "r".into(), name: measurement.into() });
         self.seen.push((origin, tags.clone()));
@@ -32,10 +32,10 @@ impl Router for One {
 }
 
 /// Name, tags, fields and time of each line.
-type Read = (String, TagSet, BTreeMap<String, Value>, Time);
+type ParsedLine = (String, TagSet, BTreeMap<String, Value>, Time);
 
-fn read(lines: &[u8]) -> Result<Vec<Read>, String> {
-    let mut router = One::default();
+fn read(lines: &[u8]) -> Result<Vec<ParsedLine>, String> {
+    let mut router = SingleLaneRouter::default();
     let mut index = SeriesIndex::default();
     let mut builder = Builder::new();
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());

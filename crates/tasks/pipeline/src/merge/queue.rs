@@ -9,14 +9,14 @@ use std::sync::Arc;
 /// Removed rows stay at the front until they are half of all.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(try_from = "Plain", into = "Plain")]
-pub struct Kept {
+pub struct RowQueue {
     rows: Rows,
-    given: usize,
+    removed: usize,
 }
 
-impl Default for Kept {
-    fn default() -> Kept {
-        Kept { rows: nothing(), given: 0 }
+impl Default for RowQueue {
+    fn default() -> RowQueue {
+        RowQueue { rows: nothing(), removed: 0 }
     }
 }
 
@@ -30,9 +30,9 @@ fn nothing() -> Rows {
     }
 }
 
-impl Kept {
+impl RowQueue {
     pub fn len(&self) -> usize {
-        self.rows.len() - self.given
+        self.rows.len() - self.removed
     }
 
     pub fn is_empty(&self) -> bool {
@@ -46,7 +46,7 @@ impl Kept {
 
     /// See [`Self::rows`].
     pub fn first(&self) -> usize {
-        self.given
+        self.removed
     }
 
     /// The waiting rows.
@@ -59,7 +59,7 @@ impl Kept {
     pub fn append(&mut self, rows: &Rows, picked: &[u32], series: &SeriesTable) {
         let all = picked.len() == rows.len() && picked.iter().zip(0..).all(|(&row, at)| row == at);
         if self.is_empty() {
-            self.given = 0;
+            self.removed = 0;
             self.rows = if all { rows.clone() } else { rows.gather(picked) };
             self.rows.ordinals = Arc::default();
             return;
@@ -95,23 +95,23 @@ impl Kept {
     }
 
     /// Removes rows at the front.
-    pub fn give(&mut self, rows: usize) {
-        self.given += rows;
+    pub fn remove_front(&mut self, rows: usize) {
+        self.removed += rows;
         if self.is_empty() {
-            *self = Kept::default();
-        } else if self.given > 16 && self.given * 2 > self.rows.len() {
+            *self = RowQueue::default();
+        } else if self.removed > 16 && self.removed * 2 > self.rows.len() {
             self.compact();
         }
     }
 
     fn compact(&mut self) {
-        if self.given > 0 {
-            let there: Vec<u32> = (self.given as u32..self.rows.len() as u32).collect();
-            self.rows = self.rows.gather(&there);
+        if self.removed > 0 {
+            let remaining: Vec<u32> = (self.removed as u32..self.rows.len() as u32).collect();
+            self.rows = self.rows.gather(&remaining);
             // Otherwise columns would pile up if points always wait and the names of their fields
             // always change.
             self.rows.fields.retain(|field| field.column.mask.count() > 0);
-            self.given = 0;
+            self.removed = 0;
         }
     }
 
@@ -134,8 +134,8 @@ fn append_origins(old: &mut OriginColumn, len: usize, rows: &Rows, picked: &[u32
         return;
     }
 
-    if let OriginColumn::One(one) = old {
-        *old = OriginColumn::Many(Arc::new(vec![one.clone(); len]));
+    if let OriginColumn::One(origin) = old {
+        *old = OriginColumn::Many(Arc::new(vec![origin.clone(); len]));
     }
     if let OriginColumn::Many(many) = old {
         Arc::make_mut(many).extend(picked.iter().map(|&row| rows.origins.get(row as usize).clone()));
@@ -179,12 +179,12 @@ enum PlainTags {
     Sets(#[serde(with = "repeated")] Vec<TagSet>),
 }
 
-impl From<Kept> for Plain {
-    fn from(kept: Kept) -> Plain {
+impl From<RowQueue> for Plain {
+    fn from(kept: RowQueue) -> Plain {
         let rows = kept.into_rows();
         let parts = |o: &Arc<Origin>| (o.db.clone(), o.rp.clone(), o.name.clone());
         let (origins, origin_of) = match &rows.origins {
-            OriginColumn::One(one) => (vec![one], Vec::new()),
+            OriginColumn::One(origin) => (vec![origin], Vec::new()),
             OriginColumn::Many(many) => repeated::split(&**many),
         };
 
@@ -204,12 +204,12 @@ impl From<Kept> for Plain {
 /// The parts of saved rows do not fit one another.
 #[derive(Debug, thiserror::Error)]
 #[error("rows that wait are damaged: {0} do not fit the times")]
-struct Damaged(&'static str);
+struct DamagedRows(&'static str);
 
-impl TryFrom<Plain> for Kept {
-    type Error = Damaged;
+impl TryFrom<Plain> for RowQueue {
+    type Error = DamagedRows;
 
-    fn try_from(plain: Plain) -> Result<Kept, Damaged> {
+    fn try_from(plain: Plain) -> Result<RowQueue, DamagedRows> {
         let len = plain.times.len();
         let tags = match plain.tags {
             PlainTags::Series(ids) => TagColumn::Series(Arc::new(ids)),
@@ -217,21 +217,21 @@ impl TryFrom<Plain> for Kept {
         };
 
         if tags.len() != len {
-            return Err(Damaged("tags"));
+            return Err(DamagedRows("tags"));
         }
 
         let whole = |(_, column): &(Name, Column)| column.len() == len && column.is_whole();
         if !plain.fields.iter().all(whole) {
-            return Err(Damaged("fields"));
+            return Err(DamagedRows("fields"));
         }
 
         let origins: Vec<Arc<Origin>> =
             plain.origins.into_iter().map(|(db, rp, name)| Arc::new(Origin { db, rp, name })).collect();
         let origins = match (&*origins, plain.origin_of.is_empty()) {
-            ([one], true) => OriginColumn::One(one.clone()),
+            ([origin], true) => OriginColumn::One(origin.clone()),
             _ => {
                 let many: Option<Vec<_>> = repeated::join(&origins, &plain.origin_of);
-                let many = many.filter(|many| many.len() == len).ok_or(Damaged("origins"))?;
+                let many = many.filter(|many| many.len() == len).ok_or(DamagedRows("origins"))?;
                 OriginColumn::Many(Arc::new(many))
             }
         };
@@ -244,6 +244,6 @@ impl TryFrom<Plain> for Kept {
             tags,
             fields: fields.collect(),
         };
-        Ok(Kept { rows, given: 0 })
+        Ok(RowQueue { rows, removed: 0 })
     }
 }

@@ -1,6 +1,6 @@
 //! Compares merged and kept rows with rows that are put together one by one.
 
-use super::kept::Kept;
+use super::queue::RowQueue;
 use super::{Pick, gather, merge};
 use model::{Column, Field, Origin, OriginColumn, Rows, SeriesTable, TagColumn, TagSet, Value};
 use proptest::prelude::*;
@@ -24,11 +24,11 @@ fn value() -> impl Strategy<Value = Option<Value>> {
 fn part() -> impl Strategy<Value = (Rows, Vec<Plain>)> {
     let row = (0..2_u8, 0..3_u32, 0..9_i64, value(), value());
     (prop::collection::vec(row, 0..80), any::<bool>(), any::<bool>(), any::<bool>()).prop_map(
-        |(rows, one, ids, floats)| {
+        |(rows, has_one_origin, ids, floats)| {
             let mut v = Column::default();
             let mut w = Column::default();
             let mut plain = Vec::new();
-            let db = |n: u8| format!("d{}", if one { 0 } else { n });
+            let db = |n: u8| format!("d{}", if has_one_origin { 0 } else { n });
             for (d, tag, time, a, b) in &rows {
                 let a = if floats { Some(Value::Float(1.5)) } else { a.clone() };
                 let fields = [("v", &a), ("w", b)].into_iter();
@@ -39,7 +39,7 @@ fn part() -> impl Strategy<Value = (Rows, Vec<Plain>)> {
             }
 
             let origin = |n| Arc::new(Origin { db: db(n).into(), rp: "".into(), name: "m".into() });
-            let origins = if one {
+            let origins = if has_one_origin {
                 OriginColumn::One(origin(0))
             } else {
                 OriginColumn::Many(Arc::new(rows.iter().map(|row| origin(row.0)).collect()))
@@ -120,7 +120,7 @@ proptest! {
         sorted in any::<bool>(),
     ) {
         let table = series();
-        let mut kept = Kept::default();
+        let mut kept = RowQueue::default();
         let mut expected: Vec<Plain> = Vec::new();
         for ((rows, plain_rows), from, kind) in steps {
             // The rows from some place on, as they wait after an entry; or every other one.
@@ -134,7 +134,7 @@ proptest! {
             expected.extend(picked.iter().map(|&row| plain_rows[row as usize].clone()));
             if kind == 2 {
                 let gone = from.min(expected.len());
-                kept.give(gone);
+                kept.remove_front(gone);
                 expected.drain(..gone);
             }
             if kind == 3 {
@@ -154,7 +154,7 @@ proptest! {
 
     #[test]
     fn damaged_rows_are_an_error(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
-        if let Ok(kept) = postcard::from_bytes::<Kept>(&bytes) {
+        if let Ok(kept) = postcard::from_bytes::<RowQueue>(&bytes) {
             let rows = kept.into_rows();
             prop_assert!(rows.fields.iter().all(|field| field.column.len() == rows.len()));
             prop_assert_eq!(rows.tags.len(), rows.len());
@@ -165,7 +165,7 @@ proptest! {
 #[test]
 fn fields_go_with_the_last_row_that_has_them() {
     let table = series();
-    let mut kept = Kept::default();
+    let mut kept = RowQueue::default();
     for number in 0..200 {
         let mut column = Column::default();
         column.push(Value::Int(number));
@@ -180,7 +180,7 @@ fn fields_go_with_the_last_row_that_has_them() {
         kept.append(&rows, &[0], &table);
 
         if number >= 10 {
-            kept.give(1);
+            kept.remove_front(1);
         }
 
         assert_eq!(kept.len() as i64, (number + 1).min(10));

@@ -1,4 +1,4 @@
-//! What nodes ask of the world outside of the pipeline: events, calls, writes and lines of the log.
+//! The side effects that nodes request: events, calls, writes and log lines.
 
 use crate::edge::EdgeKind;
 use crate::logfmt::pair;
@@ -44,19 +44,20 @@ pub struct Call {
     pub node: Name,
     /// Its errors are not logged.
     pub quiet: bool,
-    /// The response enters the shard's log as an [`Answer`]. Otherwise nobody waits for it.
+    /// The response enters the shard's log as a [`NodeResponse`]. Otherwise nobody waits for it.
     pub answered: bool,
     pub request: Request,
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Answer NodeResponse"]
 pub struct Answer {
     pub task: Name,
     pub node: Name,
     /// Index and sequence of the call's identity.
     pub call: (u64, u32),
-    /// No other entry with a part of the answer follows.
+    /// No other entry with a part of the response follows.
     pub last: bool,
     /// In an encoding of the node that made the call.
     #[serde(with = "serde_bytes")]
@@ -88,7 +89,7 @@ pub enum Request {
         what: ToAgent,
     },
     /// Reads how many replicas a resource has. With `change`, it gets the second number of them if it still has the
-    /// first. Answered with [`crate::nodes::autoscale::answer_bytes`].
+    /// first. The response is encoded by [`crate::nodes::autoscale::encode_response`].
     Scale { resource: Resource, change: Option<(i64, i64)> },
 }
 
@@ -102,6 +103,7 @@ pub enum Platform {
 
 impl Platform {
     /// Name of its sections in the configuration.
+    #[deprecated = "RENAME table section"]
     pub fn table(self) -> &'static str {
         match self {
             Platform::Kubernetes => "kubernetes",
@@ -135,8 +137,8 @@ impl fmt::Display for Resource {
 /// A request to the agent of a user-defined function. There is one for each node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ToAgent {
-    /// Starts an agent in place of the one before. All answers of the agent are to this call, as
-    /// [`crate::nodes::udf::answer::Part`]s. The last one tells that there is no agent any more.
+    /// Starts an agent in place of the one before. All responses of the agent are to this call, as
+    /// [`crate::nodes::udf::answer::Part`]s. The last one reports that the agent has exited.
     Start {
         wants: EdgeKind,
         provides: EdgeKind,
@@ -155,11 +157,11 @@ pub enum ToAgent {
 /// A request to InfluxDB.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Influx {
-    /// Answered with [`crate::nodes::query::answer::Part`]s.
+    /// The response consists of [`crate::nodes::query::answer::Part`]s.
     Select { query: String },
     /// The same for a query in Flux, whose `now()` is given.
     Flux { query: String, org: String, org_id: String, now: Time },
-    /// Made until InfluxDB takes or refuses it. See [`crate::nodes::influxdb_out::answer_bytes`].
+    /// Retried until InfluxDB accepts or rejects it. See [`crate::nodes::influxdb_out::encode_response`].
     Write {
         db: String,
         rp: String,
@@ -170,9 +172,9 @@ pub enum Influx {
         /// Their number.
         points: u64,
     },
-    /// Answered like a write.
+    /// The response is the same as for a write.
     CreateDatabase { db: String, rp: String },
-    /// Points that are not written because too many wait. Only counted.
+    /// Points that are not written because the queue is full. Only counted.
     Dropped { points: u64 },
 }
 
@@ -203,8 +205,8 @@ pub struct Log {
 }
 
 impl Log {
-    /// The message and the pairs as Kapacitor logs them, with the reason of an error as a pair of
-    /// its own. The number of points is added if it is more than one.
+    /// The message and the pairs as Kapacitor logs them, with the reason of an error as a separate
+    /// pair. The number of points is added if it is more than one.
     pub fn parts(&self) -> (&str, String) {
         let message = self.message.as_str();
         let mut pairs = String::new();

@@ -14,7 +14,7 @@ pub struct InlineKind {
 }
 
 /// The options that a handler is opened with, by name.
-type Opened = Vec<(&'static str, Value)>;
+type InitialOptions = Vec<(&'static str, Value)>;
 
 /// The method of the alert node that opens a handler.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub struct Method {
     /// Start of Kapacitor's error if the handler cannot be created. Empty for `failed to create KIND alert handler`.
     pub failed: &'static str,
     /// Returns the options that the arguments set.
-    pub open: fn(&Args<'_>) -> Result<Opened, Refused>,
+    pub open: fn(&Args<'_>) -> Result<InitialOptions, Refused>,
     /// Checks the options once the script has been read.
     pub validate: fn(&Map<String, Value>) -> Result<(), String>,
     /// Checks the options when the task starts.

@@ -59,7 +59,7 @@ impl Source {
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlertTopics {
     pub node: String,
-    /// `main:task:alert2`; only when the node has handlers of its own.
+    /// `main:task:alert2`; only when the node has inline handlers.
     pub anonymous: Option<String>,
     /// The topic that the script names.
     pub named: Option<String>,
@@ -122,6 +122,7 @@ impl Sideload {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SideloadSource {
     /// Path of a directory.
+    #[deprecated = "RENAME Folder Directory"]
     Folder(String),
     /// Name of a table in the catalog.
     Table(String),

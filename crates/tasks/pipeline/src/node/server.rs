@@ -21,7 +21,7 @@ pub struct Server {
     pub isolation: Option<Arc<Isolation>>,
 }
 
-/// What the nodes of an isolated member know of the time before.
+/// The context that nodes need while their member is isolated.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Isolation {
     /// The index of the first entry that the member has logged in isolation, by shard.

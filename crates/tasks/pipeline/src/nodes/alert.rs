@@ -32,15 +32,15 @@ use crate::properties;
 use crate::rowwise::compile_lambda;
 use crate::stats::NodeStats;
 use delays::Delays;
-use handlers::{Inline, InlineKind, Receiver};
-use inhibiting::Inhibiting;
+use handlers::{InlineKind, Receiver, ScriptHandler};
+use inhibiting::InhibitingOperator;
 use marks::Marks;
 use memory::Flapping;
 use model::{Event, Level, Name};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tick::ast::Expr;
-use watched::Watched;
+use watched::WatchedValue;
 
 /// The reason in a recovery of `.resolveOnExpiry()`.
 pub const GROUP_EXPIRED: &str = "its group expired without new points";
@@ -126,7 +126,7 @@ pub fn count_inhibited(stats: &NodeStats, level: Level) {
     stats.count(operator::INHIBITED, 1);
 }
 
-/// Length of the history of a group unless the script says otherwise.
+/// Length of the history of a group unless the script overrides it.
 const HISTORY: i64 = 21;
 /// Longest history that a script can ask for, because each point of an unsteady group walks over all of it.
 const HISTORY_MAX: i64 = 10_000;
@@ -153,8 +153,8 @@ pub struct Alert {
     pub(crate) resolve_on_expiry: bool,
     /// If set, only changes of the level trigger events, or this many nanoseconds of silence; 0 is forever.
     state_changes_only: Option<i64>,
-    inhibits: Vec<Inhibits>,
-    handlers: Vec<Inline>,
+    inhibits: Vec<InhibitRule>,
+    handlers: Vec<ScriptHandler>,
     /// The object that the next property of the script belongs to.
     receiver: Receiver,
     /// [`Definition::traced`], which every shard asks for.
@@ -179,7 +179,7 @@ impl Alert {
 
     /// `None` if no condition compares a number.
     pub fn thresholds(&self) -> Option<Thresholds> {
-        Watched::of(&self.levels).map(|watched| watched.thresholds())
+        WatchedValue::of(&self.levels).map(|watched| watched.thresholds())
     }
 
     /// The argument of `.for()`, in nanoseconds.
@@ -217,7 +217,7 @@ impl Default for Alert {
 
 /// Alerts that are inhibited while a group of this one is not OK.
 #[derive(Clone, Debug)]
-struct Inhibits {
+struct InhibitRule {
     category: Name,
     /// Tags that must have the values of the group.
     tags: Vec<Name>,
@@ -237,7 +237,8 @@ impl Alert {
         Level::ALL[1..].iter().zip(&self.levels).filter_map(|(level, rule)| Some((*level, rule.as_ref()?)))
     }
 
-    /// False if each event of a point that is not OK is told.
+    /// Whether `.stateChangesOnly()` is set. Without it, every point that is not OK causes a notification.
+    #[deprecated = "RENAME tells_changes_only is_state_changes_only"]
     pub fn tells_changes_only(&self) -> bool {
         self.state_changes_only.is_some()
     }
@@ -251,11 +252,11 @@ impl Alert {
 
     fn set_state_changes_only(&mut self, a: &Args<'_>) -> Result<(), Refused> {
         let intervals: Vec<Duration> = a.rest(0)?;
-        // As in Kapacitor, more than one counts as none.
-        let longest = if let [one] = intervals[..] { one.0 } else { 0 };
-        // A second call without an interval leaves that of the first.
-        let before = self.state_changes_only.unwrap_or(0);
-        self.state_changes_only = Some(if intervals.len() == 1 { longest } else { before });
+        // As in Kapacitor, more than one interval counts as none. A call without one keeps that of an earlier call.
+        self.state_changes_only = Some(match intervals[..] {
+            [interval] => interval.0,
+            _ => self.state_changes_only.unwrap_or(0),
+        });
         self.receiver = Receiver::Data;
         Ok(())
     }
@@ -263,7 +264,7 @@ impl Alert {
     fn add_inhibitor(&mut self, a: &Args<'_>) -> Result<(), Refused> {
         let category: String = a.get(0)?;
         let tags = a.rest::<String>(1)?.into_iter().map(Name::from).collect();
-        self.inhibits.push(Inhibits { category: category.into(), tags });
+        self.inhibits.push(InhibitRule { category: category.into(), tags });
         self.receiver = Receiver::Data;
         Ok(())
     }
@@ -272,7 +273,7 @@ impl Alert {
     fn topics(&self, cx: &Build<'_>) -> AlertTopics {
         let Build { server, task, name: node, .. } = *cx;
         let anonymous = format!("{}:{task}:{node}", server.task_master);
-        let mut handlers: Vec<InlineHandler> = self.handlers.iter().map(Inline::definition).collect();
+        let mut handlers: Vec<InlineHandler> = self.handlers.iter().map(ScriptHandler::definition).collect();
         for &kind in &server.global_handlers.kinds {
             if handlers.iter().all(|handler| handler.kind != kind) {
                 handlers.push(InlineHandler { kind, options: serde_json::Map::new() });
@@ -303,7 +304,7 @@ impl Definition for Alert {
     fn own_properties(&self, kinds: &[InlineKind]) -> Vec<String> {
         let open = self.handlers.last().filter(|_| self.receiver == Receiver::Handler);
         let methods = kinds.iter().map(|kind| kind.method.name);
-        open.into_iter().flat_map(Inline::properties).chain(methods).map(str::to_owned).collect()
+        open.into_iter().flat_map(ScriptHandler::properties).chain(methods).map(str::to_owned).collect()
     }
 
     /// The properties of the open handler come first: `.opsGenie().teams('a')` does not open a `teams` handler.
@@ -315,7 +316,7 @@ impl Definition for Alert {
             return Ok(true);
         }
 
-        let Some(handler) = Inline::open(kinds, a)? else { return Ok(false) };
+        let Some(handler) = ScriptHandler::open(kinds, a)? else { return Ok(false) };
         self.handlers.push(handler);
         self.receiver = Receiver::Handler;
         Ok(true)
@@ -325,7 +326,7 @@ impl Definition for Alert {
         match self.receiver {
             Receiver::Node => None,
             Receiver::Data => Some("AlertNodeData"),
-            Receiver::Handler => self.handlers.last().map(Inline::go),
+            Receiver::Handler => self.handlers.last().map(ScriptHandler::go),
         }
     }
 
@@ -333,7 +334,7 @@ impl Definition for Alert {
         if self.delays.pending.min(self.delays.keep_firing) < 0 {
             return Err("for and keepFiringFor must not be negative".into());
         }
-        self.handlers.iter().try_for_each(Inline::validate)
+        self.handlers.iter().try_for_each(ScriptHandler::validate)
     }
 
     fn is_stateful(&self) -> bool {
@@ -376,7 +377,7 @@ impl Definition for Alert {
     }
 
     fn traced(&self) -> Option<String> {
-        self.traced.get_or_init(|| Watched::of(&self.levels).map(|watched| watched.title())).clone()
+        self.traced.get_or_init(|| WatchedValue::of(&self.levels).map(|watched| watched.title())).clone()
     }
 
     fn need(&self, cx: &Build<'_>, _index: usize) -> Result<Option<Need>, String> {
@@ -385,6 +386,10 @@ impl Definition for Alert {
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         let operator = operator::Operator::new(self, cx)?;
-        if self.inhibits.is_empty() { Ok(Box::new(operator)) } else { Ok(Box::new(Inhibiting(operator))) }
+        if self.inhibits.is_empty() {
+            Ok(Box::new(operator))
+        } else {
+            Ok(Box::new(InhibitingOperator(operator)))
+        }
     }
 }

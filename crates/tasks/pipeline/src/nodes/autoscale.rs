@@ -1,8 +1,8 @@
 //! The common part of `|k8sAutoscale()`, `|swarmAutoscale()` and `|ec2Autoscale()`: gives a resource as many replicas as
-//! a lambda asks for, and sends on a point for each change.
+//! a lambda asks for, and emits a point for each change.
 //!
-//! How many replicas there are, and each change, is a call whose answer comes through the shard's log. So cooldowns
-//! survive a change of leader. Points that come meanwhile wait, because Kapacitor judges one after the other.
+//! How many replicas there are, and each change, is a call whose response comes through the shard's log. So cooldowns
+//! survive a change of leader. Points that come meanwhile wait, because Kapacitor evaluates one after the other.
 
 mod decision;
 mod kinds;
@@ -39,7 +39,7 @@ pub struct Autoscale {
     /// With an empty name if a tag has it.
     pub resource: Resource,
     pub name_tag: String,
-    /// Names of the tags that tell namespace, kind and name of the resource in the points that are sent on.
+    /// Names of the tags that hold the namespace, kind and name of the resource in the points that are emitted.
     pub namespace_tag: String,
     pub kind_tag: String,
     pub resource_tag: String,
@@ -93,7 +93,7 @@ impl Autoscale {
         }
     }
 
-    /// The tags of the points that are sent on, with their values.
+    /// The tags of the points that are emitted, with their values.
     fn own_tags<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         let name_tag = match (self.resource.platform, &*self.resource_tag) {
             (Platform::Swarm | Platform::Ec2, "") => &*self.name_tag,
@@ -143,7 +143,7 @@ impl Definition for Autoscale {
         self.own_tags("").map(|(tag, _)| tag.to_owned()).collect()
     }
 
-    /// Answers come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         true
     }
@@ -176,7 +176,8 @@ impl Definition for Autoscale {
     }
 }
 
-/// Encodes the answer to a call: the number of replicas, or why it is not known.
+/// Encodes the response to a call: the number of replicas, or why it is not known.
+#[deprecated = "RENAME answer_bytes encode_response"]
 pub fn answer_bytes(outcome: &Result<i64, String>) -> Vec<u8> {
     postcard::to_allocvec(outcome).expect("plain values always encode")
 }

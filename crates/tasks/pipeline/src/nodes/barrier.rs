@@ -1,4 +1,4 @@
-//! `|barrier()`: tells the nodes below, by the wall clock, that no older points of a group will come, so that
+//! `|barrier()`: signals to the nodes below, by the wall clock, that no older points of a group will come, so that
 //! they make progress without data. It can also delete idle groups.
 //!
 //! The state of each group holds the deadline of its timer, in the time of the entries' clock. A point moves
@@ -84,7 +84,7 @@ struct Operator {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Timed {
+pub struct GroupTimer {
     /// `Time::MAX` if the group has no timer yet.
     deadline: Time,
     /// Time of the last message that passed. Idle barriers count from it.
@@ -93,9 +93,9 @@ pub struct Timed {
     barrier: Time,
 }
 
-impl Default for Timed {
-    fn default() -> Timed {
-        Timed { deadline: Time::MAX, last: 0, barrier: Time::MIN }
+impl Default for GroupTimer {
+    fn default() -> GroupTimer {
+        GroupTimer { deadline: Time::MAX, last: 0, barrier: Time::MIN }
     }
 }
 
@@ -109,33 +109,33 @@ impl Operator {
 
     /// Starts the timer of a new group.
     #[inline]
-    fn meet(&self, timed: &mut Timed, now: Time) {
-        if timed.deadline == Time::MAX {
-            *timed = Timed { deadline: self.start(now), last: now, barrier: Time::MIN };
+    fn start_if_new(&self, state: &mut GroupTimer, now: Time) {
+        if state.deadline == Time::MAX {
+            *state = GroupTimer { deadline: self.start(now), last: now, barrier: Time::MIN };
         }
     }
 
     /// Returns false if a point with this time is late. Otherwise restarts an idle timer.
     #[inline]
-    fn pass(&self, timed: &mut Timed, time: Time, now: Time) -> bool {
-        if time < timed.barrier {
+    fn pass(&self, state: &mut GroupTimer, time: Time, now: Time) -> bool {
+        if time < state.barrier {
             return false;
         }
         if let Timer::Idle(_) = self.timer {
-            timed.last = time;
-            timed.deadline = self.start(now);
+            state.last = time;
+            state.deadline = self.start(now);
         }
         true
     }
 
-    fn stream(&self, cx: &mut Cx<'_>, states: &mut States<Timed>, run: Run) -> Message {
+    fn stream(&self, cx: &mut Cx<'_>, states: &mut States<GroupTimer>, run: Run) -> Message {
         let now = cx.now;
         let mut dropped = Vec::new();
         let rows = run.rows.times.iter().zip(run.groups.iter());
         for (row, (&time, &group)) in rows.enumerate() {
-            let timed = states.get(group);
-            self.meet(timed, now);
-            if !self.pass(timed, time, now) {
+            let state = states.get(group);
+            self.start_if_new(state, now);
+            if !self.pass(state, time, now) {
                 dropped.push(row as u32);
             }
         }
@@ -150,14 +150,14 @@ impl Operator {
         if kept.is_empty() { Message::None } else { Message::Stream(run.gather(&kept)) }
     }
 
-    fn batch(&self, cx: &mut Cx<'_>, states: &mut States<Timed>, batch: &mut Batch) {
+    fn batch(&self, cx: &mut Cx<'_>, states: &mut States<GroupTimer>, batch: &mut Batch) {
         let now = cx.now;
-        let timed = states.get(batch.group);
-        self.meet(timed, now);
+        let state = states.get(batch.group);
+        self.start_if_new(state, now);
 
         let rows = 0..batch.rows.len();
         let kept: Vec<u32> =
-            rows.filter(|&row| self.pass(timed, batch.rows.times[row], now)).map(|row| row as u32).collect();
+            rows.filter(|&row| self.pass(state, batch.rows.times[row], now)).map(|row| row as u32).collect();
         if kept.len() < batch.rows.len() {
             report_late(cx, batch.rows.len() - kept.len());
             batch.rows = batch.rows.gather(&kept);
@@ -165,22 +165,22 @@ impl Operator {
     }
 
     /// Restarts a timer that has run out. Returns the time of the barrier.
-    fn run_out(&self, timed: &mut Timed, now: Time) -> Time {
+    fn fire(&self, state: &mut GroupTimer, now: Time) -> Time {
         match self.timer {
             Timer::Idle(idle) => {
-                timed.last = timed.last.saturating_add(idle);
-                timed.barrier = timed.last;
-                timed.deadline = self.start(now);
+                state.last = state.last.saturating_add(idle);
+                state.barrier = state.last;
+                state.deadline = self.start(now);
             }
             Timer::Period(period) => {
-                timed.barrier = now;
+                state.barrier = now;
                 // One barrier replaces all that were missed, as with Go's tickers.
-                let missed = now.saturating_sub(timed.deadline) / period;
+                let missed = now.saturating_sub(state.deadline) / period;
                 let next = missed.saturating_add(1).saturating_mul(period);
-                timed.deadline = timed.deadline.saturating_add(next).min(Time::MAX - 1);
+                state.deadline = state.deadline.saturating_add(next).min(Time::MAX - 1);
             }
         }
-        timed.barrier
+        state.barrier
     }
 }
 
@@ -189,11 +189,11 @@ fn report_late(cx: &mut Cx<'_>, points: usize) {
 }
 
 impl Node for Operator {
-    type State = Timed;
+    type State = GroupTimer;
 
     const TIMED: bool = true;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Timed>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<GroupTimer>, inputs: &mut [Message]) -> Message {
         let now = cx.now;
         // Deadlines only move forward, so this is early enough for existing timers, too.
         states.wake_by(self.start(now));
@@ -212,7 +212,7 @@ impl Node for Operator {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Timed>,
+        states: &mut States<GroupTimer>,
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
@@ -222,21 +222,21 @@ impl Node for Operator {
             match mark {
                 Mark::Barrier { group, time } => {
                     cx.seen.add_all([group]);
-                    let timed = states.get(group);
-                    self.meet(timed, now);
+                    let state = states.get(group);
+                    self.start_if_new(state, now);
                     states.wake_by(self.start(now));
 
-                    let timed = states.get(group);
-                    if self.pass(timed, time, now) {
+                    let state = states.get(group);
+                    if self.pass(state, time, now) {
                         if let Timer::Idle(_) = self.timer {
-                            timed.barrier = time;
+                            state.barrier = time;
                         }
                         passed.push(mark);
                     }
                 }
                 Mark::Delete { group } => {
                     // Kapacitor does not pass on the end of a group that the node does not know, either.
-                    if states.peek(group).is_some_and(|timed| timed.deadline != Time::MAX) {
+                    if states.peek(group).is_some_and(|state| state.deadline != Time::MAX) {
                         passed.push(mark);
                     }
                     self.forget_marked(cx, states, &[mark]);
@@ -247,17 +247,17 @@ impl Node for Operator {
         if passed.is_empty() { Vec::new() } else { vec![Flow::Marks(passed)] }
     }
 
-    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Timed>) -> Vec<Flow> {
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<GroupTimer>) -> Vec<Flow> {
         let now = cx.now;
         let mut out = Vec::new();
         let mut next = Time::MAX;
         let mut groups = 0_i64;
-        for (group, timed) in states.iter() {
+        for (group, state) in states.iter() {
             groups += 1;
-            if timed.deadline <= now {
-                out.push((timed.deadline, cx.group(group), group));
+            if state.deadline <= now {
+                out.push((state.deadline, cx.group(group), group));
             } else {
-                next = next.min(timed.deadline);
+                next = next.min(state.deadline);
             }
         }
 
@@ -268,14 +268,14 @@ impl Node for Operator {
 
         let mut marks = Vec::with_capacity(out.len());
         for (_, _, group) in out {
-            let timed = states.get(group);
-            marks.push(Mark::Barrier { group, time: self.run_out(timed, now) });
+            let state = states.get(group);
+            marks.push(Mark::Barrier { group, time: self.fire(state, now) });
             if self.delete {
-                let over = Mark::Delete { group };
-                marks.push(over);
-                self.forget_marked(cx, states, &[over]);
+                let deletion = Mark::Delete { group };
+                marks.push(deletion);
+                self.forget_marked(cx, states, &[deletion]);
             } else {
-                next = next.min(timed.deadline);
+                next = next.min(state.deadline);
             }
         }
 

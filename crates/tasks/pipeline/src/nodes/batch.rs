@@ -1,4 +1,4 @@
-//! `batch`: the source of a batch task. It has no operator: each query below it runs on a schedule of its own.
+//! `batch`: the source of a batch task. It has no operator: each query below it runs on its own schedule.
 
 use crate::edge::EdgeKind;
 use crate::node::{AnyNode, Build, Definition, Kind};

@@ -41,17 +41,17 @@ impl Definition for ChangeDetect {
 
 /// The fields of the last point that passed, with null for missing ones. Before the first point all are null.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Passed {
+pub struct LastValues {
     /// Nearly always there is only one field, which then needs no allocation.
     first: Value,
     others: Vec<Value>,
 }
 
 impl Node for ChangeDetect {
-    type State = Passed;
+    type State = LastValues;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Passed>, inputs: &mut [Message]) -> Message {
-        let mut missing = Missing::default();
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<LastValues>, inputs: &mut [Message]) -> Message {
+        let mut missing = MissingFields::default();
         let message = match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => {
@@ -71,8 +71,8 @@ impl Node for ChangeDetect {
             }
             Message::Batches(mut batches) => {
                 for batch in &mut batches {
-                    // Each batch starts afresh.
-                    let mut passed = Passed::default();
+                    // Each batch starts from scratch.
+                    let mut passed = LastValues::default();
                     let detector = Detector::of(&self.fields, &batch.rows);
                     let rows = 0..batch.rows.len() as u32;
                     let kept: Vec<u32> = rows
@@ -103,7 +103,7 @@ impl<'a> Detector<'a> {
 
     /// Returns true if the row passes, and then stores its values in `passed`.
     #[inline]
-    fn passes(&self, row: usize, passed: &mut Passed, missing: &mut Missing) -> bool {
+    fn passes(&self, row: usize, passed: &mut LastValues, missing: &mut MissingFields) -> bool {
         for (at, column) in self.0.iter().enumerate() {
             let before = match at.checked_sub(1) {
                 None => &passed.first,
@@ -123,7 +123,7 @@ impl<'a> Detector<'a> {
         false
     }
 
-    fn keep(&self, row: usize, passed: &mut Passed) {
+    fn keep(&self, row: usize, passed: &mut LastValues) {
         let Some((first, others)) = self.0.split_first() else { return };
         match (first.map(|column| &column.data), &mut passed.first) {
             // The common case overwrites the value in place.
@@ -158,9 +158,9 @@ fn equal(column: &Column, row: usize, value: &Value) -> bool {
 /// Number of points that lacked a field, by the index of the field, in the order in which fields were first
 /// missed.
 #[derive(Debug, Default)]
-struct Missing(Vec<(usize, u64)>);
+struct MissingFields(Vec<(usize, u64)>);
 
-impl Missing {
+impl MissingFields {
     #[cold]
     fn add(&mut self, field: usize) {
         match self.0.iter_mut().find(|(at, _)| *at == field) {

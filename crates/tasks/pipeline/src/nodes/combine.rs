@@ -6,7 +6,7 @@
 //! the task ends. The points of a batch are combined when it ends. [`choose`] finds the combinations.
 
 mod choose;
-mod made;
+mod output;
 #[cfg(test)]
 mod tests;
 
@@ -14,15 +14,15 @@ use crate::args::Duration;
 use crate::cadence::Cadence;
 use crate::dimensions::go_round;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
-use crate::merge::kept::Kept;
+use crate::merge::queue::RowQueue;
 use crate::merge::{Pick, gather};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::rowwise::{Predicate, compile_lambda};
 use crate::state::States;
 use choose::combinations;
-use made::Made;
 use model::{Name, Rows, SeriesTable, Time};
+use output::PointCombiner;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -145,15 +145,15 @@ struct Set {
     /// Number of points in the set, including those that were not kept.
     count: u64,
     /// Points from earlier entries. Empty if there are more than can be combined.
-    kept: Kept,
+    kept: RowQueue,
     /// Rows of the current entry.
     #[serde(skip)]
     rows: Vec<u32>,
     lambdas: Vec<lambda::State>,
 }
 
-/// A set that is due. Its points are `from..to` in [`Dues::picks`].
-struct Due {
+/// A set that is due. Its points are `from..to` in [`DueSets::picks`].
+struct DueSet {
     group: u32,
     name: Name,
     time: Time,
@@ -164,8 +164,8 @@ struct Due {
 
 /// The sets that are due, and the places of their points. Part 0 is the entry's run.
 #[derive(Default)]
-struct Dues {
-    sets: Vec<Due>,
+struct DueSets {
+    sets: Vec<DueSet>,
     kept: Vec<Rows>,
     picks: Vec<Pick>,
 }
@@ -183,7 +183,7 @@ impl Node for Operator {
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => {
-                let mut dues = Dues::default();
+                let mut dues = DueSets::default();
                 let mut open: Vec<u32> = Vec::new();
                 for (row, &group) in run.groups.iter().enumerate() {
                     let time = go_round(run.rows.times[row], self.tolerance);
@@ -216,27 +216,31 @@ impl Node for Operator {
                     let dues = self.of_batch(cx, &batch);
                     parts.push(self.combine(cx, states, dues, Some(&batch.rows)));
                 }
-                made::joined(parts, cx.series)
+                output::joined(parts, cx.series)
             }
         }
     }
 
     fn mark(&self, cx: &mut Cx<'_>, states: &mut States<Set>, _input: usize, marks: Vec<Mark>) -> Vec<Flow> {
-        let mut dues = Dues::default();
+        let mut dues = DueSets::default();
         for mark in &marks {
-            let over = states.peek(mark.group()).is_some_and(|set| match *mark {
-                Mark::Barrier { time, .. } => set.count > 0 && set.time.is_some_and(|waits| time > waits),
+            let is_due = states.peek(mark.group()).is_some_and(|set| match *mark {
+                Mark::Barrier { time, .. } => {
+                    set.count > 0 && set.time.is_some_and(|buffered| time > buffered)
+                }
                 Mark::Delete { .. } => set.count > 0,
             });
-            if over {
+            if is_due {
                 self.due(cx, states.get(mark.group()), &mut dues, mark.group(), 0);
             }
         }
 
         let data = self.combine(cx, states, dues, None);
         self.forget_marked(cx, states, &marks);
-        let some = !matches!(data, Message::None);
-        some.then_some(data.into()).into_iter().chain([Flow::Marks(marks)]).collect()
+        match data {
+            Message::None => vec![Flow::Marks(marks)],
+            data => vec![data.into(), Flow::Marks(marks)],
+        }
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Set>) -> Vec<Flow> {
@@ -245,11 +249,11 @@ impl Node for Operator {
 
         // Ties are broken by name and tags, because the numbers of groups depend on other tasks.
         groups.sort_by_cached_key(|&group| {
-            let of = cx.group(group);
-            (states.peek(group).and_then(|set| set.time), of.name, of.tags)
+            let key = cx.group(group);
+            (states.peek(group).and_then(|set| set.time), key.name, key.tags)
         });
 
-        let mut dues = Dues::default();
+        let mut dues = DueSets::default();
         for group in groups {
             self.due(cx, states.get(group), &mut dues, group, 0);
         }
@@ -270,7 +274,7 @@ impl Operator {
     }
 
     /// Adds a set to those that are due. Refuses it if it has too many combinations.
-    fn due(&self, cx: &mut Cx<'_>, set: &mut Set, dues: &mut Dues, group: u32, ordinal: u32) {
+    fn due(&self, cx: &mut Cx<'_>, set: &mut Set, dues: &mut DueSets, group: u32, ordinal: u32) {
         let count = std::mem::take(&mut set.count);
         let kept = std::mem::take(&mut set.kept);
         let rows = std::mem::take(&mut set.rows);
@@ -292,13 +296,13 @@ impl Operator {
 
         dues.picks.extend(rows.iter().map(|&row| Pick { part: 0, row }));
         if dues.picks.len() > from {
-            dues.sets.push(Due { group, name, time, ordinal, from, to: dues.picks.len() });
+            dues.sets.push(DueSet { group, name, time, ordinal, from, to: dues.picks.len() });
         }
     }
 
     /// Returns the sets of a batch, whose points do not wait for others.
-    fn of_batch(&self, cx: &mut Cx<'_>, batch: &Batch) -> Dues {
-        let mut dues = Dues::default();
+    fn of_batch(&self, cx: &mut Cx<'_>, batch: &Batch) -> DueSets {
+        let mut dues = DueSets::default();
         let mut set = Set { name: Some(batch.origin.name.clone()), ..Set::default() };
         for (row, &time) in batch.rows.times.iter().enumerate() {
             let time = go_round(time, self.tolerance);
@@ -318,22 +322,28 @@ impl Operator {
     fn settle(&self, cx: &Cx<'_>, set: &mut Set, rows: &Rows) {
         let picked = std::mem::take(&mut set.rows);
         if self.choices(set.count).1 {
-            set.kept = Kept::default();
+            set.kept = RowQueue::default();
         } else if !picked.is_empty() {
             set.kept.append(rows, &picked, cx.series);
         }
     }
 
-    fn combine(&self, cx: &mut Cx<'_>, states: &mut States<Set>, dues: Dues, rows: Option<&Rows>) -> Message {
+    fn combine(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<Set>,
+        dues: DueSets,
+        rows: Option<&Rows>,
+    ) -> Message {
         if dues.sets.is_empty() {
             return Message::None;
         }
 
-        let none = Kept::default();
+        let none = RowQueue::default();
         let parts: Vec<&Rows> =
             std::iter::once(rows.unwrap_or(none.rows())).chain(dues.kept.iter()).collect();
         let mut points = gather(&parts, &dues.picks, cx.series);
-        let count = |due: &Due| due.to - due.from;
+        let count = |due: &DueSet| due.to - due.from;
         let times = dues.sets.iter().flat_map(|due| std::iter::repeat_n(due.time, count(due)));
         points.times = Arc::new(times.collect());
 
@@ -348,14 +358,14 @@ impl Operator {
             })
             .collect();
 
-        let mut made = Made::new(&points, &self.prefixes);
+        let mut combiner = PointCombiner::new(&points, &self.prefixes);
         for due in &dues.sets {
             let matched = |lambda: usize, point: usize| matches[lambda].passed((due.from + point) as u32);
-            choose::each(count(due), self.lambdas.len(), matched, |chosen| {
-                made.push(cx, due, chosen);
+            choose::for_each_combination(count(due), self.lambdas.len(), matched, |chosen| {
+                combiner.push(cx, due, chosen);
             });
         }
-        made.finish(cx, &points)
+        combiner.finish(cx, &points)
     }
 }
 

@@ -48,13 +48,13 @@ impl Definition for CopyTags {
 
 /// The tags in which a group's source points since its last result agree. Without such points, the previous tags stay.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Common {
+pub struct CommonTags {
     tags: TagSet,
     /// There have been source points since the last result.
     is_collecting: bool,
 }
 
-impl Common {
+impl CommonTags {
     fn add(&mut self, tags: &TagSet) {
         if !std::mem::replace(&mut self.is_collecting, true) {
             self.tags = tags.clone();
@@ -71,14 +71,14 @@ impl Common {
 }
 
 impl Node for CopyTags {
-    type State = Common;
+    type State = CommonTags;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Common>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<CommonTags>, inputs: &mut [Message]) -> Message {
         let mut output = std::mem::take(&mut inputs[0]);
         let mut next = 0;
 
         // In the order of the ordinals, so that the result does not depend on how the points were split into entries.
-        let mut collect_up_to = |states: &mut States<Common>, ordinal: u32| {
+        let mut collect_up_to = |states: &mut States<CommonTags>, ordinal: u32| {
             let Message::Stream(Run { rows, groups, .. }) = &inputs[1] else { return };
             while next < rows.len() && rows.ordinals[next] <= ordinal {
                 states.get(groups[next]).add(rows.tags.get(next, cx.series));
@@ -101,7 +101,7 @@ impl Node for CopyTags {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Common>,
+        states: &mut States<CommonTags>,
         input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {

@@ -1,4 +1,4 @@
-//! `|deadman()`: an alert on low throughput. It is not a node of its own. The call stands for
+//! `|deadman()`: an alert on low throughput. It is not a node itself. The call stands for
 //! `|stats().align()|derivative('emitted').unit().nonNegative()|alert()`, and properties after it belong to
 //! that alert.
 
@@ -24,7 +24,7 @@ pub static KIND: Kind = Kind {
     counters: &[],
 };
 
-/// The table `[deadman]` of the configuration.
+/// The section `[deadman]` of the configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Settings {
     /// Adds a deadman to the source of every task.
@@ -92,9 +92,9 @@ impl Deadman {
         [("unit", vec![Value::Duration(self.interval)]), ("nonNegative", Vec::new())]
     }
 
-    /// Properties of the `alert` node. `of` names the node whose throughput it checks.
-    pub fn alert(&self, of: &str, settings: &Settings) -> [Setting; 3] {
-        let id = settings.id.replacen("NODE_NAME", of, 1);
+    /// Properties of the `alert` node. `node` names the node whose throughput it checks.
+    pub fn alert(&self, node: &str, settings: &Settings) -> [Setting; 3] {
+        let id = settings.id.replacen("NODE_NAME", node, 1);
         let interval = gofmt::duration(self.interval);
         let message = settings.message.replacen("INTERVAL", &interval, 1);
         [

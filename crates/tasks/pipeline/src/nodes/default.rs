@@ -202,7 +202,7 @@ impl Operator {
 
     /// A batch is grouped by its tags, so adding one also changes its group.
     fn begin(&self, cx: &mut Cx<'_>, batch: &mut Batch) {
-        // Kapacitor also looks for the fields in the head of a batch, which never has any.
+        // Kapacitor also looks for the fields in the header of a batch, which never has any.
         cx.stats.count(FIELDS_DEFAULTED, self.fields.len() as u64);
         let Some((tags, changes)) = self.tags_of(&batch.tags) else { return };
         cx.stats.count(TAGS_DEFAULTED, u64::from(changes));

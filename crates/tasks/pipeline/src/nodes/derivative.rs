@@ -51,12 +51,12 @@ impl Definition for Derivative {
 
 /// Time and value of the previous point.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Before(Option<(Time, f64)>);
+pub struct PreviousPoint(Option<(Time, f64)>);
 
 impl Node for Derivative {
-    type State = Before;
+    type State = PreviousPoint;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Before>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PreviousPoint>, inputs: &mut [Message]) -> Message {
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => {
@@ -68,7 +68,7 @@ impl Node for Derivative {
             }
             Message::Batches(mut batches) => {
                 for batch in &mut batches {
-                    // Each batch starts afresh.
+                    // Each batch starts from scratch.
                     let mut before = None;
                     let (kept, values) = self.rows(cx, &batch.rows, |_, point| before.replace(point));
                     batch.rows = batch.rows.gather(&kept);
@@ -90,14 +90,14 @@ impl Derivative {
     ) -> (Vec<u32>, Vec<f64>) {
         let mut kept = Vec::new();
         let mut values = Vec::new();
-        let mut unused = Unused::default();
+        let mut unused = UnusablePoints::default();
         let column = rows.column(&self.field);
         for row in 0..rows.len() {
             let now = match column.and_then(|column| column.get(row)) {
                 Some(Value::Float(v)) => v,
                 Some(Value::Int(v)) => v as f64,
                 other => {
-                    unused.add(Why::Kind(other.map_or("<nil>", |value| go_kind(value.kind()))));
+                    unused.add(SkipReason::Kind(other.map_or("<nil>", |value| go_kind(value.kind()))));
                     continue;
                 }
             };
@@ -106,13 +106,13 @@ impl Derivative {
             let Some((last, was)) = replace(row, (time, now)) else { continue };
             let elapsed = time.saturating_sub(last) as f64;
             if elapsed == 0.0 {
-                unused.add(Why::NoTime);
+                unused.add(SkipReason::NoTime);
                 continue;
             }
 
             // A counter that grew would have a rate below zero here.
             if self.non_negative && elapsed < 0.0 {
-                unused.add(Why::Late);
+                unused.add(SkipReason::Late);
                 continue;
             }
 
@@ -132,7 +132,7 @@ impl Derivative {
 
 /// Why a point has no derivative.
 #[derive(Clone, Copy, Debug)]
-enum Why {
+enum SkipReason {
     /// The field is not a number but has this type.
     Kind(&'static str),
     /// The point before has the same time.
@@ -143,21 +143,23 @@ enum Why {
 
 /// Number of points without a derivative, and the reason for the first.
 #[derive(Debug, Default)]
-struct Unused(u64, Option<Why>);
+struct UnusablePoints(u64, Option<SkipReason>);
 
-impl Unused {
-    fn add(&mut self, why: Why) {
+impl UnusablePoints {
+    fn add(&mut self, why: SkipReason) {
         self.0 += 1;
         self.1.get_or_insert(why);
     }
 
     fn report(self, cx: &mut Cx<'_>, field: &str) {
-        let Unused(points, Some(why)) = self else { return };
+        let UnusablePoints(points, Some(why)) = self else { return };
         let what = || "cannot perform derivative: ".to_string();
         let kind = match why {
-            Why::Kind(kind) => kind,
-            Why::NoTime => return cx.error(points, || what() + "elapsed time was 0"),
-            Why::Late => return cx.error(points, || what() + "the point is older than the one before it"),
+            SkipReason::Kind(kind) => kind,
+            SkipReason::NoTime => return cx.error(points, || what() + "elapsed time was 0"),
+            SkipReason::Late => {
+                return cx.error(points, || what() + "the point is older than the one before it");
+            }
         };
 
         let pairs = || {

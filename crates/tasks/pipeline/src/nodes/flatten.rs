@@ -1,8 +1,8 @@
 //! `|flatten()`: merges the points of a group that have the same rounded time. The values of the `on` tags
 //! become a prefix of the field names.
 //!
-//! A set of points is sent on when a point with another time or a later barrier comes, or when the group or
-//! the task ends. A late point starts a set of its own. [`columns`] names the fields.
+//! A set of points is emitted when a point with another time or a later barrier comes, or when the group or
+//! the task ends. A late point starts a new set. [`columns`] names the fields.
 
 mod columns;
 #[cfg(test)]
@@ -15,7 +15,7 @@ use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::state::States;
-use columns::{Made, Naming, Prefixed};
+use columns::{ColumnBuilder, Naming, PrefixedRows};
 use model::{Name, Origin, OriginColumn, Rows, TagColumn, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -67,8 +67,8 @@ impl Definition for Flatten {
         let naming =
             Naming { on: self.on.clone(), delimiter: self.delimiter.clone(), drop_name: self.drop_name };
         Ok(match cx.edge {
-            EdgeKind::Stream => Box::new(OfStream { naming, tolerance: self.tolerance }),
-            EdgeKind::Batch => Box::new(OfBatches { naming, tolerance: self.tolerance }),
+            EdgeKind::Stream => Box::new(StreamOperator { naming, tolerance: self.tolerance }),
+            EdgeKind::Batch => Box::new(BatchOperator { naming, tolerance: self.tolerance }),
         })
     }
 }
@@ -82,7 +82,7 @@ struct Set {
     name: Option<Name>,
     /// The rounded time of the last point.
     time: Option<Time>,
-    /// There are points that have not been sent on.
+    /// There are points that have not been emitted.
     waits: bool,
     /// Fields of the points from earlier entries, under their new names and sorted by them.
     fields: Vec<(Name, Value)>,
@@ -104,12 +104,12 @@ impl Set {
     }
 
     /// Copies the fields from the rows of this entry before it ends.
-    fn settle(&mut self, rows: &mut Prefixed<'_>, made: &mut Made) {
+    fn settle(&mut self, rows: &mut PrefixedRows<'_>, builder: &mut ColumnBuilder) {
         for row in std::mem::take(&mut self.rows) {
             match rows.prefix(row) {
                 Err(tag) => self.lacks(tag),
-                Ok(prefix) => rows.each(made, prefix, row, |made, column, from| {
-                    let name = made.name(column);
+                Ok(prefix) => rows.for_each_field(builder, prefix, row, |builder, column, from| {
+                    let name = builder.name(column);
                     let Some(value) = from.get(row as usize) else { return };
                     match self.fields.binary_search_by(|(other, _)| other.cmp(name)) {
                         Ok(at) => self.fields[at].1 = value,
@@ -120,11 +120,11 @@ impl Set {
         }
     }
 
-    /// Moves the fields of the set to the next row of `made`. Returns false if there were none.
-    fn write(&mut self, rows: Option<&mut Prefixed<'_>>, made: &mut Made) -> bool {
+    /// Moves the fields of the set to the next row of `builder`. Returns false if there were none.
+    fn write(&mut self, rows: Option<&mut PrefixedRows<'_>>, builder: &mut ColumnBuilder) -> bool {
         let mut any = !self.fields.is_empty();
         for (name, value) in self.fields.drain(..) {
-            made.put_value(&name, value);
+            builder.put_value(&name, value);
         }
 
         if let Some(rows) = rows {
@@ -132,8 +132,8 @@ impl Set {
                 let row = self.rows[at];
                 match rows.prefix(row) {
                     Err(tag) => self.lacks(tag),
-                    Ok(prefix) => rows.each(made, prefix, row, |made, column, from| {
-                        made.put(column, from, row as usize);
+                    Ok(prefix) => rows.for_each_field(builder, prefix, row, |builder, column, from| {
+                        builder.put(column, from, row as usize);
                         any = true;
                     }),
                 }
@@ -148,24 +148,24 @@ impl Set {
 
 #[derive(Default)]
 struct Out {
-    made: Made,
+    builder: ColumnBuilder,
     groups: Vec<u32>,
     times: Vec<Time>,
     ordinals: Vec<u32>,
     names: Vec<Name>,
 }
 
-struct OfStream {
+struct StreamOperator {
     naming: Naming,
     tolerance: i64,
 }
 
-impl Node for OfStream {
+impl Node for StreamOperator {
     type State = Set;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Set>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
-        let mut rows = Prefixed::of(&self.naming, &run.rows, cx.series);
+        let mut rows = PrefixedRows::of(&self.naming, &run.rows, cx.series);
         let mut out = Out::default();
 
         // Groups whose set has rows of this entry.
@@ -198,7 +198,7 @@ impl Node for OfStream {
 
         for group in open {
             cx.expect_bytes(0);
-            states.get(group).settle(&mut rows, &mut out.made);
+            states.get(group).settle(&mut rows, &mut out.builder);
         }
         message(cx, out)
     }
@@ -207,20 +207,21 @@ impl Node for OfStream {
         let mut out = Out::default();
         for mark in &marks {
             let group = mark.group();
-            let over = states.peek(group).filter(|set| set.waits).is_some_and(|set| match *mark {
-                Mark::Barrier { time, .. } => set.time.is_some_and(|waits| time > waits),
+            let is_due = states.peek(group).filter(|set| set.waits).is_some_and(|set| match *mark {
+                Mark::Barrier { time, .. } => set.time.is_some_and(|buffered| time > buffered),
                 Mark::Delete { .. } => true,
             });
-            if over {
+            if is_due {
                 let forced = matches!(mark, Mark::Barrier { .. });
                 self.flush(cx, states.get(group), None, &mut out, group, 0, forced);
             }
         }
 
         self.forget_marked(cx, states, &marks);
-        let data = message(cx, out);
-        let some = !matches!(data, Message::None);
-        some.then_some(data.into()).into_iter().chain([Flow::Marks(marks)]).collect()
+        match message(cx, out) {
+            Message::None => vec![Flow::Marks(marks)],
+            data => vec![data.into(), Flow::Marks(marks)],
+        }
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Set>) -> Vec<Flow> {
@@ -229,8 +230,8 @@ impl Node for OfStream {
 
         // Ties are broken by name and tags, because the numbers of groups depend on other tasks.
         groups.sort_by_cached_key(|&group| {
-            let of = cx.group(group);
-            (states.peek(group).and_then(|set| set.time), of.name, of.tags)
+            let key = cx.group(group);
+            (states.peek(group).and_then(|set| set.time), key.name, key.tags)
         });
 
         let mut out = Out::default();
@@ -245,25 +246,25 @@ impl Node for OfStream {
     }
 }
 
-impl OfStream {
+impl StreamOperator {
     /// Sends a set on. A set without fields, whose points all lack tags, is sent only if `forced`.
     #[allow(clippy::too_many_arguments)] // The set, its destination and its source.
     fn flush(
         &self,
         cx: &mut Cx<'_>,
         set: &mut Set,
-        rows: Option<&mut Prefixed<'_>>,
+        rows: Option<&mut PrefixedRows<'_>>,
         out: &mut Out,
         group: u32,
         ordinal: u32,
         forced: bool,
     ) {
-        let any = set.write(rows, &mut out.made);
+        let any = set.write(rows, &mut out.builder);
         report(cx, set, &self.naming);
         if let (Some(time), Some(name)) = (set.time, &set.name)
             && (any || forced)
         {
-            out.made.end_row();
+            out.builder.end_row();
             out.groups.push(group);
             out.times.push(time);
             out.ordinals.push(ordinal);
@@ -285,10 +286,10 @@ fn message(cx: &Cx<'_>, out: Out) -> Message {
     let Some(first) = out.names.first() else { return Message::None };
     let empty = Name::from("");
     let origin = |name: &Name| Arc::new(Origin { db: empty.clone(), rp: empty.clone(), name: name.clone() });
-    let one = origin(first);
+    let first_origin = origin(first);
 
     let origins = if out.names.iter().all(|name| name == first) {
-        OriginColumn::One(one)
+        OriginColumn::One(first_origin)
     } else {
         OriginColumn::Many(Arc::new(out.names.iter().map(origin).collect()))
     };
@@ -300,17 +301,17 @@ fn message(cx: &Cx<'_>, out: Out) -> Message {
         times: Arc::new(out.times),
         ordinals: Arc::new(out.ordinals),
         tags: TagColumn::Sets(Arc::new(tags)),
-        fields: out.made.finish(),
+        fields: out.builder.finish(),
     };
     Message::Stream(Run { rows, groups: Arc::new(out.groups), groups_end })
 }
 
-struct OfBatches {
+struct BatchOperator {
     naming: Naming,
     tolerance: i64,
 }
 
-impl Node for OfBatches {
+impl Node for BatchOperator {
     type State = ();
 
     fn feed(&self, cx: &mut Cx<'_>, _states: &mut States<()>, inputs: &mut [Message]) -> Message {
@@ -319,18 +320,18 @@ impl Node for OfBatches {
     }
 }
 
-impl OfBatches {
+impl BatchOperator {
     fn flatten(&self, cx: &mut Cx<'_>, batch: Batch) -> Batch {
-        let mut rows = Prefixed::of(&self.naming, &batch.rows, cx.series);
-        let mut made = Made::default();
+        let mut rows = PrefixedRows::of(&self.naming, &batch.rows, cx.series);
+        let mut builder = ColumnBuilder::default();
         let mut times = Vec::new();
         let mut set = Set::default();
 
         let mut flush = |cx: &mut Cx<'_>, set: &mut Set, forced: bool| {
-            let any = set.write(Some(&mut rows), &mut made);
+            let any = set.write(Some(&mut rows), &mut builder);
             report(cx, set, &self.naming);
             if let Some(time) = set.time.filter(|_| any || forced) {
-                made.end_row();
+                builder.end_row();
                 times.push(time);
             }
         };
@@ -350,7 +351,7 @@ impl OfBatches {
         let rows = Rows {
             origins: OriginColumn::One(batch.origin.clone()),
             tags: TagColumn::Sets(Arc::new(vec![tags; times.len()])),
-            fields: made.finish(),
+            fields: builder.finish(),
             times: Arc::new(times),
             ordinals: Arc::default(),
         };

@@ -187,7 +187,8 @@ impl Node for Operator {
         self.move_times(&mut run);
         if !self.below_source {
             let (groups, end) = groups_of(&run.rows, &mut cx.spaces[cx.space_out], cx.series);
-            (run.groups, run.groups_end) = (groups, end);
+            run.groups = groups;
+            run.groups_end = end;
         }
         if run.rows.is_empty() { Message::None } else { Message::Stream(run) }
     }

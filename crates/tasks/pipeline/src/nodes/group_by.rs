@@ -1,5 +1,5 @@
-//! `|groupBy()`: regroups points. Points of a stream change their group at once. Batches with the same time
-//! are collected by their new groups, and sent on when a batch or barrier with another time comes or the task
+//! `|groupBy()`: regroups points. Points of a stream change their group immediately. Batches with the same time
+//! are collected by their new groups, and emitted when a batch or barrier with another time comes or the task
 //! ends.
 
 use crate::args::Args;
@@ -7,7 +7,7 @@ use crate::cadence::Cadence;
 use crate::dimensions::dimensions;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message, Run};
 use crate::group::{Group, GroupBy};
-use crate::merge::kept::Kept;
+use crate::merge::queue::RowQueue;
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
 use crate::properties;
 use crate::state::States;
@@ -77,15 +77,15 @@ impl Definition for Regroup {
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         Ok(match cx.edge {
-            EdgeKind::Stream => Box::new(OfStream),
-            EdgeKind::Batch => Box::new(OfBatches),
+            EdgeKind::Stream => Box::new(StreamOperator),
+            EdgeKind::Batch => Box::new(BatchOperator),
         })
     }
 }
 
-struct OfStream;
+struct StreamOperator;
 
-impl Node for OfStream {
+impl Node for StreamOperator {
     type State = ();
 
     fn feed(&self, cx: &mut Cx<'_>, _states: &mut States<()>, inputs: &mut [Message]) -> Message {
@@ -97,37 +97,37 @@ impl Node for OfStream {
 
 /// Batches of one time, collected by their new groups. Stored as the state of group 0.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Collected {
+struct PendingBatches {
     /// Time of the last batch or barrier.
     time: Option<Time>,
     /// By the group's name and tags.
     groups: BTreeMap<(Option<Name>, TagSet), Points>,
-    /// Number of groups since the last ones were sent on.
+    /// Number of groups since the last ones were emitted.
     begun: usize,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Points {
-    /// Number of groups that came before. Groups are sent on in this order.
+    /// Number of groups that came before. Groups are emitted in this order.
     number: usize,
     origin: (Name, Name, Name),
-    rows: Kept,
+    rows: RowQueue,
 }
 
-struct OfBatches;
+struct BatchOperator;
 
-impl Node for OfBatches {
-    type State = Collected;
+impl Node for BatchOperator {
+    type State = PendingBatches;
 
     const BY_GROUP: bool = false;
 
-    fn release_series(&self, states: &mut States<Collected>, series: &SeriesTable) {
+    fn release_series(&self, states: &mut States<PendingBatches>, series: &SeriesTable) {
         for points in states.get(0).groups.values_mut() {
             points.rows.release_series(series);
         }
     }
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Collected>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PendingBatches>, inputs: &mut [Message]) -> Message {
         let Message::Batches(batches) = &inputs[0] else { return Message::None };
         let collected = states.get(0);
         let mut out = Vec::new();
@@ -142,7 +142,7 @@ impl Node for OfBatches {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Collected>,
+        states: &mut States<PendingBatches>,
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
@@ -165,7 +165,7 @@ impl Node for OfBatches {
         data.into_iter().chain(passed).collect()
     }
 
-    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Collected>) -> Vec<Flow> {
+    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<PendingBatches>) -> Vec<Flow> {
         let collected = states.get(0);
         let out = collected.send(cx, 0);
         collected.count(cx);
@@ -173,8 +173,8 @@ impl Node for OfBatches {
     }
 }
 
-impl Collected {
-    /// Sends on what was collected for another time than that of the new batch or barrier.
+impl PendingBatches {
+    /// Emits what was collected for another time than that of the new batch or barrier.
     fn reach(&mut self, cx: &mut Cx<'_>, time: Time, ordinal: u32) -> Vec<Batch> {
         let out = if self.time == Some(time) { Vec::new() } else { self.send(cx, ordinal) };
         self.time = Some(time);
@@ -222,7 +222,7 @@ impl Collected {
                 let number = *begun;
                 *begun += 1;
                 let Origin { db, rp, name } = &*batch.origin;
-                Points { number, origin: (db.clone(), rp.clone(), name.clone()), rows: Kept::default() }
+                Points { number, origin: (db.clone(), rp.clone(), name.clone()), rows: RowQueue::default() }
             });
             points.rows.append(&batch.rows, &rows, cx.series);
         }

@@ -49,7 +49,7 @@ impl Definition for HttpOut {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Kept {
+struct LatestRow {
     /// Clock and ordinal of the group's first point.
     since: Option<(i64, u32)>,
     row: Option<Arc<Row>>,
@@ -61,9 +61,9 @@ struct Kept {
 struct Operator;
 
 impl Node for Operator {
-    type State = Kept;
+    type State = LatestRow;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Kept>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<LatestRow>, inputs: &mut [Message]) -> Message {
         match &inputs[0] {
             Message::None => {}
             Message::Stream(run) => {
@@ -96,8 +96,8 @@ impl Node for Operator {
         std::mem::take(&mut inputs[0])
     }
 
-    fn show(&self, states: &States<Kept>) -> Vec<Shown> {
-        let shown = |kept: &Kept| Some(Shown { since: kept.since?, row: kept.row.clone() });
+    fn show(&self, states: &States<LatestRow>) -> Vec<Shown> {
+        let shown = |kept: &LatestRow| Some(Shown { since: kept.since?, row: kept.row.clone() });
         states.iter().filter_map(|(_, kept)| shown(kept)).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! `|httpPost()`: posts every point or batch to a URL. Passes the data on at once or, with `.codeField()`,
+//! `|httpPost()`: posts every point or batch to a URL. Passes the data on immediately or, with `.codeField()`,
 //! when the response has come, together with its status code.
 
 mod pending;
@@ -13,7 +13,7 @@ use crate::reshard::Targets;
 use crate::rowshape::{batch_row, point_row};
 use crate::state::States;
 use model::{Column, Name, Row, Rows, Time};
-use pending::{Pending, What};
+use pending::{Payload, PostQueue};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use template::{Template, TimeZone};
@@ -58,7 +58,7 @@ const FAILED: &str = "failed to POST data";
 #[derive(Debug, Default)]
 pub struct HttpPost {
     urls: Vec<String>,
-    /// Names of `[[httppost]]` tables. At most one is allowed.
+    /// Names of `[[httppost]]` sections. At most one is allowed.
     pub endpoints: Vec<String>,
     headers: BTreeMap<String, String>,
     code_field: String,
@@ -109,13 +109,13 @@ impl Definition for HttpPost {
         false
     }
 
-    /// Responses come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         !self.code_field.is_empty()
     }
 
     fn build(&self, cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        // An endpoint may be removed while tasks need it. They go on, and each post fails until it is back.
+        // An endpoint may be removed while tasks need it. They continue, and each post fails until it is back.
         let missing = self.missing_endpoint(cx.server);
         let endpoint = self.endpoint(cx.server);
         if endpoint.url.is_empty() && missing.is_none() {
@@ -148,13 +148,13 @@ impl Definition for HttpPost {
             basic: endpoint.basic(),
             timeout: self.timeout.max(0),
             capture: self.capture,
-            answered: !self.code_field.is_empty(),
+            wants_response: !self.code_field.is_empty(),
         };
 
         if self.code_field.is_empty() {
             return Ok(Box::new(post));
         }
-        Ok(Box::new(WithCode { post, field: self.code_field.as_str().into() }))
+        Ok(Box::new(PostWithCode { post, field: self.code_field.as_str().into() }))
     }
 }
 
@@ -163,6 +163,7 @@ fn parse(source: &str) -> Result<Template, String> {
 }
 
 /// Encodes the response to a call of this node. The status 0 means that there was no response.
+#[deprecated = "RENAME answer_bytes encode_response"]
 pub fn answer_bytes(status: u16, body: &[u8]) -> Vec<u8> {
     postcard::to_allocvec(&(status, body)).expect("plain values always encode")
 }
@@ -181,7 +182,7 @@ struct Post {
     basic: Option<(String, String)>,
     timeout: Time,
     capture: bool,
-    answered: bool,
+    wants_response: bool,
 }
 
 impl Post {
@@ -224,7 +225,7 @@ impl Post {
         let task = cx.task.clone();
         let node = cx.name.clone();
         let quiet = cx.quiet;
-        let answered = self.answered;
+        let answered = self.wants_response;
         cx.effects.calls.push(Call { identity, task, node, quiet, answered, request });
         Some((identity.index, identity.sequence))
     }
@@ -255,21 +256,21 @@ impl Node for Post {
 }
 
 /// Posts, and waits for the responses. Passes the data on in its original order, with the status codes.
-struct WithCode {
+struct PostWithCode {
     post: Post,
     field: Name,
 }
 
-impl Node for WithCode {
+impl Node for PostWithCode {
     /// One state for all groups, because there is one order for all.
-    type State = Pending;
+    type State = PostQueue;
 
     const BY_GROUP: bool = false;
 
     /// For data that gets no response, which must not wait forever.
     const TIMED: bool = true;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Pending>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>, inputs: &mut [Message]) -> Message {
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => self.points(cx, states, &run),
@@ -280,16 +281,16 @@ impl Node for WithCode {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Pending>,
+        states: &mut States<PostQueue>,
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
         self.forget_marked(cx, states, &marks);
-        let waits = states.peek(0).is_some_and(|pending| !pending.is_empty());
+        let has_pending = states.peek(0).is_some_and(|pending| !pending.is_empty());
         if cx.space_in != cx.space_out {
             return Vec::new();
         }
-        if !waits {
+        if !has_pending {
             return vec![Flow::Marks(marks)];
         }
 
@@ -299,19 +300,19 @@ impl Node for WithCode {
                 Mark::Delete { .. } => None,
             };
             let group = cx.group(mark.group());
-            states.get(0).push(None, Time::MAX, What::Mark { group, barrier });
+            states.get(0).push(None, Time::MAX, Payload::Mark { group, barrier });
         }
         Vec::new()
     }
 
-    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Pending>) -> Vec<Flow> {
-        let waits = states.peek(0).is_some_and(|pending| !pending.is_empty());
-        if !waits {
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>) -> Vec<Flow> {
+        let has_pending = states.peek(0).is_some_and(|pending| !pending.is_empty());
+        if !has_pending {
             states.set_due(Time::MAX);
             return Vec::new();
         }
 
-        let late = states.get(0).give_up(cx.now);
+        let late = states.get(0).expire_overdue(cx.now);
         if late > 0 {
             cx.error(late, || {
                 format!("{FAILED}: there was no response in time, or the server was restarted")
@@ -319,34 +320,34 @@ impl Node for WithCode {
         }
 
         let flows = self.release(cx, states);
-        let due = states.peek(0).map_or(Time::MAX, Pending::due);
+        let due = states.peek(0).map_or(Time::MAX, PostQueue::due);
         states.set_due(due);
         flows
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Pending>, answer: &Answer) -> Vec<Flow> {
-        // The node may have given up waiting for it.
-        if !states.get(0).answer(answer.call, i64::from(status_of(&answer.bytes))) {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>, response: &Answer) -> Vec<Flow> {
+        // The response is ignored if its deadline has passed.
+        if !states.get(0).set_status(response.call, i64::from(status_of(&response.bytes))) {
             return Vec::new();
         }
         self.release(cx, states)
     }
 
-    fn reshard(&self, states: &mut States<Pending>, to: &mut Targets<'_, Pending>) {
+    fn reshard(&self, states: &mut States<PostQueue>, to: &mut Targets<'_, PostQueue>) {
         let pending = states.get(0);
-        pending.give_up(Time::MAX);
+        pending.expire_overdue(Time::MAX);
         while let Some((code, what)) = pending.pop() {
             let states = to.of(&what.tags());
-            states.get(0).push_answered(code, what);
+            states.get(0).push_completed(code, what);
             states.wake_by(Time::MIN);
         }
     }
 
-    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Pending>) -> Vec<Flow> {
-        if states.peek(0).is_none_or(Pending::is_empty) {
+    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>) -> Vec<Flow> {
+        if states.peek(0).is_none_or(PostQueue::is_empty) {
             return Vec::new();
         }
-        let unanswered = states.get(0).give_up(Time::MAX);
+        let unanswered = states.get(0).expire_overdue(Time::MAX);
         if unanswered > 0 {
             cx.error(unanswered, || format!("{FAILED}: the task ended before there was a response"));
         }
@@ -354,16 +355,21 @@ impl Node for WithCode {
     }
 }
 
-impl WithCode {
+impl PostWithCode {
     fn deadline(&self, now: Time) -> Time {
         let limit = if self.post.timeout > 0 { self.post.timeout } else { TIMEOUT };
         now.saturating_add(limit).saturating_add(GRACE)
     }
 
-    /// Requests the post of a row. Returns `None` if the row is passed on at once. Otherwise returns the call
+    /// Requests the post of a row. Returns `None` if the row is passed on immediately. Otherwise returns the call
     /// that the row waits for, which is `None` if it waits only for earlier data.
-    fn ask(&self, cx: &mut Cx<'_>, states: &mut States<Pending>, row: &Row) -> Option<Option<(u64, u32)>> {
-        let waiting = states.peek(0).map_or(0, Pending::len);
+    fn start_post(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<PostQueue>,
+        row: &Row,
+    ) -> Option<Option<(u64, u32)>> {
+        let waiting = states.peek(0).map_or(0, PostQueue::len);
         if waiting >= PENDING_MAX {
             cx.error(1, || {
                 format!("{FAILED}: {PENDING_MAX} other requests are pending: the receiver is too slow")
@@ -374,26 +380,26 @@ impl WithCode {
         (call.is_some() || waiting > 0).then_some(call)
     }
 
-    fn points(&self, cx: &mut Cx<'_>, states: &mut States<Pending>, run: &Run) -> Message {
-        let mut at_once = Vec::new();
+    fn points(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>, run: &Run) -> Message {
+        let mut immediate = Vec::new();
         let deadline = self.deadline(cx.now);
         for at in 0..run.rows.len() {
             let row = point_row(&run.rows, at, cx.series);
-            match self.ask(cx, states, &row) {
-                None => at_once.push(at as u32),
+            match self.start_post(cx, states, &row) {
+                None => immediate.push(at as u32),
                 Some(call) => {
-                    let what = What::point(&run.rows, at, cx.group(run.groups[at]), cx.series);
+                    let what = Payload::point(&run.rows, at, cx.group(run.groups[at]), cx.series);
                     states.get(0).push(call, deadline, what);
                     states.wake_by(deadline);
                 }
             }
         }
 
-        if at_once.is_empty() {
+        if immediate.is_empty() {
             return Message::None;
         }
 
-        let mut run = run.gather(&at_once);
+        let mut run = run.gather(&immediate);
         if cx.space_in != cx.space_out {
             let groups: Vec<u32> = run.groups.iter().map(|&group| self.regroup(cx, group)).collect();
             run.groups_end = groups.iter().max().map_or(0, |max| max + 1);
@@ -404,26 +410,26 @@ impl WithCode {
         Message::Stream(run)
     }
 
-    fn batches(&self, cx: &mut Cx<'_>, states: &mut States<Pending>, batches: Vec<Batch>) -> Message {
-        let mut at_once = Vec::new();
+    fn batches(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>, batches: Vec<Batch>) -> Message {
+        let mut immediate = Vec::new();
         let deadline = self.deadline(cx.now);
         for mut batch in batches {
             let row = batch_row(&batch, cx.series);
-            match self.ask(cx, states, &row) {
+            match self.start_post(cx, states, &row) {
                 None => {
                     batch.group = self.regroup(cx, batch.group);
                     self.set_code(&mut batch.rows, 0);
-                    at_once.push(batch);
+                    immediate.push(batch);
                 }
                 Some(call) => {
-                    let what = What::batch(&batch, cx.group(batch.group), cx.series);
+                    let what = Payload::batch(&batch, cx.group(batch.group), cx.series);
                     states.get(0).push(call, deadline, what);
                     states.wake_by(deadline);
                 }
             }
         }
 
-        if at_once.is_empty() { Message::None } else { Message::Batches(at_once) }
+        if immediate.is_empty() { Message::None } else { Message::Batches(immediate) }
     }
 
     fn regroup(&self, cx: &mut Cx<'_>, group: u32) -> u32 {
@@ -440,12 +446,12 @@ impl WithCode {
         }
     }
 
-    /// Sends on everything before the first item that still waits for a response.
-    fn release(&self, cx: &mut Cx<'_>, states: &mut States<Pending>) -> Vec<Flow> {
+    /// Emits everything before the first item that still waits for a response.
+    fn release(&self, cx: &mut Cx<'_>, states: &mut States<PostQueue>) -> Vec<Flow> {
         let mut flows = Vec::new();
         while let Some((code, what)) = states.get(0).pop() {
             flows.push(match what {
-                What::Point(kept) => {
+                Payload::Point(kept) => {
                     let group = self.intern(cx, kept.group.clone());
                     let mut rows = kept.rows();
                     rows.ordinals = Arc::new(vec![flows.len() as u32; rows.len()]);
@@ -453,7 +459,7 @@ impl WithCode {
                     let groups = Arc::new(vec![group; rows.len()]);
                     Flow::Data(Message::Stream(Run { rows, groups, groups_end: group + 1 }))
                 }
-                What::Batch { kept, tags, time } => {
+                Payload::Batch { kept, tags, time } => {
                     let group = self.intern(cx, kept.group.clone());
                     let mut rows = kept.rows();
                     self.set_code(&mut rows, code);
@@ -461,7 +467,7 @@ impl WithCode {
                     let ordinal = flows.len() as u32;
                     Flow::Data(Message::Batches(vec![Batch { group, ordinal, origin, tags, time, rows }]))
                 }
-                What::Mark { group, barrier } => {
+                Payload::Mark { group, barrier } => {
                     let group = self.intern(cx, group);
                     Flow::Marks(vec![match barrier {
                         Some(time) => Mark::Barrier { group, time },

@@ -1,5 +1,5 @@
 //! `|increase()`: replaces cumulative counters by their increase since the previous point of the same series. Unlike
-//! `difference`, it tells the series of a group apart, so its output can be summed over instances.
+//! `difference`, it distinguishes the series of a group, so its output can be summed over instances.
 
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};

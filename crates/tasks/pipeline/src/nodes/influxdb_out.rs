@@ -1,7 +1,7 @@
 //! `|influxDBOut()`: writes points to InfluxDB. No node can follow it.
 //!
-//! Points are collected and compressed here. Each piece is a call of the shard, which is made again until InfluxDB has
-//! taken it, also by the next process or by another member. So nothing is lost while InfluxDB is away, up to a limit.
+//! Points are buffered and compressed here. Each write is a call of the shard, which is retried until InfluxDB accepts
+//! it, even after a restart or a failover. So nothing is lost while InfluxDB is unavailable, up to a limit.
 
 use crate::args::Duration;
 use crate::edge::{Flow, Message};
@@ -54,7 +54,7 @@ const WRITE_ERRORS: usize = 1;
 /// Compressed bytes of one node in one shard that wait for InfluxDB. Further points are dropped.
 const WAITING_BYTES_MAX: usize = 64 << 20;
 
-/// Points are sent once they have this many bytes as text, whatever `buffer` says.
+/// Points are sent once they have this many bytes as text, regardless of `buffer`.
 const TEXT_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Clone, Debug)]
@@ -128,7 +128,7 @@ impl Definition for InfluxDbOut {
         false
     }
 
-    /// Answers come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         true
     }
@@ -150,8 +150,8 @@ struct Operator {
 struct Output {
     /// By database and retention policy.
     buffers: BTreeMap<(Name, Name), Lines>,
-    /// Pieces that InfluxDB has not taken yet.
-    waiting: VecDeque<Waiting>,
+    /// Writes that InfluxDB has not accepted yet.
+    waiting: VecDeque<PendingWrite>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -161,7 +161,7 @@ struct Lines {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Waiting {
+struct PendingWrite {
     /// Index and sequence of the call.
     call: (u64, u32),
     points: u64,
@@ -169,8 +169,9 @@ struct Waiting {
     bytes: usize,
 }
 
-/// Points that InfluxDB will never take.
+/// Points that InfluxDB will never accept.
 #[derive(Debug, Serialize, Deserialize)]
+#[deprecated = "RENAME Refused RejectedPoints"]
 pub struct Refused {
     pub points: u64,
     pub why: String,
@@ -183,7 +184,8 @@ impl Refused {
     }
 }
 
-/// The answer to a write.
+/// The response to a write.
+#[deprecated = "RENAME answer_bytes encode_response"]
 pub fn answer_bytes(outcome: &Result<(), Refused>) -> Vec<u8> {
     postcard::to_allocvec(outcome).expect("plain values always encode")
 }
@@ -202,7 +204,7 @@ impl Node for Operator {
             Message::Stream(run) => {
                 let mut from = 0;
                 while from < run.rows.len() {
-                    // Points of one place stand together.
+                    // Consecutive points with the same database and retention policy are written together.
                     let origin = run.rows.origins.get(from);
                     let same = |row: &usize| {
                         let other = run.rows.origins.get(*row);
@@ -238,11 +240,11 @@ impl Node for Operator {
         Vec::new()
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Output>, answer: &Answer) -> Vec<Flow> {
-        let outcome =
-            postcard::from_bytes(&answer.bytes).unwrap_or_else(|error| Err(Refused::all(error.to_string())));
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Output>, response: &Answer) -> Vec<Flow> {
+        let outcome = postcard::from_bytes(&response.bytes)
+            .unwrap_or_else(|error| Err(Refused::all(error.to_string())));
         let output = states.get(0);
-        let waiting = output.waiting.iter().position(|waiting| waiting.call == answer.call);
+        let waiting = output.waiting.iter().position(|waiting| waiting.call == response.call);
         let written = waiting.and_then(|at| output.waiting.remove(at));
         match (outcome, written) {
             (Ok(()), Some(written)) => cx.stats.count(POINTS_WRITTEN, written.points),
@@ -326,7 +328,13 @@ impl Operator {
         }
     }
 
-    fn send(&self, cx: &mut Cx<'_>, waiting: &mut VecDeque<Waiting>, place: &(Name, Name), lines: Lines) {
+    fn send(
+        &self,
+        cx: &mut Cx<'_>,
+        waiting: &mut VecDeque<PendingWrite>,
+        place: &(Name, Name),
+        lines: Lines,
+    ) {
         let Lines { text, points } = lines;
         if points == 0 {
             return;
@@ -348,18 +356,18 @@ impl Operator {
         let consistency = self.node.consistency.clone();
         let precision = self.node.precision.clone();
         let call = self.call(cx, Influx::Write { db, rp, consistency, precision, lines, points }, true);
-        waiting.push_back(Waiting { call, points, bytes });
+        waiting.push_back(PendingWrite { call, points, bytes });
     }
 
-    /// Asks for a call. Returns its index and sequence.
-    fn call(&self, cx: &mut Cx<'_>, what: Influx, answered: bool) -> (u64, u32) {
+    /// Requests a call. Returns its index and sequence.
+    fn call(&self, cx: &mut Cx<'_>, what: Influx, wants_response: bool) -> (u64, u32) {
         let identity = cx.next_identity();
         cx.effects.calls.push(Call {
             identity,
             task: cx.task.clone(),
             node: cx.name.clone(),
             quiet: cx.quiet,
-            answered,
+            answered: wants_response,
             request: Request::Influx { cluster: self.node.cluster.clone(), what },
         });
         (identity.index, identity.sequence)

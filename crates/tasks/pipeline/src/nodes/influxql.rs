@@ -3,16 +3,16 @@
 //! [`aggregate`].
 
 mod aggregate;
-mod answer;
 mod fold;
 mod function;
 mod holt_winters;
 mod nelder_mead;
 mod number;
+mod output;
 mod points;
 mod reduce;
+mod reduction;
 mod select;
-mod sent;
 mod statistics;
 #[cfg(test)]
 pub(super) mod tests;
@@ -20,8 +20,8 @@ mod top;
 mod transform;
 
 pub(super) use fold::{Acc, Fold};
-pub(super) use points::{Among, go_kind, why_not};
-pub(super) use sent::{Place, Sent};
+pub(super) use output::{Place, PointBuilder};
+pub(super) use points::{InputKind, go_kind, why_not};
 
 use crate::args::{Args, Duration, Refused};
 use crate::cadence::Cadence;
@@ -46,7 +46,7 @@ pub struct InfluxQl {
 
 /// A function that can be updated point by point.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Fusable<'a> {
+pub(super) struct FusableFunction<'a> {
     pub fold: Fold,
     /// Name in errors.
     pub name: &'static str,
@@ -157,11 +157,11 @@ impl InfluxQl {
     }
 
     /// Returns the function if it can be updated point by point while a window fills.
-    pub(super) fn fusable(&self) -> Option<Fusable<'_>> {
+    pub(super) fn fusable(&self) -> Option<FusableFunction<'_>> {
         let InfluxQl { function: Function { name, field, method }, as_, point_times } = self;
         match *method {
             Method::Fold(fold @ (Fold::Count | Fold::Sum | Fold::Mean)) => {
-                Some(Fusable { fold, name, field, as_, point_times: *point_times })
+                Some(FusableFunction { fold, name, field, as_, point_times: *point_times })
             }
             _ => None,
         }

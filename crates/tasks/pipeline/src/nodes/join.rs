@@ -1,13 +1,13 @@
 //! `|join()`: joins points or batches of several parents that have the same rounded time. [`sets`] decides
-//! when a set is complete or given up. [`on`] matches the points of less specific parents with more specific
+//! when a set is complete or flushed incomplete. [`on`] matches the points of less specific parents with more specific
 //! groups. [`stream`] and [`batch`] make the output.
 //!
-//! A barrier of a parent counts as its last time in the group. The end of a group drops what is waiting in
-//! it. The end of the task sends on what is waiting, in order of time.
+//! A barrier of a parent counts as its last time in the group. The end of a group drops its buffered points.
+//! The end of the task flushes all buffered points, in order of time.
 //!
 //! With `fill`, nothing waits for a parent that has been silent for [`parent_timeout`] of the entries' clock.
-//! Without `fill`, the points of the others go on waiting, because they are of no use alone. If too much is
-//! waiting, the oldest is given up ([`Limit`]), as if every parent had passed its time.
+//! Without `fill`, the points of the others keep waiting, because they are of no use alone. If the backlog is
+//! too large, the oldest points are flushed ([`Limit`]), as if every parent had passed their time.
 
 mod batch;
 mod columns;
@@ -56,7 +56,7 @@ pub static KIND: Kind = Kind {
 };
 
 /// Nanoseconds. This is longer than the usual ten seconds between two writes of an agent, because a point
-/// that comes after its set was given up finds no partner, and after a union it is out of order.
+/// that comes after its set was flushed finds no partner, and after a union it is out of order.
 pub(super) const IDLE_TIMEOUT: i64 = 20_000_000_000;
 
 #[derive(Clone, Debug, Default)]
@@ -72,7 +72,7 @@ pub struct Join {
     delete_all: bool,
     /// Nanoseconds that a join with `fill` waits for a silent parent; 0 is forever.
     idle_timeout: i64,
-    /// The most that may wait. It is not a property, but tests set it.
+    /// The largest backlog. It is not a property, but tests set it.
     limit: Limit,
 }
 
@@ -196,14 +196,14 @@ impl Definition for Join {
             idle_timeout: parent_timeout(cx.cadences, self.idle_timeout, self.tolerance),
             limit: self.limit,
             elsewhere: cx.parents.iter().map(|by| (*by != first).then(|| by.clone())).collect(),
-            goes_on: cx.parents.iter().map(|by| *by == out).collect(),
+            forwards_marks: cx.parents.iter().map(|by| *by == out).collect(),
             by_name: cx.parents.iter().any(|by| by.by_name),
             empty,
         };
 
         Ok(match cx.edge {
-            EdgeKind::Stream => Box::new(stream::OfStreams { rules }),
-            EdgeKind::Batch => Box::new(batch::OfBatches { rules }),
+            EdgeKind::Stream => Box::new(stream::StreamOperator { rules }),
+            EdgeKind::Batch => Box::new(batch::BatchOperator { rules }),
         })
     }
 }
@@ -227,7 +227,7 @@ struct Rules {
     /// go by their numbers in the first parent's table.
     elsewhere: Vec<Option<GroupBy>>,
     /// For each parent, true if the output has the same grouping. Its marks are then passed on.
-    goes_on: Vec<bool>,
+    forwards_marks: Vec<bool>,
     /// The measurement is part of some parent's groups.
     by_name: bool,
     /// Database and retention policy of joined points.
@@ -245,9 +245,9 @@ impl Rules {
 
     /// Returns the group table of each parent that sent something, or `None` if it is that of the first
     /// parent.
-    fn spaces(&self, cx: &Cx<'_>, came: impl Fn(usize) -> bool) -> Vec<Option<usize>> {
+    fn spaces(&self, cx: &Cx<'_>, has_input: impl Fn(usize) -> bool) -> Vec<Option<usize>> {
         let space = |source: usize| {
-            let by = self.elsewhere[source].as_ref().filter(|_| came(source))?;
+            let by = self.elsewhere[source].as_ref().filter(|_| has_input(source))?;
             Some(cx.space_of(by))
         };
         (0..self.sources()).map(space).collect()
@@ -266,9 +266,9 @@ impl Rules {
 
     /// Returns the group of `on` tags that a group belongs to, and whether the group is more specific. Groups
     /// of `on` tags are numbered like the others, which costs nothing if they have no points.
-    fn on_group(&self, cx: &mut Cx<'_>, of: &Group) -> (u32, bool) {
-        let specific = of.tags.len() > self.on.len();
-        let by = Group { tags: of.tags.project(&self.on), name: of.name.clone() };
+    fn on_group(&self, cx: &mut Cx<'_>, key: &Group) -> (u32, bool) {
+        let specific = key.tags.len() > self.on.len();
+        let by = Group { tags: key.tags.project(&self.on), name: key.name.clone() };
         (cx.spaces[cx.space_in].intern(by), specific)
     }
 
@@ -277,25 +277,25 @@ impl Rules {
         if cx.space_in == cx.space_out && !self.by_name {
             return group;
         }
-        let mut of = cx.spaces[cx.space_in].get(group);
-        if let Some(old) = &mut of.name {
+        let mut key = cx.spaces[cx.space_in].get(group);
+        if let Some(old) = &mut key.name {
             *old = name.clone();
         }
-        cx.spaces[cx.space_out].intern(of)
+        cx.spaces[cx.space_out].intern(key)
     }
 
     /// Returns the marks of a parent for the output, or `None` if the output has another grouping.
     fn passed(&self, cx: &mut Cx<'_>, input: usize, mut marks: Vec<Mark>) -> Option<Flow> {
-        if !self.goes_on[input] {
+        if !self.forwards_marks[input] {
             return None;
         }
 
         if let Some(name) = self.stream_name.as_ref().filter(|_| self.by_name) {
             for mark in &mut marks {
                 let (Mark::Barrier { group, .. } | Mark::Delete { group }) = mark;
-                let of = cx.spaces[cx.space_out].get(*group);
-                let own = of.name.as_ref().map(|_| name.clone());
-                *group = cx.spaces[cx.space_out].intern(Group { name: own, ..of });
+                let key = cx.spaces[cx.space_out].get(*group);
+                let own = key.name.as_ref().map(|_| name.clone());
+                *group = cx.spaces[cx.space_out].intern(Group { name: own, ..key });
             }
         }
         Some(Flow::Marks(marks))

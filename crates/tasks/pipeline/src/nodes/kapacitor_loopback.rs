@@ -39,7 +39,7 @@ pub static KIND: Kind = Kind {
 /// Index into [`Kind::counters`].
 const POINTS_WRITTEN: usize = 0;
 
-/// A write is sent once it has this many bytes, because a shard refuses entries beyond some megabytes.
+/// A write is sent once it has this many bytes, because a shard refuses entries beyond a few megabytes.
 const WRITE_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Debug, Default)]

@@ -2,7 +2,7 @@
 //! stream it keeps a few sums for each step instead of the points.
 
 use super::increase::finite;
-use super::influxql::{Place, Sent};
+use super::influxql::{Place, PointBuilder};
 use crate::args::Duration;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Demand, Kind, Node};
@@ -57,7 +57,7 @@ pub struct Regression {
 }
 
 impl Regression {
-    /// Whether a field of its results says that the threshold is never reached.
+    /// Whether a field of its results means that the threshold is never reached.
     pub(crate) fn is_never(&self, field: &str, value: f32) -> bool {
         field == "time_to_threshold" && value == (NEVER / self.unit as f64) as f32
     }
@@ -166,7 +166,7 @@ impl Node for Regression {
     type State = Steps;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Steps>, inputs: &mut [Message]) -> Message {
-        let mut sent = Sent::default();
+        let mut output = PointBuilder::default();
         match &inputs[0] {
             Message::None => {}
             Message::Stream(run) => {
@@ -178,7 +178,7 @@ impl Node for Regression {
                         self.slide(states.get(group), run.rows.times[row], value, cx.now)
                     {
                         self.emit(
-                            &mut sent,
+                            &mut output,
                             line,
                             Place { group, ordinal, name, tags: cx.group(group).tags, time },
                         );
@@ -200,14 +200,14 @@ impl Node for Regression {
                     let ordinal = batch.ordinal;
                     let name = &batch.origin.name;
                     self.emit(
-                        &mut sent,
+                        &mut output,
                         moments.line(),
                         Place { group, ordinal, name, tags: batch.tags.clone(), time },
                     );
                 }
             }
         }
-        sent.into_message()
+        output.into_message()
     }
 }
 
@@ -266,7 +266,7 @@ impl Regression {
         all.line()
     }
 
-    fn emit(&self, sent: &mut Sent, Line { value, slope }: Line, place: Place<'_>) {
+    fn emit(&self, output: &mut PointBuilder, Line { value, slope }: Line, place: Place<'_>) {
         if !value.is_finite() {
             return;
         }
@@ -285,10 +285,10 @@ impl Regression {
         ];
 
         for (name, value) in fields {
-            for value in value {
-                sent.push_field(&name.into(), Value::Float(value));
+            if let Some(value) = value {
+                output.push_field(&name.into(), Value::Float(value));
             }
         }
-        sent.push_place(place);
+        output.push_place(place);
     }
 }

@@ -139,7 +139,7 @@ impl Operator {
         self.write(cx, "end batch", frame);
     }
 
-    /// Begins a line. The lines of an entry stand in memory together.
+    /// Begins a line. The lines of an entry are all in memory at the same time, so this checks the limit.
     fn open(&self, cx: &Cx<'_>, name: &str) -> String {
         cx.expect_bytes(0);
         let mut text = String::new();

@@ -108,7 +108,8 @@ impl Choice {
     fn add(&mut self, Point { name, time, value, previous }: Point<'_>) -> bool {
         if self.name == name {
             if time >= self.last {
-                (self.last, self.value) = (time, value);
+                self.last = time;
+                self.value = value;
             }
             return false;
         }
@@ -162,7 +163,7 @@ impl Node for MarkDuplicates {
         Message::Stream(run)
     }
 
-    /// A key does not tell its shard. Each shard drops the entries that get no points there.
+    /// The shard of a key is unknown, so all shards get every entry. Each shard drops the entries that get no points there.
     fn reshard(&self, states: &mut States<Choices>, to: &mut Targets<'_, Choices>) {
         let Some(choices) = states.peek(0) else { return };
         let progress = |choice: &Choice| (choice.last, Reverse((choice.name.len(), choice.name.clone())));

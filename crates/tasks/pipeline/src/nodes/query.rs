@@ -1,4 +1,4 @@
-//! `|query()`: asks InfluxDB on a schedule, and sends each series of the answer on as a batch.
+//! `|query()`: queries InfluxDB on a schedule, and sends each series of the response on as a batch.
 //!
 //! The query is a call of the shard, and the rows come back as entries of its log. So each run is made once, also when
 //! the server restarts or another member takes over meanwhile.
@@ -17,7 +17,7 @@ use crate::properties;
 use influxql::ast::Expr;
 use influxql::{Fill, PreparedQuery, Select, TimeGrouping};
 use model::{Name, Time};
-use runs::{Question, Runner};
+use runs::{QueryTemplate, Runner};
 use schedule::Timing;
 use tick::Value;
 
@@ -199,7 +199,7 @@ impl Definition for Query {
         true
     }
 
-    /// Answers come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         true
     }
@@ -222,7 +222,7 @@ struct Influxql {
     period: i64,
 }
 
-impl Question for Influxql {
+impl QueryTemplate for Influxql {
     fn at(&self, stop: Time) -> Influx {
         Influx::Select { query: self.query.text(stop.saturating_sub(self.period), stop) }
     }

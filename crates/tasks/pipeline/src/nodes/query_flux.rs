@@ -1,6 +1,6 @@
-//! `|queryFlux()`: asks InfluxDB 2 or 3 on a schedule, and sends each table of the answer on as a batch.
+//! `|queryFlux()`: queries InfluxDB 2 or 3 on a schedule, and sends each table of the response on as a batch.
 
-use super::query::runs::{self, Question, Runner};
+use super::query::runs::{self, QueryTemplate, Runner};
 use super::query::schedule::Timing;
 use crate::args::Duration;
 use crate::cadence::Cadence;
@@ -61,7 +61,7 @@ impl Definition for QueryFlux {
         self.timing.validate()
     }
 
-    /// Tables have group keys of their own.
+    /// The query, not the script, decides the group key of each table.
     fn group_by(&self, _parents: &[GroupBy]) -> GroupBy {
         GroupBy { all: true, ..GroupBy::default() }
     }
@@ -75,7 +75,7 @@ impl Definition for QueryFlux {
         true
     }
 
-    /// Answers come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         true
     }
@@ -89,7 +89,7 @@ impl Definition for QueryFlux {
     }
 }
 
-impl Question for QueryFlux {
+impl QueryTemplate for QueryFlux {
     fn at(&self, stop: Time) -> Influx {
         let query = self.text.clone();
         let org = self.org.clone();

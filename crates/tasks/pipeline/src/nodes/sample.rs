@@ -72,12 +72,12 @@ struct ByCount(u64);
 /// Number of points of the group since the last one that passed, including that one. At 0 the next point
 /// passes.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Since(u64);
+pub struct SampleCounter(u64);
 
 impl Node for ByCount {
-    type State = Since;
+    type State = SampleCounter;
 
-    fn feed(&self, _cx: &mut Cx<'_>, states: &mut States<Since>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, _cx: &mut Cx<'_>, states: &mut States<SampleCounter>, inputs: &mut [Message]) -> Message {
         let passes = |since: &mut u64| {
             let passes = *since == 0;
             *since += 1;
@@ -90,7 +90,7 @@ impl Node for ByCount {
         pass(
             std::mem::take(&mut inputs[0]),
             |_, group| passes(&mut states.get(group).0),
-            // Each batch starts afresh.
+            // Each batch starts from scratch.
             |row, _| (row as u64).is_multiple_of(self.0),
         )
     }

@@ -1,7 +1,7 @@
 //! `|sideload()`: adds fields and tags from files, an HTTP source or a table, which it looks up by the points' tags.
 //!
 //! The node does not read the source itself. The content comes with the start of the task ([`begin`]) and
-//! with each reload ([`Node::answer`]). Both have a place in the shard's log, so that a replay finds the same
+//! with each reload ([`Node::on_response`]). Both have a place in the shard's log, so that a replay finds the same
 //! content.
 
 mod content;
@@ -23,7 +23,7 @@ use crate::reshard::Targets;
 use crate::state::{AnyStates, CHUNK, States};
 use crate::tag_map::TagMap;
 use model::{Column, Name, Rows, TagColumn, TagSet, Value};
-use resolve::{Memory, Resolved, Wanted};
+use resolve::{Lookup, Memory, Resolution};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -63,6 +63,7 @@ const CONTENT: u32 = 0;
 const MEMORY: u32 = CHUNK as u32;
 
 #[derive(Debug, Default)]
+#[deprecated = "RENAME Definer SideloadDefinition"]
 pub struct Definer {
     pub source: String,
     order: Vec<String>,
@@ -146,11 +147,11 @@ impl Definition for Definer {
         Source::of(&self.source, cx.server)?;
         let field = |(name, value): (&String, &tick::Value)| {
             let name: Name = name.as_str().into();
-            Some(Wanted { key: content::clean(&name), name, default: field_value(value)? })
+            Some(Lookup { key: content::clean(&name), name, default: field_value(value)? })
         };
         let tag = |(name, value): (&String, &String)| {
             let name: Name = name.as_str().into();
-            Wanted { key: content::clean(&name), name, default: Value::str(value) }
+            Lookup { key: content::clean(&name), name, default: Value::str(value) }
         };
 
         Ok(Box::new(Operator(resolve::Rules {
@@ -162,7 +163,7 @@ impl Definition for Definer {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Kept {
+pub struct SourceState {
     /// Content of the source when it was last read.
     content: Option<Arc<Content>>,
     #[serde(skip)]
@@ -172,12 +173,12 @@ pub struct Kept {
 /// Gives a node the content of its source. Returns false if these are not the states of a sideload node.
 pub(crate) fn begin(states: &mut dyn AnyStates, content: Arc<Content>) -> bool {
     let states: &mut dyn Any = states;
-    let Some(states) = states.downcast_mut::<States<Kept>>() else { return false };
+    let Some(states) = states.downcast_mut::<States<SourceState>>() else { return false };
     replace(states, content);
     true
 }
 
-fn replace(states: &mut States<Kept>, content: Arc<Content>) {
+fn replace(states: &mut States<SourceState>, content: Arc<Content>) {
     states.get(CONTENT).content = Some(content);
     states.get(MEMORY).memory = Memory::default();
 }
@@ -185,17 +186,17 @@ fn replace(states: &mut States<Kept>, content: Arc<Content>) {
 struct Operator(resolve::Rules);
 
 impl Node for Operator {
-    type State = Kept;
+    type State = SourceState;
 
     const BY_GROUP: bool = false;
 
-    fn reshard(&self, states: &mut States<Kept>, to: &mut Targets<'_, Kept>) {
+    fn reshard(&self, states: &mut States<SourceState>, to: &mut Targets<'_, SourceState>) {
         if let Some(content) = states.get(CONTENT).content.take() {
             to.each(|states| replace(states, content.clone()));
         }
     }
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Kept>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>, inputs: &mut [Message]) -> Message {
         let content = states.peek(CONTENT).and_then(|kept| kept.content.clone()).unwrap_or_default();
         match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
@@ -215,8 +216,8 @@ impl Node for Operator {
         }
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Kept>, answer: &Answer) -> Vec<Flow> {
-        match Content::decode(&answer.bytes) {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>, response: &Answer) -> Vec<Flow> {
+        match Content::decode(&response.bytes) {
             Ok(content) => replace(states, Arc::new(content)),
             Err(error) => cx.error(1, || format!("failed to reload the source: {error}")),
         }
@@ -225,7 +226,7 @@ impl Node for Operator {
 }
 
 impl Operator {
-    fn load(&self, cx: &mut Cx<'_>, states: &mut States<Kept>, content: &Content, rows: &mut Rows) {
+    fn load(&self, cx: &mut Cx<'_>, states: &mut States<SourceState>, content: &Content, rows: &mut Rows) {
         if rows.is_empty() {
             return;
         }
@@ -241,13 +242,13 @@ impl Operator {
             let tags = resolved.iter().map(|resolved| resolved.tags.clone()).collect();
             rows.tags = TagColumn::Sets(Arc::new(tags));
         }
-        complain(cx, &resolved);
+        report_errors(cx, &resolved);
     }
 
     /// Moves points to other groups if their group-by tags have changed.
     fn regroup(&self, cx: &mut Cx<'_>, run: &mut Run) {
         let by = &cx.spaces[cx.space_in].by;
-        let grouped = |wanted: &Wanted| by.all || by.tags.contains(&wanted.name);
+        let grouped = |wanted: &Lookup| by.all || by.tags.contains(&wanted.name);
         if cx.space_in == cx.space_out && !self.0.tags.iter().any(grouped) {
             return;
         }
@@ -261,7 +262,7 @@ impl Operator {
 }
 
 /// Returns the column of one field. A point whose places could not be determined keeps its own value.
-fn column(cx: &Cx<'_>, resolved: &[Arc<Resolved>], at: usize, own: Option<&Arc<Column>>) -> Column {
+fn column(cx: &Cx<'_>, resolved: &[Arc<Resolution>], at: usize, own: Option<&Arc<Column>>) -> Column {
     let mut column = Column::default();
     for (row, resolved) in resolved.iter().enumerate() {
         match resolved.fields.get(at) {
@@ -278,7 +279,7 @@ fn column(cx: &Cx<'_>, resolved: &[Arc<Resolved>], at: usize, own: Option<&Arc<C
 }
 
 /// Reports the errors, once for each point and value, as in Kapacitor.
-fn complain(cx: &mut Cx<'_>, resolved: &[Arc<Resolved>]) {
+fn report_errors(cx: &mut Cx<'_>, resolved: &[Arc<Resolution>]) {
     // Neighbouring points mostly share their result.
     for same in resolved.chunk_by(Arc::ptr_eq) {
         let Some(((why, pairs), others)) = same[0].problems.split_first() else { continue };

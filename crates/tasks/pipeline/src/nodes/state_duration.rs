@@ -48,16 +48,16 @@ impl Definition for StateDuration {
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
         let state = Predicate::new(compile_lambda(&self.state, "Failed to compile state expression")?);
-        let track = Since { unit: self.unit };
+        let track = DurationTracker { unit: self.unit };
         Ok(Box::new(Tracking { state, field: self.as_.as_str().into(), track }))
     }
 }
 
-struct Since {
+struct DurationTracker {
     unit: i64,
 }
 
-impl Track for Since {
+impl Track for DurationTracker {
     /// Time of the oldest point in the state.
     type Memory = Option<Time>;
     type Out = f64;

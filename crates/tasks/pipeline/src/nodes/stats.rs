@@ -1,4 +1,4 @@
-//! `|stats()`: a stream with the number of points that a node has sent on, one point for each group, at fixed
+//! `|stats()`: a stream with the number of points that a node has emitted, one point for each group, at fixed
 //! intervals of the wall clock.
 //!
 //! In Kapacitor this is a source that reads the counters of another node's edge. Here it taps that node: it
@@ -55,7 +55,7 @@ impl Definition for Stats {
     }
 
     /// A node that has no groups yet gives a point with a count of zero. Only a shard that gets all points of
-    /// the task can know that there are none (decision 18).
+    /// the task can know that there are none.
     fn spans_groups(&self, _edge: EdgeKind) -> bool {
         true
     }
@@ -77,7 +77,7 @@ pub(crate) fn is_count(origin: &Origin) -> bool {
 
 /// Number of points sent to a group. Points in batches are counted one by one.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Sent {
+pub struct PointCount {
     /// Includes [`isolated::SEEN`].
     emitted: i64,
     /// The index of the last entry with a point of the group. Only an isolated member looks at it, and resets it at each count.
@@ -89,12 +89,12 @@ pub struct Sent {
 /// the group of ungrouped points.
 pub fn count_arrived(states: &mut dyn AnyStates, group: u32, points: u64, entry: u64) {
     let states: &mut dyn Any = states;
-    if let Some(states) = states.downcast_mut::<States<Sent>>() {
+    if let Some(states) = states.downcast_mut::<States<PointCount>>() {
         add(states, group, points as i64, entry);
     }
 }
 
-fn add(states: &mut States<Sent>, group: u32, points: i64, entry: u64) {
+fn add(states: &mut States<PointCount>, group: u32, points: i64, entry: u64) {
     let sent = states.get(group);
     sent.emitted = sent.emitted.wrapping_add(points);
     if points > 0 {
@@ -103,11 +103,11 @@ fn add(states: &mut States<Sent>, group: u32, points: i64, entry: u64) {
 }
 
 impl Node for Stats {
-    type State = Sent;
+    type State = PointCount;
 
     const TIMED: bool = true;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, inputs: &mut [Message]) -> Message {
         match &inputs[0] {
             Message::None => {}
             Message::Stream(run) => {
@@ -135,14 +135,20 @@ impl Node for Stats {
         Message::None
     }
 
-    /// Drops the counts of groups that are over. Marks of the tapped node end here, because no edge leads
+    /// Drops the counts of groups that have ended. Marks of the tapped node end here, because no edge leads
     /// from that node to this one.
-    fn mark(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, _input: usize, marks: Vec<Mark>) -> Vec<Flow> {
+    fn mark(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<PointCount>,
+        _input: usize,
+        marks: Vec<Mark>,
+    ) -> Vec<Flow> {
         self.forget_marked(cx, states, &marks);
         Vec::new()
     }
 
-    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Sent>) -> Vec<Flow> {
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>) -> Vec<Flow> {
         let due = states.due();
         let now = cx.now;
         if due == Time::MIN {
@@ -173,14 +179,14 @@ impl Stats {
     }
 
     /// One point for each group that this member can judge, or a single zero if there are no groups.
-    fn points(&self, cx: &mut Cx<'_>, states: &mut States<Sent>, time: Time) -> Option<Run> {
+    fn points(&self, cx: &mut Cx<'_>, states: &mut States<PointCount>, time: Time) -> Option<Run> {
         let judged = isolated::judged(self, cx, states)?;
         let origin = Arc::new(Origin { db: "".into(), rp: "".into(), name: MEASUREMENT.into() });
 
         // Sorted, so that the order does not depend on how the points came in.
         let mut sent: Vec<(Group, i64)> = judged
             .into_iter()
-            .map(|group| (cx.group(group), states.peek(group).map_or(0, Sent::count)))
+            .map(|group| (cx.group(group), states.peek(group).map_or(0, PointCount::count)))
             .collect();
         sent.sort_by(|(a, _), (b, _)| (&a.name, a.tags.as_bytes()).cmp(&(&b.name, b.tags.as_bytes())));
 

@@ -4,7 +4,7 @@
 //! report, so the first sum after a start or an outage is complete.
 
 use super::increase::finite;
-use super::influxql::{Place, Sent};
+use super::influxql::{Place, PointBuilder};
 use crate::cadence::Cadence;
 use crate::edge::{EdgeKind, Message};
 use crate::node::{AnyNode, Build, Cx, Definition, Kind, Node};
@@ -49,7 +49,7 @@ impl Definition for SumSeries {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Latest(PerSeries<Sample>);
+pub struct LatestSamples(PerSeries<Sample>);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Sample {
@@ -73,7 +73,7 @@ impl Sample {
     }
 }
 
-impl Latest {
+impl LatestSamples {
     /// Adds a point. Returns the sum and the number of the series before it, if a result is due.
     fn add(&mut self, series: u64, time: Time, value: f64, now: Time) -> Option<(f64, i64)> {
         let previous = self.0.get(series, now);
@@ -88,7 +88,8 @@ impl Latest {
             for sample in self.0.values_mut() {
                 sample.is_new = false;
                 if sample.is_current(time, interval) || sample.is_within(time, LAG_MAX) {
-                    (sum, count) = (sum + sample.value, count + 1);
+                    sum += sample.value;
+                    count += 1;
                 }
             }
         }
@@ -102,11 +103,11 @@ impl Latest {
 }
 
 impl Node for SumSeries {
-    type State = Latest;
+    type State = LatestSamples;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Latest>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<LatestSamples>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
-        let mut sent = Sent::default();
+        let mut output = PointBuilder::default();
         let mut unusable = 0;
         for row in 0..run.rows.len() {
             let Some(value) = run.rows.value(&self.field, row).as_ref().and_then(finite) else {
@@ -117,12 +118,12 @@ impl Node for SumSeries {
             let time = run.rows.times[row];
             let series = key(run.rows.tags.get(row, cx.series));
             let Some((sum, count)) = states.get(group).add(series, time, value, cx.now) else { continue };
-            sent.push_field(&"count".into(), Value::Int(count));
-            sent.push_field(&"sum".into(), Value::Float(sum));
+            output.push_field(&"count".into(), Value::Int(count));
+            output.push_field(&"sum".into(), Value::Float(sum));
 
             let ordinal = run.rows.ordinals[row];
             let name = run.rows.name(row);
-            sent.push_place(Place { group, ordinal, name, tags: cx.group(group).tags, time });
+            output.push_place(Place { group, ordinal, name, tags: cx.group(group).tags, time });
         }
 
         if unusable > 0 {
@@ -131,6 +132,6 @@ impl Node for SumSeries {
                 format!("cannot sum series: field {field:?} is missing or not a finite number")
             });
         }
-        sent.into_message()
+        output.into_message()
     }
 }

@@ -1,8 +1,8 @@
 //! `@name()`: a user-defined function. An agent, which is a program of the user, takes the points and gives points.
 //!
-//! The agent is outside. The node sends it its input as calls, and keeps each until the agent has answered for it. An
-//! answer brings what the agent has made since the last one, together with a snapshot of its state: both enter the log
-//! as one. So an agent that is started again goes on where the output ends, on whatever member that is.
+//! The agent is a separate process. The node sends it input as calls, and keeps each until the agent acknowledges it. A
+//! response has the agent's output since the last one, together with a snapshot of its state: both enter the log
+//! together. So a restarted agent resumes where the output ends, on any member.
 
 pub mod answer;
 mod convert;
@@ -94,10 +94,10 @@ impl Definition for Udf {
             return Ok(false);
         };
         let values: Option<Vec<Value>> = a.values.iter().map(value).collect();
-        let fits =
+        let has_expected_types =
             values.as_ref().is_some_and(|values| values.iter().map(Value::kind).eq(types.iter().copied()));
 
-        let Some(values) = values.filter(|_| fits) else {
+        let Some(values) = values.filter(|_| has_expected_types) else {
             let wanted: Vec<&str> = types.iter().map(|kind| written(*kind)).collect();
             let got: Vec<&str> = a.values.iter().map(tick::Value::go_type).collect();
             let list =
@@ -117,7 +117,7 @@ impl Definition for Udf {
         true
     }
 
-    /// Answers come to the node's name.
+    /// Responses are addressed to the node by name.
     fn is_known_by_name(&self) -> bool {
         true
     }

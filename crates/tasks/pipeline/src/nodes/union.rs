@@ -1,9 +1,9 @@
 //! `|union()`: merges the points or batches of several parents into one stream, in the order of time.
 //!
-//! Data of a parent waits until every parent has reached its time. [`queues`] decides when it is sent on, and
+//! Data of a parent waits until every parent has reached its time. [`queues`] decides when it is emitted, and
 //! [`stream`] and [`batch`] hold it until then. The times of *all* groups of a parent count, so all points of
 //! the task must be in one shard. If each group were treated by itself, a group that only one parent has
-//! would wait forever. If too much is waiting, the oldest is sent on early ([`Limit`]). Nothing waits for a
+//! would wait forever. If too much is waiting, the oldest is emitted early ([`Limit`]). Nothing waits for a
 //! parent that has been silent for [`parent_timeout`] of the entries' clock.
 
 mod batch;
@@ -23,7 +23,7 @@ use crate::properties;
 use crate::state::{GroupState, States};
 use hashbrown::HashMap;
 use model::{Name, Origin, OriginColumn, SeriesTable, Time};
-use queues::{Let, Over, Queues, What};
+use queues::{ItemKind, QueuedMark, Queues, ReleasedItem};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -53,7 +53,7 @@ pub struct Union {
     rename: String,
     /// Nanoseconds to wait for a silent parent; 0 is forever.
     idle_timeout: i64,
-    /// The most that may wait. It is not a property, but tests set it.
+    /// The largest backlog. It is not a property, but tests set it.
     limit: Limit,
 }
 
@@ -119,37 +119,37 @@ struct Operator<E> {
 /// The differences between a union of points and a union of batches.
 trait Edge: Send + Sync + 'static {
     /// Waiting data of one parent.
-    type Kept: GroupState;
+    type Backlog: GroupState;
 
-    fn arrived(message: &Message) -> Arrived<'_>;
+    fn arrived(message: &Message) -> InputTimes<'_>;
 
     /// Makes a message of what the queues released, which must not include marks. `ordinals` has one for each
     /// item.
     fn send(
         cx: &mut Cx<'_>,
         rules: &Rules,
-        kept: &mut [Self::Kept],
+        kept: &mut [Self::Backlog],
         inputs: &mut [Message],
-        lets: &[Let],
+        released: &[ReleasedItem],
         ordinals: &[u32],
     ) -> Message;
 
     /// See [`Node::release_series`].
-    fn release_series(kept: &mut Self::Kept, series: &SeriesTable);
+    fn release_series(kept: &mut Self::Backlog, series: &SeriesTable);
 
     /// Number of waiting points that are not items in the queues, because they are in batches.
-    fn inside(kept: &Self::Kept) -> usize;
+    fn inside(kept: &Self::Backlog) -> usize;
 
     /// Weight of a parent's waiting point or batch against the limit.
-    fn weight(kept: &Self::Kept, at: usize) -> usize;
+    fn weight(kept: &Self::Backlog, at: usize) -> usize;
 
     /// Keeps some points or batches of a message for a later entry.
-    fn keep(cx: &Cx<'_>, space: usize, kept: &mut Self::Kept, input: &Message, rows: &[u32]);
+    fn keep(cx: &Cx<'_>, space: usize, kept: &mut Self::Backlog, input: &Message, rows: &[u32]);
 }
 
 /// Times and ordinals of the points or batches in a message.
 #[derive(Default)]
-struct Arrived<'a> {
+struct InputTimes<'a> {
     times: Cow<'a, [Time]>,
     ordinals: Cow<'a, [u32]>,
 }
@@ -161,7 +161,7 @@ struct State<K> {
     /// Waiting data of each parent.
     kept: Vec<K>,
     /// Marks that were released while points were fed. Only a walk can send them on.
-    put_off: Vec<Over>,
+    put_off: Vec<QueuedMark>,
 }
 
 impl<K> Default for State<K> {
@@ -171,7 +171,7 @@ impl<K> Default for State<K> {
 }
 
 impl<E: Edge> Node for Operator<E> {
-    type State = State<E::Kept>;
+    type State = State<E::Backlog>;
 
     const BY_GROUP: bool = false;
 
@@ -186,27 +186,27 @@ impl<E: Edge> Node for Operator<E> {
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>, inputs: &mut [Message]) -> Message {
         let state = self.state(states);
-        let mut lets = Vec::new();
-        self.shed(cx, state, &mut lets);
-        self.update_idle(cx, state, |source| inputs[source].count() > 0, &mut lets);
+        let mut released = Vec::new();
+        self.shed(cx, state, &mut released);
+        self.update_idle(cx, state, |source| inputs[source].count() > 0, &mut released);
 
-        let mut ordinals = vec![0; lets.len()];
+        let mut ordinals = vec![0; released.len()];
         {
-            let arrived: Vec<Arrived<'_>> = inputs.iter().map(E::arrived).collect();
+            let arrived: Vec<InputTimes<'_>> = inputs.iter().map(E::arrived).collect();
             let count = arrived.iter().map(|arrived| arrived.times.len()).sum();
             cx.expect_bytes(count * BYTES_A_POINT);
-            lets.reserve(count);
+            released.reserve(count);
             ordinals.reserve(count);
 
             for (source, at) in InOrder::new(arrived.iter().map(|arrived| &*arrived.ordinals)) {
-                if state.queues.push(source, arrived[source].times[at], What::New(at as u32)) {
-                    state.queues.release(false, &mut lets);
-                    ordinals.resize(lets.len(), arrived[source].ordinals[at]);
+                if state.queues.push(source, arrived[source].times[at], ItemKind::New(at as u32)) {
+                    state.queues.release(false, &mut released);
+                    ordinals.resize(released.len(), arrived[source].ordinals[at]);
                 }
             }
         }
 
-        let message = self.send_points(cx, state, inputs, lets, ordinals);
+        let message = self.send_points(cx, state, inputs, released, ordinals);
         for (source, input) in inputs.iter().enumerate() {
             let left = state.queues.settle(source);
             if !left.is_empty() {
@@ -228,54 +228,54 @@ impl<E: Edge> Node for Operator<E> {
     ) -> Vec<Flow> {
         let space = self.rules.space(cx, input);
         let state = self.state(states);
-        let mut lets = Vec::new();
-        self.shed(cx, state, &mut lets);
-        self.update_idle(cx, state, |source| source == input, &mut lets);
+        let mut released = Vec::new();
+        self.shed(cx, state, &mut released);
+        self.update_idle(cx, state, |source| source == input, &mut released);
 
         for mark in marks {
             let group = self.rules.renamed(cx.spaces[space].get(mark.group()));
             match mark {
                 Mark::Barrier { time, .. } => {
-                    let over = Over { group, barrier: Some(time) };
-                    state.queues.push(input, time, What::Over(Box::new(over)));
-                    state.queues.release(false, &mut lets);
+                    let over = QueuedMark { group, barrier: Some(time) };
+                    state.queues.push(input, time, ItemKind::Over(Box::new(over)));
+                    state.queues.release(false, &mut released);
                 }
                 Mark::Delete { .. } => {
-                    state.queues.push_behind(input, Over { group, barrier: None }, &mut lets);
+                    state.queues.push_behind(input, QueuedMark { group, barrier: None }, &mut released);
                 }
             }
         }
 
         let due = state.queues.due(self.idle_timeout);
-        let flows = self.flows(cx, state, lets);
+        let flows = self.flows(cx, state, released);
         states.wake_by(due);
         flows
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>) -> Vec<Flow> {
         let state = self.state(states);
-        let mut lets = Vec::new();
-        self.update_idle(cx, state, |_| false, &mut lets);
+        let mut released = Vec::new();
+        self.update_idle(cx, state, |_| false, &mut released);
         let due = state.queues.due(self.idle_timeout);
-        let flows = self.flows(cx, state, lets);
+        let flows = self.flows(cx, state, released);
         states.set_due(due);
         flows
     }
 
     fn finish(&self, cx: &mut Cx<'_>, states: &mut States<Self::State>) -> Vec<Flow> {
         let state = self.state(states);
-        let mut lets = Vec::new();
-        state.queues.release(true, &mut lets);
-        self.flows(cx, state, lets)
+        let mut released = Vec::new();
+        state.queues.release(true, &mut released);
+        self.flows(cx, state, released)
     }
 }
 
 impl<E: Edge> Operator<E> {
-    fn state<'s>(&self, states: &'s mut States<State<E::Kept>>) -> &'s mut State<E::Kept> {
+    fn state<'s>(&self, states: &'s mut States<State<E::Backlog>>) -> &'s mut State<E::Backlog> {
         let sources = self.rules.elsewhere.len();
         let state = states.get(0);
         state.queues.ready(sources);
-        state.kept.resize_with(sources, E::Kept::default);
+        state.kept.resize_with(sources, E::Backlog::default);
         state
     }
 
@@ -283,23 +283,23 @@ impl<E: Edge> Operator<E> {
     fn update_idle(
         &self,
         cx: &Cx<'_>,
-        state: &mut State<E::Kept>,
-        came: impl Fn(usize) -> bool,
-        lets: &mut Vec<Let>,
+        state: &mut State<E::Backlog>,
+        has_input: impl Fn(usize) -> bool,
+        released: &mut Vec<ReleasedItem>,
     ) {
-        if state.queues.update_idle(cx.now, self.idle_timeout, came) {
-            state.queues.release(false, lets);
+        if state.queues.update_idle(cx.now, self.idle_timeout, has_input) {
+            state.queues.release(false, released);
         }
     }
 
     /// Releases the oldest data if too much is waiting. The queues must not hold anything of the current
     /// entry.
-    fn shed(&self, cx: &mut Cx<'_>, state: &mut State<E::Kept>, lets: &mut Vec<Let>) {
+    fn shed(&self, cx: &mut Cx<'_>, state: &mut State<E::Backlog>, released: &mut Vec<ReleasedItem>) {
         let inside: usize = state.kept.iter().map(E::inside).sum();
         if let Some(excess) = self.limit.excess(state.queues.len() + inside) {
             let kept = &state.kept;
-            let sent = state.queues.shed(excess, |source, at| E::weight(&kept[source], at), lets);
-            self.limit.tell(cx, sent);
+            let sent = state.queues.shed(excess, |source, at| E::weight(&kept[source], at), released);
+            self.limit.log_sent_early(cx, sent);
         }
     }
 
@@ -308,48 +308,54 @@ impl<E: Edge> Operator<E> {
     fn send_points(
         &self,
         cx: &mut Cx<'_>,
-        state: &mut State<E::Kept>,
+        state: &mut State<E::Backlog>,
         inputs: &mut [Message],
-        mut lets: Vec<Let>,
+        mut released: Vec<ReleasedItem>,
         mut ordinals: Vec<u32>,
     ) -> Message {
-        let mut over: Vec<(usize, Over)> = state.put_off.drain(..).map(|over| (0, over)).collect();
-        if lets.iter().any(|one| matches!(one.what, What::Over(_))) {
-            let mut data = Vec::with_capacity(lets.len());
-            let mut kept = Vec::with_capacity(lets.len());
-            for (one, ordinal) in lets.into_iter().zip(ordinals) {
-                match one.what {
-                    What::Over(mark) => over.push((data.len(), *mark)),
+        let mut over: Vec<(usize, QueuedMark)> = state.put_off.drain(..).map(|over| (0, over)).collect();
+        if released.iter().any(|item| matches!(item.what, ItemKind::Over(_))) {
+            let mut data = Vec::with_capacity(released.len());
+            let mut kept = Vec::with_capacity(released.len());
+            for (item, ordinal) in released.into_iter().zip(ordinals) {
+                match item.what {
+                    ItemKind::Over(mark) => over.push((data.len(), *mark)),
                     _ => {
-                        data.push(one);
+                        data.push(item);
                         kept.push(ordinal);
                     }
                 }
             }
 
-            (lets, ordinals) = (data, kept);
+            released = data;
+            ordinals = kept;
         }
 
-        let message = E::send(cx, &self.rules, &mut state.kept, inputs, &lets, &ordinals);
-        state.put_off = still_over(cx, &message, over);
+        let message = E::send(cx, &self.rules, &mut state.kept, inputs, &released, &ordinals);
+        state.put_off = valid_marks(cx, &message, over);
         message
     }
 
     /// Returns what the queues released in a walk, in order, after the marks that were put off.
-    fn flows(&self, cx: &mut Cx<'_>, state: &mut State<E::Kept>, lets: Vec<Let>) -> Vec<Flow> {
+    fn flows(
+        &self,
+        cx: &mut Cx<'_>,
+        state: &mut State<E::Backlog>,
+        released: Vec<ReleasedItem>,
+    ) -> Vec<Flow> {
         let mut flows = Vec::new();
         let mut marks = std::mem::take(&mut state.put_off);
-        let mut data: Vec<Let> = Vec::new();
+        let mut data: Vec<ReleasedItem> = Vec::new();
         let mut inputs = vec![Message::None; self.rules.elsewhere.len()];
-        for one in lets {
-            match one.what {
-                What::Over(over) => {
+        for item in released {
+            match item.what {
+                ItemKind::Over(over) => {
                     self.flush(cx, state, &mut inputs, &mut data, &mut flows);
                     marks.push(*over);
                 }
                 _ => {
                     flows.extend(send_marks(cx, &mut marks));
-                    data.push(one);
+                    data.push(item);
                 }
             }
         }
@@ -362,9 +368,9 @@ impl<E: Edge> Operator<E> {
     fn flush(
         &self,
         cx: &mut Cx<'_>,
-        state: &mut State<E::Kept>,
+        state: &mut State<E::Backlog>,
         inputs: &mut [Message],
-        data: &mut Vec<Let>,
+        data: &mut Vec<ReleasedItem>,
         flows: &mut Vec<Flow>,
     ) {
         if !data.is_empty() {
@@ -375,8 +381,8 @@ impl<E: Edge> Operator<E> {
     }
 }
 
-fn send_marks(cx: &mut Cx<'_>, over: &mut Vec<Over>) -> Option<Flow> {
-    let mark = |over: Over| {
+fn send_marks(cx: &mut Cx<'_>, over: &mut Vec<QueuedMark>) -> Option<Flow> {
+    let mark = |over: QueuedMark| {
         let group = cx.spaces[cx.space_out].intern(over.group);
         match over.barrier {
             Some(time) => Mark::Barrier { group, time },
@@ -389,7 +395,7 @@ fn send_marks(cx: &mut Cx<'_>, over: &mut Vec<Over>) -> Option<Flow> {
 
 /// Returns the marks that still hold after a message. Each mark comes with its place in the message. The end
 /// of a group does not hold if data of the group follows it.
-fn still_over(cx: &mut Cx<'_>, message: &Message, mut over: Vec<(usize, Over)>) -> Vec<Over> {
+fn valid_marks(cx: &mut Cx<'_>, message: &Message, mut over: Vec<(usize, QueuedMark)>) -> Vec<QueuedMark> {
     if over.iter().any(|(_, over)| over.barrier.is_none()) {
         let mut last: HashMap<u32, usize> = HashMap::new();
         match message {
@@ -443,7 +449,7 @@ impl Rules {
     fn origins(&self, origins: OriginColumn) -> OriginColumn {
         match origins {
             _ if self.rename.is_none() => origins,
-            OriginColumn::One(one) => OriginColumn::One(self.origin(&one)),
+            OriginColumn::One(origin) => OriginColumn::One(self.origin(&origin)),
             OriginColumn::Many(many) => {
                 let mut last: Option<(&Arc<Origin>, Arc<Origin>)> = None;
                 let renamed = many.iter().map(|origin| match &last {

@@ -10,7 +10,7 @@ mod late;
 pub(crate) mod marks;
 
 use crate::args::Duration;
-use crate::buffer::{Buffer, Wanted};
+use crate::buffer::{Buffer, Projection};
 use crate::cadence::Cadence;
 use crate::dimensions::go_truncate;
 use crate::edge::{Batch, EdgeKind, Flow, Mark, Message};
@@ -169,8 +169,8 @@ impl Definition for Window {
         }
 
         let wanted = match cx.demand {
-            Demand::Field(field) => Wanted::Field(field.clone()),
-            Demand::All => Wanted::All,
+            Demand::Field(field) => Projection::Field(field.clone()),
+            Demand::All => Projection::All,
         };
         let window = self.with_lead(cx);
 
@@ -185,7 +185,7 @@ impl Definition for Window {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Held {
+struct WindowState {
     /// Origin of the group's first point, which gives its batches their name.
     origin: Option<(Name, Name, Name)>,
     /// The time or the count of points at which the next batch is due.
@@ -195,7 +195,8 @@ struct Held {
     buffer: Buffer,
 }
 
-impl Held {
+impl WindowState {
+    /// Records the origin of the group's first message. Returns true if the window had already started.
     fn started(&mut self, origin: &Origin) -> bool {
         let started = self.origin.is_some();
         self.origin.get_or_insert_with(|| (origin.db.clone(), origin.rp.clone(), origin.name.clone()));
@@ -213,13 +214,13 @@ impl Held {
 
 struct ByTime {
     window: Window,
-    wanted: Wanted,
+    wanted: Projection,
 }
 
 impl Node for ByTime {
-    type State = Held;
+    type State = WindowState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Held>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<WindowState>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut batches = Vec::new();
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
@@ -253,8 +254,14 @@ impl Node for ByTime {
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
     }
 
-    fn mark(&self, cx: &mut Cx<'_>, states: &mut States<Held>, _input: usize, marks: Vec<Mark>) -> Vec<Flow> {
-        marks::each(self, cx, states, marks, |cx, states, group, time| {
+    fn mark(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<WindowState>,
+        _input: usize,
+        marks: Vec<Mark>,
+    ) -> Vec<Flow> {
+        marks::apply(self, cx, states, marks, |cx, states, group, time| {
             let held = states.get(group);
             if !held.started(&marks::origin()) {
                 held.next_emit = self.window.first_emit(time);
@@ -270,7 +277,7 @@ impl Node for ByTime {
 
 impl ByTime {
     /// Takes the window back to `t`, without the points that had moved it ahead.
-    fn reset(&self, held: &mut Held, t: Time, ahead: &WindowsAhead) {
+    fn reset(&self, held: &mut WindowState, t: Time, ahead: &WindowsAhead) {
         // A tumbling window has emitted all points before those.
         held.buffer.drop_from(|time| self.window.is_tumbling() || ahead.is_ahead(time, t));
         held.next_emit =
@@ -278,7 +285,7 @@ impl ByTime {
     }
 
     /// Emits a batch with each point. The window is `(t - period, t]`.
-    fn every_point(&self, held: &mut Held, t: Time) -> Option<Time> {
+    fn every_point(&self, held: &mut WindowState, t: Time) -> Option<Time> {
         if t < held.next_emit {
             return None;
         }
@@ -289,7 +296,7 @@ impl ByTime {
     }
 
     /// Emits a batch for each interval. The window is `[due - period, due)`, and `t` is not in it.
-    fn interval(&self, held: &mut Held, t: Time) -> Option<Time> {
+    fn interval(&self, held: &mut WindowState, t: Time) -> Option<Time> {
         let due = held.next_emit;
         if t < due {
             return None;
@@ -303,13 +310,13 @@ impl ByTime {
 
 struct ByCount {
     window: Window,
-    wanted: Wanted,
+    wanted: Projection,
 }
 
 impl Node for ByCount {
-    type State = Held;
+    type State = WindowState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Held>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<WindowState>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut batches = Vec::new();
         for (row, &group) in run.groups.iter().enumerate() {

@@ -8,7 +8,7 @@
 
 mod marks;
 
-use super::influxql::{Acc, Among, Fold, InfluxQl, Place, Sent, why_not};
+use super::influxql::{Acc, Fold, InfluxQl, InputKind, Place, PointBuilder, why_not};
 use super::window::Window;
 use super::window::ahead::WindowsAhead;
 use crate::edge::{Flow, Mark, Message, Run};
@@ -32,7 +32,7 @@ pub(crate) fn build(
     name_of_window: &str,
 ) -> Option<Box<dyn AnyNode>> {
     let function = function.fusable()?;
-    Some(Box::new(Fused {
+    Some(Box::new(FusedWindow {
         window: window.clone(),
         fold: function.fold,
         function: function.name,
@@ -45,9 +45,9 @@ pub(crate) fn build(
 }
 
 /// The window's operator.
-pub(crate) struct HandThrough;
+pub(crate) struct PassThrough;
 
-impl Node for HandThrough {
+impl Node for PassThrough {
     type State = ();
 
     fn feed(&self, _cx: &mut Cx<'_>, _states: &mut States<()>, inputs: &mut [Message]) -> Message {
@@ -55,12 +55,12 @@ impl Node for HandThrough {
     }
 
     fn mark(&self, cx: &mut Cx<'_>, states: &mut States<()>, _: usize, marks: Vec<Mark>) -> Vec<Flow> {
-        marks::hand_through(self, cx, states, marks)
+        marks::pass_through(self, cx, states, marks)
     }
 }
 
 /// The function's operator.
-struct Fused {
+struct FusedWindow {
     window: Window,
     fold: Fold,
     /// The name of the function in errors.
@@ -73,7 +73,7 @@ struct Fused {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Held {
+struct FusedState {
     /// The measurement of the group's first point; `None` before it.
     name: Option<Name>,
     /// Time at which the next batch is due, or `Time::MIN` in a new group.
@@ -89,13 +89,13 @@ struct Held {
 }
 
 // A cache line must hold more than one group, because 200,000 groups are a common load.
-const _: () = assert!(size_of::<Held>() == 40);
+const _: () = assert!(size_of::<FusedState>() == 40);
 
 const KIND: u32 = 0b11 << 30;
 const FLOATS: u32 = 0;
 const INTS: u32 = 1 << 30;
 const BOOLS: u32 = 2 << 30;
-const TEXTS: u32 = 3 << 30;
+const STRINGS: u32 = 3 << 30;
 const UNUSED: u32 = (1 << 26) - 1;
 const LATCHED: u32 = 8;
 /// The kinds that the field of a point can have; `None` if the point lacks it. The second to fifth are in the
@@ -111,13 +111,13 @@ const KINDS: [Option<Kind>; 8] = [
     Some(Kind::Duration),
 ];
 
-impl Default for Held {
-    fn default() -> Held {
-        Held { name: None, next_emit: Time::MIN, sum: 0, count: 0, kind_and_unused: FLOATS }
+impl Default for FusedState {
+    fn default() -> FusedState {
+        FusedState { name: None, next_emit: Time::MIN, sum: 0, count: 0, kind_and_unused: FLOATS }
     }
 }
 
-impl Held {
+impl FusedState {
     #[inline]
     fn float(&mut self, value: f64) {
         if self.is(FLOATS) {
@@ -174,10 +174,10 @@ impl Held {
         }
     }
 
-    fn unused(&self) -> Unused {
+    fn unused(&self) -> UnusablePoints {
         let first = self.kind_and_unused >> 26 & 0b1111;
         let latched = KINDS[(self.kind_and_unused >> 30) as usize + 1];
-        Unused {
+        UnusablePoints {
             points: u64::from(self.kind_and_unused & UNUSED),
             expected: latched.filter(|_| first & LATCHED > 0),
             got: KINDS.get((first & !LATCHED) as usize).copied().flatten(),
@@ -185,7 +185,7 @@ impl Held {
     }
 
     /// Returns the result of the window and its unusable points, and resets it.
-    fn take(&mut self, fold: Fold) -> (Option<Acc>, Unused) {
+    fn take(&mut self, fold: Fold) -> (Option<Acc>, UnusablePoints) {
         let count = u64::from(self.count);
         let ints = self.kind_and_unused & KIND == INTS;
         let unused = self.unused();
@@ -210,7 +210,7 @@ impl Held {
 
 /// Points that could not be used.
 #[derive(Clone, Copy, Debug, Default)]
-struct Unused {
+struct UnusablePoints {
     points: u64,
     /// Kind that the field of the first one should have had, if earlier points had decided that.
     expected: Option<Kind>,
@@ -218,62 +218,72 @@ struct Unused {
     got: Option<Kind>,
 }
 
-impl Unused {
-    fn add(&mut self, more: Unused) {
+impl UnusablePoints {
+    fn add(&mut self, more: UnusablePoints) {
         let before = if self.points > 0 { *self } else { more };
-        *self = Unused { points: self.points + more.points, ..before };
+        *self = UnusablePoints { points: self.points + more.points, ..before };
     }
 }
 
 /// The results of one entry.
 #[derive(Default)]
-struct Completed {
-    points: Sent,
+struct CompletedWindows {
+    points: PointBuilder,
     batches: u64,
     /// The group of each batch.
     groups: Vec<u32>,
-    unused: Unused,
+    unused: UnusablePoints,
 }
 
-impl Node for Fused {
-    type State = Held;
+impl Node for FusedWindow {
+    type State = FusedState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Held>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<FusedState>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
-        let mut done = Completed::default();
+        let mut done = CompletedWindows::default();
         let column = run.rows.column(&self.field).map(|column| &**column);
         match column.map(|column| (column.floats(), column.ints(), column)) {
             Some((Some(floats), _, _)) => {
-                self.each(cx, states, run, floats, &mut done, |held, &v| held.float(v))
+                self.add_values(cx, states, run, floats, &mut done, |held, &v| held.float(v))
             }
-            Some((_, Some(ints), _)) => self.each(cx, states, run, ints, &mut done, |held, &v| held.int(v)),
+            Some((_, Some(ints), _)) => {
+                self.add_values(cx, states, run, ints, &mut done, |held, &v| held.int(v))
+            }
             Some((_, _, column)) => {
-                self.each(cx, states, run, 0..run.rows.len(), &mut done, |held, row| {
+                self.add_values(cx, states, run, 0..run.rows.len(), &mut done, |held, row| {
                     self.any(held, column, row)
                 });
             }
-            None => self.each(cx, states, run, 0..run.rows.len(), &mut done, |held, _| held.unusable(None)),
+            None => {
+                self.add_values(cx, states, run, 0..run.rows.len(), &mut done, |held, _| held.unusable(None))
+            }
         }
 
         self.count(cx, &mut done);
         done.points.into_message()
     }
 
-    fn mark(&self, cx: &mut Cx<'_>, states: &mut States<Held>, _: usize, marks: Vec<Mark>) -> Vec<Flow> {
+    fn mark(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<FusedState>,
+        _: usize,
+        marks: Vec<Mark>,
+    ) -> Vec<Flow> {
         self.take_marks(cx, states, marks)
     }
 }
 
-impl Fused {
+impl FusedWindow {
     #[inline]
-    fn each<V>(
+    fn add_values<V>(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Held>,
+        states: &mut States<FusedState>,
         run: &Run,
         values: impl IntoIterator<Item = V>,
-        done: &mut Completed,
-        add: impl Fn(&mut Held, V),
+        done: &mut CompletedWindows,
+        add: impl Fn(&mut FusedState, V),
     ) {
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
         let rows = run.rows.times.iter().zip(run.groups.iter()).zip(values);
@@ -295,7 +305,7 @@ impl Fused {
 
     /// Called if the group is new or its window is complete.
     #[cold]
-    fn due(&self, cx: &Cx<'_>, held: &mut Held, run: &Run, row: usize, done: &mut Completed) {
+    fn due(&self, cx: &Cx<'_>, held: &mut FusedState, run: &Run, row: usize, done: &mut CompletedWindows) {
         let time = run.rows.times[row];
         if held.name.is_none() {
             self.start(held, run.rows.name(row).clone(), time);
@@ -307,7 +317,7 @@ impl Fused {
     }
 
     /// Starts the window of a group. `name` and `time` are those of its first message.
-    fn start(&self, held: &mut Held, name: Name, time: Time) {
+    fn start(&self, held: &mut FusedState, name: Name, time: Time) {
         held.name = Some(name);
         held.next_emit = self.window.first_emit(time);
     }
@@ -316,11 +326,11 @@ impl Fused {
     fn complete(
         &self,
         cx: &Cx<'_>,
-        held: &mut Held,
+        held: &mut FusedState,
         group: u32,
         ordinal: u32,
         time: Time,
-        done: &mut Completed,
+        done: &mut CompletedWindows,
     ) {
         let end = std::mem::replace(&mut held.next_emit, self.window.next_emit(time));
         let (acc, unused) = held.take(self.fold);
@@ -328,16 +338,16 @@ impl Fused {
         done.groups.push(group);
         done.unused.add(unused);
 
-        if let (Some(answer), Some(name)) = (acc.map(Acc::answer), &held.name) {
-            let time = if self.point_times { answer.time.unwrap_or(end) } else { end };
+        if let (Some(result), Some(name)) = (acc.map(Acc::result), &held.name) {
+            let time = if self.point_times { result.time.unwrap_or(end) } else { end };
             let tags = cx.group(group).tags.clone();
             let place = Place { group, ordinal, name, tags, time };
-            done.points.push(place, &self.as_, answer.value);
+            done.points.push(place, &self.as_, result.value);
         }
     }
 
     /// Adds a row of a column that is neither all floats nor all integers.
-    fn any(&self, held: &mut Held, column: &Column, row: usize) {
+    fn any(&self, held: &mut FusedState, column: &Column, row: usize) {
         let numbers_only = self.fold != Fold::Count;
         match column.kind_at(row) {
             Some(Kind::Float) => match &column.data {
@@ -357,20 +367,20 @@ impl Fused {
                 }
             },
             Some(Kind::Bool) if !numbers_only => held.other(BOOLS),
-            Some(Kind::Str) if !numbers_only => held.other(TEXTS),
+            Some(Kind::Str) if !numbers_only => held.other(STRINGS),
             kind => held.unusable(kind),
         }
     }
 
     /// Counts the batches that would have gone from the window to the function.
-    fn count(&self, cx: &mut Cx<'_>, done: &mut Completed) {
+    fn count(&self, cx: &mut Cx<'_>, done: &mut CompletedWindows) {
         self.of_window.emitted.add(done.batches);
         cx.stats.collected.add(done.batches);
         cx.seen.add_all(done.groups.drain(..));
         cx.stats.groups[cx.identity.shard as usize].store(cx.seen.count(), Relaxed);
-        let Unused { points, expected, got } = done.unused;
+        let UnusablePoints { points, expected, got } = done.unused;
         if points > 0 {
-            cx.error(points, || why_not(self.function, &self.field, Among::Batch, expected, got));
+            cx.error(points, || why_not(self.function, &self.field, InputKind::Batch, expected, got));
         }
     }
 }

@@ -32,7 +32,7 @@ fn cut(mut pieces: Pieces, points_a_row: u64) -> Vec<Vec<(Vec<u32>, usize)>> {
         };
         let piece: Vec<(Vec<u32>, usize)> = piece.iter().map(of_source).collect();
         let rows: usize = piece.iter().map(|(ordinals, _)| ordinals.len()).sum();
-        pieces.made(rows, rows as u64 * points_a_row);
+        pieces.record_output(rows, rows as u64 * points_a_row);
         cut.push(piece);
     }
     cut
@@ -53,7 +53,7 @@ fn an_entry_is_one_piece_unless_there_is_a_reason() {
 
 #[test]
 fn pieces_shrink_with_what_is_made_of_them() {
-    let of = |points| {
+    let piece_sizes = |points| {
         let mut pieces = Pieces::new(1, true);
         pieces.add(0, run((0..5000).collect(), ["a".into()]));
         let cut = cut(pieces, points);
@@ -61,9 +61,9 @@ fn pieces_shrink_with_what_is_made_of_them() {
         assert_eq!(all, (0..5000).collect::<Vec<u32>>());
         lengths(&cut)
     };
-    assert_eq!(of(1), [16, 256, 4096, 632]);
-    assert_eq!(of(POINTS_GOAL / 100)[..4], [16, 100, 100, 100]);
-    assert_eq!(of(POINTS_GOAL * 9)[..4], [16, 1, 1, 1]);
+    assert_eq!(piece_sizes(1), [16, 256, 4096, 632]);
+    assert_eq!(piece_sizes(POINTS_GOAL / 100)[..4], [16, 100, 100, 100]);
+    assert_eq!(piece_sizes(POINTS_GOAL * 9)[..4], [16, 1, 1, 1]);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn all_sources_are_cut_at_one_ordinal() {
     assert_eq!(next, 200);
 }
 
-/// Like a write in which each line has a field of its own.
+/// Like a write in which each line has a different field.
 #[test]
 fn runs_of_other_fields_come_together_only_while_they_are_small() {
     let mut pieces = Pieces::new(1, false);

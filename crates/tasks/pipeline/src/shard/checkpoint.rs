@@ -34,12 +34,13 @@ pub trait Sink {
 }
 
 /// Called with a key and its value.
+#[deprecated = "RENAME Each Visitor"]
 pub type Each<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), Error>;
 
 /// Returns what a save wrote.
 pub trait Source {
-    /// Calls `each` with every key under a prefix and its value, in order of keys.
-    fn scan(&self, prefix: &[u8], each: Each<'_>) -> Result<(), Error>;
+    /// Calls `visit` with every key under a prefix and its value, in order of keys.
+    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error>;
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +55,7 @@ pub enum Error {
 
 /// Tracks what the next save must write and delete.
 #[derive(Default)]
-pub(crate) struct Saved {
+pub(crate) struct SaveTracker {
     series: u32,
     /// Prefixes to delete at the next save, before anything is put.
     dropped: Vec<Vec<u8>>,
@@ -62,7 +63,7 @@ pub(crate) struct Saved {
     started: BTreeSet<Name>,
 }
 
-impl Saved {
+impl SaveTracker {
     pub(crate) fn task_started(&mut self, id: &Name) {
         self.started.insert(id.clone());
     }
@@ -176,6 +177,7 @@ impl Shard {
         let mut outline = encode(&Outline { spaces: spaces.collect(), sweep: self.sweep });
         outline.extend(self.arrivals.is_some().then_some(HAS_SUMMARIES));
         sink.put(b"m".to_vec(), outline);
+
         self.save_series(sink);
         self.save_arrivals(sink, are_summaries_due);
         self.save_groups(sink);
@@ -209,16 +211,16 @@ impl Shard {
             return;
         }
 
-        for (at, series) in self.series.since((first * CHUNK) as u32).chunks(CHUNK).enumerate() {
+        for (at, chunk_series) in self.series.since((first * CHUNK) as u32).chunks(CHUNK).enumerate() {
             let mut chunk = SeriesChunk { origins: Vec::new(), series: Vec::new() };
             let mut origins: Vec<Arc<Origin>> = Vec::new();
-            for one in series {
-                let known = origins.iter().position(|o| *o == one.origin);
+            for series in chunk_series {
+                let known = origins.iter().position(|o| *o == series.origin);
                 let origin = known.unwrap_or_else(|| {
-                    origins.push(one.origin.clone());
+                    origins.push(series.origin.clone());
                     origins.len() - 1
                 });
-                chunk.series.push((origin as u32, one.tags.clone()));
+                chunk.series.push((origin as u32, series.tags.clone()));
             }
 
             let parts = |o: &Arc<Origin>| (o.db.clone(), o.rp.clone(), o.name.clone());

@@ -1,15 +1,15 @@
 //! Passes the points of an entry to the tasks that read them.
 
 use super::walk::Stage;
-use super::{Shard, tell_once};
+use super::{Shard, merge_repeated_errors};
 use crate::edge::{Message, Run};
 use crate::group::GroupTable;
 use crate::memory::Allowance;
 use crate::merge::merge;
 use crate::node::{Effects, Log, LogLevel};
 use crate::pieces::Pieces;
-use crate::task_index::Wanted;
-use crate::view::{Arrived, Surroundings, groups_of};
+use crate::task_index::Reader;
+use crate::view::{IncomingRun, ViewContext, groups_of};
 use lambda::Env;
 use model::{Entry, Identity, SeriesTable, Time};
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ impl Shard {
         }
 
         let runs = entry.runs.into_iter().filter(|run| !run.times.is_empty());
-        let mut arrived: Vec<Arrived> = runs.map(Arrived::new).collect();
+        let mut arrived: Vec<IncomingRun> = runs.map(IncomingRun::new).collect();
         if let Some(arrivals) = &mut self.arrivals {
             for run in arrived.iter() {
                 arrivals.touch_all(&run.series, entry.clock);
@@ -45,7 +45,7 @@ impl Shard {
             }
         }
 
-        for wanted in wanted.chunk_by(|one, other| one.slot == other.slot) {
+        for wanted in wanted.chunk_by(|a, b| a.slot == b.slot) {
             self.run_task(wanted[0].slot, wanted, &mut arrived, entry.clock, identity, effects);
         }
         self.keep_budget(entry.clock);
@@ -54,8 +54,8 @@ impl Shard {
     fn run_task(
         &mut self,
         at: usize,
-        wanted: &[Wanted],
-        arrived: &mut [Arrived],
+        wanted: &[Reader],
+        arrived: &mut [IncomingRun],
         now: Time,
         identity: &mut Identity,
         effects: &mut Effects,
@@ -73,8 +73,8 @@ impl Shard {
     fn feed_task(
         &mut self,
         at: usize,
-        wanted: &[Wanted],
-        arrived: &mut [Arrived],
+        wanted: &[Reader],
+        arrived: &mut [IncomingRun],
         (now, allowance): (Time, Allowance),
         identity: &mut Identity,
         effects: &mut Effects,
@@ -111,11 +111,11 @@ impl Shard {
 
             let before = stage.points.count();
             stage.run(running, &task, messages);
-            pieces.made(rows as usize, stage.points.count() - before);
+            pieces.record_output(rows as usize, stage.points.count() - before);
         }
 
-        tell_once(&mut stage.effects.logs, first);
-        for &Wanted { source, run, .. } in wanted {
+        merge_repeated_errors(&mut stage.effects.logs, first);
+        for &Reader { source, run, .. } in wanted {
             let view = self.tasks[at].views[source];
             if !self.views.is_shared(view) {
                 arrived[run].forget(view);
@@ -127,8 +127,8 @@ impl Shard {
     fn select(
         &mut self,
         at: usize,
-        wanted: &[Wanted],
-        arrived: &mut [Arrived],
+        wanted: &[Reader],
+        arrived: &mut [IncomingRun],
         (index, env, allowance): (u64, &Env, Allowance),
         effects: &mut Effects,
     ) -> Pieces {
@@ -137,12 +137,12 @@ impl Shard {
         let mut pieces = Pieces::new(task.sources.len(), task.multiplies);
 
         // Each run counts once for the source, however many of its `from` nodes want it.
-        let mut came = 0;
+        let mut arrived_points = 0;
         let mut counted = BTreeSet::new();
         for of_source in wanted.chunk_by(|a, b| a.source == b.source) {
             let number = of_source[0].source;
             let source = &task.sources[number];
-            let around = Surroundings {
+            let context = ViewContext {
                 series: &self.series,
                 shard: self.number,
                 shards: self.shards,
@@ -153,23 +153,24 @@ impl Shard {
 
             let mut dropped = 0;
             let mut passed = 0;
-            let mut failed = (0, None);
+            let mut errors = 0;
+            let mut first_error = None;
             let space = running.spaces[source.node].1;
             let operator = task.operators[source.node].as_ref().expect("a from node is an operator");
 
-            for &Wanted { run, ref candidates, .. } in of_source {
+            for &Reader { run, ref candidates, .. } in of_source {
                 let candidates = candidates.as_deref();
                 let selected =
-                    arrived[run].select(running.views[number], &mut self.views, candidates, &around);
+                    arrived[run].select(running.views[number], &mut self.views, candidates, &context);
                 dropped += selected.arrived - selected.rows.len() as u64;
                 passed += selected.rows.len() as u64;
 
                 if task.sources.len() == 1 || counted.insert(run) {
-                    came += selected.arrived;
+                    arrived_points += selected.arrived;
                 }
 
-                failed.0 += selected.failed.0;
-                failed.1 = failed.1.or_else(|| selected.failed.1.clone());
+                errors += selected.failed.0;
+                first_error = first_error.or_else(|| selected.failed.1.clone());
                 if !selected.rows.is_empty() {
                     pieces.add(number, selected.run(space, &mut self.spaces[space], &self.series));
                 }
@@ -183,10 +184,10 @@ impl Shard {
                 operator.stats.collected.add(dropped);
             }
 
-            operator.stats.health.record(dropped + passed, failed.0, env.now);
-            if failed.0 > 0 {
-                let message = failed.1.unwrap_or_default();
-                operator.stats.error(failed.0, &message, env.now);
+            operator.stats.health.record(dropped + passed, errors, env.now);
+            if errors > 0 {
+                let message = first_error.unwrap_or_default();
+                operator.stats.error(errors, &message, env.now);
                 if !operator.quiet {
                     effects.logs.push(Log {
                         level: LogLevel::Error,
@@ -194,14 +195,14 @@ impl Shard {
                         node: task.names[source.node].clone(),
                         message,
                         pairs: String::new(),
-                        points: failed.0,
+                        points: errors,
                     });
                 }
             }
         }
 
         if running.arrivals.is_empty() {
-            running.count_arrived(&mut self.spaces, (came, came), index);
+            running.count_arrived(&mut self.spaces, (arrived_points, arrived_points), index);
         }
         pieces
     }

@@ -1,6 +1,6 @@
-//! Asks a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
+//! Queries a shard's alert nodes about firing alerts: their current values, and whether their groups still exist.
 
-use super::{Running, Shard};
+use super::{RunningTask, Shard};
 use crate::node::{ExpiringAlert, LatestRequest, LiveRequest, LiveSearch};
 use model::{Event, Name};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ impl Shard {
 
     fn live_of(
         &self,
-        running: &Running,
+        running: &RunningTask,
         alerts: &BTreeMap<String, ExpiringAlert>,
         search: LiveSearch,
     ) -> BTreeSet<String> {
@@ -53,7 +53,7 @@ impl Shard {
         let mut events = Vec::new();
         for (id, ids) in alerts {
             let Some(at) = self.position(id) else { continue };
-            let Running { task, states, spaces, .. } = &self.tasks[at];
+            let RunningTask { task, states, spaces, .. } = &self.tasks[at];
             let zone = task.zone.as_ref().unwrap_or(&self.zone);
             for (at, node) in task.names.iter().enumerate() {
                 let (Some(operator), Some(Some(states))) = (&task.operators[at], states.get(at)) else {

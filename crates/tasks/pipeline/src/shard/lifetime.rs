@@ -1,21 +1,23 @@
-//! Ends groups: those that are idle for too long, those that have to go when memory is short, and
+//! Ends groups: those that are idle for too long, those that are evicted when memory is short, and
 //! those that a barrier has ended in every node.
 
 #[cfg(test)]
 mod tests;
 
 use super::walk::Cause;
-use super::{Running, Shard};
+use super::{RunningTask, Shard};
 use crate::node::Effects;
 use model::{Identity, Time};
 use std::sync::atomic::Ordering::Relaxed;
 
-impl Running {
+impl RunningTask {
     /// Drops all state that nodes have of groups of a space.
     pub(super) fn forget(&mut self, space: usize, groups: &[u32], shard: u32) {
         for (summary, spaces) in self.summaries.iter_mut().zip(&self.spaces) {
-            for one in summary.iter_mut().filter(|one| one.space(*spaces) == space) {
-                one.forget(groups);
+            if let Some(summary) = summary
+                && summary.space(*spaces) == space
+            {
+                summary.forget(groups);
             }
         }
 
@@ -66,6 +68,7 @@ impl Shard {
             let times = (0..).zip(space.idle.iter().flat_map(|idle| idle.times()));
             seen.extend(times.filter(|(group, _)| space.contains(*group)).map(|(_, time)| time));
         }
+
         let last = seen.len().checked_sub(1)?;
         let at = ((seen.len() as f64 * part) as usize).min(last);
         let (before, &mut time, _) = seen.select_nth_unstable(at);
@@ -88,6 +91,7 @@ impl Shard {
             if ttl > 0 { space.idle_for(now, ttl) } else { Vec::new() }
         });
         let expired: Vec<Vec<u32>> = expired.collect();
+
         if expired.iter().any(|groups| !groups.is_empty()) {
             for at in self.tasks.slots().collect::<Vec<_>>() {
                 if self.tasks[at].failed.is_none() && self.tasks[at].task.graph.resolves_on_expiry() {

@@ -22,19 +22,21 @@ impl Shard {
                     continue;
                 }
                 Some(_) => {}
-                None => shards.iter_mut().for_each(|shard| {
-                    shard.start(task.clone(), running.definition.clone(), running.restored.clone());
-                    // The nodes have had their first tick.
-                    let slot = shard.position(&task.id).expect("the task was just started");
-                    for states in shard.tasks[slot].states.iter_mut().flatten() {
-                        states.cancel_tick();
-                    }
+                None => {
+                    for shard in shards.iter_mut() {
+                        shard.start(task.clone(), running.definition.clone(), running.restored.clone());
+                        // The nodes have had their first tick.
+                        let slot = shard.position(&task.id).expect("the task was just started");
+                        for states in shard.tasks[slot].states.iter_mut().flatten() {
+                            states.cancel_tick();
+                        }
 
-                    let idle = shard.spaces.iter_mut().filter_map(|space| space.idle.as_mut());
-                    for idle in idle {
-                        idle.set_now(clock);
+                        let idle = shard.spaces.iter_mut().filter_map(|space| space.idle.as_mut());
+                        for idle in idle {
+                            idle.set_now(clock);
+                        }
                     }
-                }),
+                }
             }
 
             if task.placement.fixed_shard(self.shards).is_some_and(|home| home != self.number) {

@@ -2,8 +2,8 @@
 
 use super::Shard;
 use crate::graph::Graph;
-use crate::nodes::derivative::{self, Before};
-use crate::nodes::stats::{Sent, Stats};
+use crate::nodes::derivative::{self, PreviousPoint};
+use crate::nodes::stats::{PointCount, Stats};
 use crate::state::{AnyStates, GroupState, States};
 use model::Time;
 use std::any::Any;
@@ -25,14 +25,14 @@ impl Shard {
             let running = &mut self.tasks[at];
             let graph = &running.task.graph;
             for (node, _) in graph.deadmen().filter(|(_, stats)| stats.is_distorted_by(gap)) {
-                if let Some(counts) = typed::<Sent>(&mut running.states[node]) {
+                if let Some(counts) = typed::<PointCount>(&mut running.states[node]) {
                     counts.set_due(Time::MIN);
                 }
 
                 for &child in &graph.nodes[node].children {
-                    if let Some(bases) = typed::<Before>(&mut running.states[child]) {
+                    if let Some(bases) = typed::<PreviousPoint>(&mut running.states[child]) {
                         for group in bases.used() {
-                            *bases.get(group) = Before::default();
+                            *bases.get(group) = PreviousPoint::default();
                         }
                     }
                 }

@@ -1,10 +1,10 @@
 //! Frees the series of a shard. Series numbers only abbreviate tags: nodes keep their state by group, and whatever is indexed
-//! by series is a cache. So all series can be freed at once, and those that are still written are defined again.
+//! by series is a cache. So all series can be freed together, and those that are still written are defined again.
 
 use super::Shard;
 use crate::group::GroupTable;
 
-/// Figures that tell whether freeing the series is worthwhile.
+/// Statistics that show whether freeing the series is worthwhile.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesUse {
     pub series: u64,
@@ -31,7 +31,9 @@ impl Shard {
             }
         }
 
-        self.spaces.iter_mut().for_each(GroupTable::forget_series);
+        for space in &mut self.spaces {
+            space.forget_series();
+        }
         self.views.forget_series();
         self.tasks.forget_series();
         self.reset_arrivals();

@@ -1,7 +1,7 @@
 //! Finds, saves and loads the [summaries](crate::summary) of a shard.
 //!
 //! Those of nodes are saved among the traces, under node numbers from [`FIRST_SUMMARY`]. So releases without summaries ignore them,
-//! and delete them with their task. Such a release does not update them either, so a byte after the outline says that they are
+//! and delete them with their task. Such a release does not update them either, so a byte after the outline marks them as
 //! current.
 
 #[cfg(test)]
@@ -10,7 +10,7 @@ mod tests;
 use super::checkpoint::{
     ARRIVALS, Error, FIRST_SUMMARY, Sink, Source, number, summaries_prefix, traces_prefix, with_number,
 };
-use super::{Running, Shard};
+use super::{RunningTask, Shard};
 use crate::budget::Budget;
 use crate::fusion::Half;
 use crate::group::GroupTable;
@@ -19,7 +19,7 @@ use crate::summary::{Activity, Records, Summary};
 use crate::task::Task;
 use std::sync::Arc;
 
-/// An empty summary for each node of a task. A node has none if another record says the same.
+/// An empty summary for each node of a task. A node has none if another record has the same information.
 fn of_nodes(task: &Task, budget: &Arc<Budget>) -> Vec<Option<Box<Summary>>> {
     let nodes = &task.graph.nodes;
     let is_alert = |node: usize| nodes[node].downcast::<Alert>().is_some();
@@ -65,7 +65,9 @@ impl Shard {
         let Some(running) = self.position(id).map(|at| &self.tasks[at]) else { return Vec::new() };
         let summaries = running.summaries.iter().enumerate();
         let summaries = summaries.filter_map(|(node, summary)| Some((node, summary.as_deref()?)));
-        summaries.map(|(node, one)| (node, one, &self.spaces[one.space(running.spaces[node])])).collect()
+        summaries
+            .map(|(node, summary)| (node, summary, &self.spaces[summary.space(running.spaces[node])]))
+            .collect()
     }
 
     pub(super) fn reset_arrivals(&mut self) {
@@ -87,7 +89,7 @@ impl Shard {
     }
 }
 
-impl Running {
+impl RunningTask {
     pub(super) fn allocate_summaries(&mut self) {
         if let Some(budget) = self.budget.as_ref().filter(|_| self.has_summaries) {
             self.summaries = of_nodes(&self.task, budget);
@@ -114,8 +116,8 @@ impl Running {
 
     /// Continues the summaries of the run that it replaces, if the two have the same nodes and groups. `is_continued` selects the
     /// nodes whose groups keep their levels and pending periods.
-    pub(crate) fn take_summaries(&mut self, old: &mut Running, is_continued: impl Fn(usize) -> bool) {
-        let outline = |running: &Running| -> Vec<_> {
+    pub(crate) fn take_summaries(&mut self, old: &mut RunningTask, is_continued: impl Fn(usize) -> bool) {
+        let outline = |running: &RunningTask| -> Vec<_> {
             let nodes = running.task.graph.nodes.iter().zip(&running.summaries);
             nodes
                 .map(|(node, summary)| (node.kind.name, node.definition.traced(), summary.is_some()))
@@ -129,7 +131,7 @@ impl Running {
 
         self.summaries = std::mem::take(&mut old.summaries);
         for (node, summary) in self.summaries.iter_mut().enumerate() {
-            for summary in summary.iter_mut() {
+            if let Some(summary) = summary {
                 summary.transfer(is_continued(node));
             }
         }

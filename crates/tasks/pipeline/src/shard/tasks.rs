@@ -1,15 +1,15 @@
-//! The tasks of a shard, with the lists that spare an entry or a tick a visit to all of them.
+//! The tasks of a shard, indexed so that an entry or a tick need not visit all of them.
 
 use crate::group::GroupTable;
+use crate::group_set::GroupSet;
 use crate::memory::Account;
 use crate::node::AnyNode;
-use crate::seen::Seen;
 use crate::state::AnyStates;
 use crate::summary::Summary;
 use crate::task::{Failure, Restored, Task};
-use crate::task_index::{Arrivals, TaskIndex, Wanted};
+use crate::task_index::{Arrivals, Reader, TaskIndex};
 use crate::traces::Traces;
-use crate::view::Arrived;
+use crate::view::IncomingRun;
 use model::{Name, SeriesTable, Time};
 use slab::Slab;
 use std::collections::BTreeMap;
@@ -17,19 +17,19 @@ use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 
 /// A task in a shard.
-pub(crate) struct Running {
+pub(crate) struct RunningTask {
     pub(crate) task: Arc<Task>,
     /// The caller builds the task again from this. The shard only keeps it.
     pub(crate) definition: Arc<[u8]>,
     pub(crate) restored: Restored,
-    /// By operator. Empty until [`Running::allocate`], like `seen` and `traces`.
+    /// By operator. Empty until [`RunningTask::allocate`], like `seen` and `traces`.
     pub(crate) states: Vec<Option<Box<dyn AnyStates>>>,
     /// The spaces of each operator's first input and output.
     pub(crate) spaces: Vec<(usize, usize)>,
     /// The view of each source.
     pub(super) views: Vec<usize>,
     /// The groups that have reached each operator since the task or the server was started.
-    pub(crate) seen: Vec<Seen>,
+    pub(crate) seen: Vec<GroupSet>,
     /// By operator.
     pub(crate) traces: Vec<Option<Box<Traces>>>,
     /// By operator. Empty unless `has_summaries`.
@@ -46,18 +46,18 @@ pub(crate) struct Running {
     pub(super) arrivals: Vec<Arrivals>,
 }
 
-impl Running {
+impl RunningTask {
     pub(crate) fn is_allocated(&self) -> bool {
         !self.states.is_empty()
     }
 
     /// Creates the nodes' states, unless they exist. A task with a narrow filter never needs them in most shards.
-    pub(crate) fn allocate(&mut self) -> &mut Running {
+    pub(crate) fn allocate(&mut self) -> &mut RunningTask {
         if !self.is_allocated() {
             let Task { operators, graph, .. } = &*self.task;
             self.states =
                 operators.iter().map(|operator| Some(AnyNode::states(&*operator.as_ref()?.node))).collect();
-            self.seen = operators.iter().map(|_| Seen::default()).collect();
+            self.seen = operators.iter().map(|_| GroupSet::default()).collect();
 
             let traces = |node: usize| {
                 let budget = self.budget.clone().filter(|budget| budget.allows_traces())?;
@@ -96,7 +96,7 @@ impl Running {
 /// Slots depend on the shard's history, so anything that decides the order of effects goes by id.
 pub(crate) struct Tasks {
     shard: u32,
-    slots: Slab<Running>,
+    slots: Slab<RunningTask>,
     by_id: BTreeMap<Name, usize>,
     /// The tasks with nodes that want ticks.
     timed: BTreeMap<Name, usize>,
@@ -122,7 +122,7 @@ impl Tasks {
     }
 
     /// Adds a task that has not failed, and whose id is free.
-    pub fn insert(&mut self, mut running: Running) {
+    pub fn insert(&mut self, mut running: RunningTask) {
         let slot = self.slots.vacant_key();
         let task = &running.task.clone();
         self.by_id.insert(task.id.clone(), slot);
@@ -136,7 +136,7 @@ impl Tasks {
         self.slots.insert(running);
     }
 
-    pub fn remove(&mut self, slot: usize) -> Running {
+    pub fn remove(&mut self, slot: usize) -> RunningTask {
         let mut running = self.slots.remove(slot);
         for list in [&mut self.by_id, &mut self.timed, &mut self.failed] {
             list.remove(&running.task.id);
@@ -158,9 +158,9 @@ impl Tasks {
     }
 
     /// The readers of the runs of an entry, sorted by task id, source and run.
-    pub fn readers(&mut self, runs: &[Arrived], series: &SeriesTable, now: Time) -> Vec<Wanted> {
+    pub fn readers(&mut self, runs: &[IncomingRun], series: &SeriesTable, now: Time) -> Vec<Reader> {
         let mut wanted = self.index.find(runs, series, now);
-        wanted.sort_by_key(|one| (&self.slots[one.slot].task.id, one.source, one.run));
+        wanted.sort_by_key(|reader| (&self.slots[reader.slot].task.id, reader.source, reader.run));
         wanted
     }
 
@@ -183,17 +183,17 @@ impl Tasks {
     }
 
     /// In order of the ids.
-    pub fn iter(&self) -> impl Iterator<Item = &Running> {
+    pub fn iter(&self) -> impl Iterator<Item = &RunningTask> {
         self.slots().map(|slot| &self.slots[slot])
     }
 
     /// In no particular order.
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Running> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut RunningTask> {
         self.slots.iter_mut().map(|(_, running)| running)
     }
 
     /// In order of the ids.
-    pub fn failed(&self) -> impl Iterator<Item = &Running> {
+    pub fn failed(&self) -> impl Iterator<Item = &RunningTask> {
         self.failed.values().map(|slot| &self.slots[*slot])
     }
 
@@ -203,15 +203,15 @@ impl Tasks {
 }
 
 impl Index<usize> for Tasks {
-    type Output = Running;
+    type Output = RunningTask;
 
-    fn index(&self, slot: usize) -> &Running {
+    fn index(&self, slot: usize) -> &RunningTask {
         &self.slots[slot]
     }
 }
 
 impl IndexMut<usize> for Tasks {
-    fn index_mut(&mut self, slot: usize) -> &mut Running {
+    fn index_mut(&mut self, slot: usize) -> &mut RunningTask {
         &mut self.slots[slot]
     }
 }

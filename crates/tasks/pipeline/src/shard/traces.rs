@@ -2,13 +2,13 @@
 //! without traces ignore those keys, and this one ignores a value that it cannot read.
 
 use super::checkpoint::{Error, Sink, Source, number, traces_prefix, with_number};
-use super::{Running, Shard};
+use super::{RunningTask, Shard};
 use crate::traces::AlertTrace;
 
 impl Shard {
     /// The trace of an alert in a topic, if its group is in this shard.
     pub fn trace(&self, topic: &str, id: &str) -> Option<AlertTrace> {
-        self.tasks.iter().find_map(|Running { task, traces, .. }| {
+        self.tasks.iter().find_map(|RunningTask { task, traces, .. }| {
             task.nodes_feeding(topic).find_map(|node| {
                 let traces = traces.get(node)?.as_ref()?;
                 let trace = traces.of_alert(id)?.clone();
@@ -18,7 +18,7 @@ impl Shard {
     }
 }
 
-impl Running {
+impl RunningTask {
     pub(super) fn save_traces(&mut self, sink: &mut dyn Sink) {
         for (node, traces) in self.traces.iter_mut().enumerate() {
             for (group, trace) in traces.iter_mut().flat_map(|traces| traces.take_changed()) {

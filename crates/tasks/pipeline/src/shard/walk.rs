@@ -1,11 +1,11 @@
 //! Runs the nodes of a task: over the points of an entry, or in a walk through the graph if no
-//! points came but the clock moved, an answer arrived, or the task ends.
+//! points came but the clock moved, a response arrived, or the task ends.
 //!
 //! A walk passes marks through the graph in portions, like the pieces of an entry. When all agents
-//! fall silent at once, barriers close the windows of all groups, and copies of all that they hold
+//! fall silent simultaneously, barriers close the windows of all groups, and copies of all that they hold
 //! would be too much.
 
-use super::{Running, Shard, Stopwatch, tell_once};
+use super::{RunningTask, Shard, Stopwatch, merge_repeated_errors};
 use crate::edge::{Flow, Mark, Message};
 use crate::fusion::Half;
 use crate::group::GroupTable;
@@ -33,7 +33,7 @@ pub(crate) struct Stage<'a> {
     pub touches: bool,
     /// Memory that the task may still take.
     pub allowance: Allowance,
-    /// Points that nodes have sent on.
+    /// Points that nodes have emitted.
     pub points: Points,
 }
 
@@ -44,9 +44,9 @@ const MARKS_FIRST: usize = 1;
 #[derive(Clone, Copy)]
 pub(super) enum Cause<'a> {
     Tick,
-    /// The node that made the call, and the answer.
-    Answer(usize, &'a Answer),
-    /// For each space, the groups whose TTL is over.
+    /// The node that made the call, and the response.
+    Response(usize, &'a Answer),
+    /// For each space, the groups whose TTL has expired.
     Expire(&'a [Vec<u32>]),
     /// For each node, whether it ends.
     Finish(&'a [bool]),
@@ -63,7 +63,7 @@ struct Walk<'a> {
     called: usize,
 }
 
-impl Running {
+impl RunningTask {
     /// Time of the next tick that a node of the task needs.
     pub(crate) fn due(&self) -> Time {
         if self.failed.is_some() {
@@ -87,19 +87,19 @@ fn rows(message: &Message) -> u64 {
 
 impl Stage<'_> {
     /// Runs the graph once. `messages` has the points of the `from` nodes.
-    pub fn run(&mut self, running: &mut Running, task: &Task, mut messages: Vec<Message>) {
+    pub fn run(&mut self, running: &mut RunningTask, task: &Task, mut messages: Vec<Message>) {
         for (node, operator) in task.operators.iter().enumerate() {
             let Some(operator) = operator else { continue };
             let mut inputs: Vec<Message> = if operator.parents == [0] {
                 vec![std::mem::take(&mut messages[node])]
             } else {
-                let parents = operator.parents.iter().enumerate();
-                parents
-                    .map(|(at, &parent)| {
-                        let again = operator.parents[at + 1..].contains(&parent);
-                        take(&mut messages, parent, !again && is_last_child(task, parent, node))
-                    })
-                    .collect()
+                let mut inputs = Vec::with_capacity(operator.parents.len());
+                for (at, &parent) in operator.parents.iter().enumerate() {
+                    let is_read_again = operator.parents[at + 1..].contains(&parent);
+                    let is_last_read = !is_read_again && is_last_child(task, parent, node);
+                    inputs.push(take(&mut messages, parent, is_last_read));
+                }
+                inputs
             };
             messages[node] = self.feed(running, node, operator, &mut inputs);
         }
@@ -108,20 +108,20 @@ impl Stage<'_> {
     /// Runs a node on its input, and counts what goes in and out.
     pub fn feed(
         &mut self,
-        running: &mut Running,
+        running: &mut RunningTask,
         node: usize,
         operator: &Operator,
         inputs: &mut [Message],
     ) -> Message {
-        let came: u64 = inputs.iter().map(Message::count).sum();
-        if came == 0 {
+        let received: u64 = inputs.iter().map(Message::count).sum();
+        if received == 0 {
             return Message::None;
         }
 
         let stats = &*operator.stats;
         if operator.half != Some(Half::Function) {
             if running.arrivals.is_empty() || operator.parents != [0] {
-                stats.collected.add(came);
+                stats.collected.add(received);
             }
 
             if running.task.graph.nodes[node].kind.grouped {
@@ -144,7 +144,7 @@ impl Stage<'_> {
         stats.health.record(points, cx.errors, cx.now);
         if let (Some(clock), Some(start)) = (stopwatch, start) {
             stats.exec_ns.fetch_add(clock().saturating_sub(start), Relaxed);
-            stats.exec_count.fetch_add(came, Relaxed);
+            stats.exec_count.fetch_add(received, Relaxed);
         }
 
         if operator.half != Some(Half::Window) {
@@ -170,7 +170,7 @@ impl Stage<'_> {
     }
 
     /// Records that groups are not idle, at the nodes where points first get into these groups.
-    fn touch(&mut self, running: &Running, node: usize, operator: &Operator, message: &Message) {
+    fn touch(&mut self, running: &RunningTask, node: usize, operator: &Operator, message: &Message) {
         let (space_in, space_out) = running.spaces[node];
         if space_in == space_out && operator.parents != [0] {
             return;
@@ -188,8 +188,14 @@ impl Stage<'_> {
         }
     }
 
-    fn turn(&mut self, running: &mut Running, node: usize, operator: &Operator, turn: Turn<'_>) -> Vec<Flow> {
-        let is_query_response = operator.parents == [0] && matches!(turn, Turn::Answer(_));
+    fn turn(
+        &mut self,
+        running: &mut RunningTask,
+        node: usize,
+        operator: &Operator,
+        turn: Turn<'_>,
+    ) -> Vec<Flow> {
+        let is_query_response = operator.parents == [0] && matches!(turn, Turn::Response(_));
         let (mut cx, states) = self.cx(running, node, operator);
         let flows = operator.node.turn(&mut cx, states, turn);
         operator.stats.health.record(is_query_response.into(), cx.errors, cx.now);
@@ -213,7 +219,7 @@ impl Stage<'_> {
         }
 
         if operator.parents == [0] && !running.task.graph.nodes[node].is_tap() {
-            // The answer to a query.
+            // The input of a batch task arrives as query responses, so it is counted for the source here.
             running.count_arrived(self.spaces, (messages, points), self.identity.index);
         }
 
@@ -225,7 +231,12 @@ impl Stage<'_> {
 
     /// Runs the graph once from its source to its sinks. The output of a node reaches its children, up to a
     /// portion of marks. Returns the output of each node, and true if some of it waits for another round.
-    fn round(&mut self, running: &mut Running, task: &Task, walk: &mut Walk<'_>) -> (Vec<Vec<Flow>>, bool) {
+    fn round(
+        &mut self,
+        running: &mut RunningTask,
+        task: &Task,
+        walk: &mut Walk<'_>,
+    ) -> (Vec<Vec<Flow>>, bool) {
         let mut sent: Vec<Vec<Flow>> = Vec::with_capacity(task.operators.len());
         let mut more = false;
         for (node, operator) in task.operators.iter().enumerate() {
@@ -250,7 +261,7 @@ impl Stage<'_> {
     /// so that all data that they still have of a group comes before the first one ends it.
     fn receive(
         &mut self,
-        running: &mut Running,
+        running: &mut RunningTask,
         node: usize,
         operator: &Operator,
         sent: &[Vec<Flow>],
@@ -277,14 +288,14 @@ impl Stage<'_> {
     /// Calls a node for the cause of the walk, if it is concerned.
     fn call(
         &mut self,
-        running: &mut Running,
+        running: &mut RunningTask,
         node: usize,
         operator: &Operator,
         cause: Cause<'_>,
     ) -> Vec<Flow> {
         let turn = match cause {
             Cause::Tick if running.timed.contains(&node) && running.due_of(node) <= self.now => Turn::Tick,
-            Cause::Answer(of, answer) if of == node => Turn::Answer(answer),
+            Cause::Response(caller, response) if caller == node => Turn::Response(response),
             Cause::Expire(groups) => Turn::Expire(&groups[running.spaces[node].0]),
             Cause::Finish(ends) if ends[node] => Turn::Finish,
             _ => return Vec::new(),
@@ -294,7 +305,7 @@ impl Stage<'_> {
 
     fn cx<'s>(
         &'s mut self,
-        running: &'s mut Running,
+        running: &'s mut RunningTask,
         node: usize,
         operator: &'s Operator,
     ) -> (Cx<'s>, &'s mut dyn crate::state::AnyStates) {
@@ -355,25 +366,26 @@ impl Shard {
         self.due = self.next_due();
     }
 
-    /// Applies an entry of the log with the answer to a call. It is ignored if the task or the node is gone.
-    pub fn answer(&mut self, index: u64, clock: Time, answer: &Answer, effects: &mut Effects) {
-        let Some(at) = self.position(&answer.task) else { return };
+    /// Applies an entry of the log with the response to a call. It is ignored if the task or the node is gone.
+    #[deprecated = "RENAME answer apply_response"]
+    pub fn answer(&mut self, index: u64, clock: Time, response: &Answer, effects: &mut Effects) {
+        let Some(at) = self.position(&response.task) else { return };
         let running = &self.tasks[at];
-        let named = running.task.names.iter().position(|name| *name == answer.node);
+        let named = running.task.names.iter().position(|name| *name == response.node);
         let Some(node) = named.filter(|_| running.failed.is_none()) else { return };
         let mut identity = Identity { shard: self.number, index, sequence: 0 };
-        self.walk(at, Cause::Answer(node, answer), clock, &mut identity, effects);
+        self.walk(at, Cause::Response(node, response), clock, &mut identity, effects);
         // A batch task gets all its points this way.
         self.keep_budget(clock);
     }
 
-    /// Ends a task. Its nodes first send on what they still hold.
+    /// Ends a task. Its nodes first emit what they still hold.
     pub fn finish(&mut self, index: u64, clock: Time, id: &str, effects: &mut Effects) {
         self.drain(index, clock, id, 0..usize::MAX, effects);
         self.stop(id);
     }
 
-    /// Has nodes of a task send on what they still hold, because no more data comes. Answers still reach them. Those
+    /// Makes nodes of a task emit what they still hold, because no more data comes. Responses still reach them. Those
     /// above must have done so before.
     pub fn drain(&mut self, index: u64, clock: Time, id: &str, nodes: Range<usize>, effects: &mut Effects) {
         if let Some(at) = self.position(id) {
@@ -383,7 +395,7 @@ impl Shard {
         }
     }
 
-    /// Ends nodes of a task, which first send on what they still hold.
+    /// Ends nodes of a task, which first emit what they still hold.
     pub(crate) fn finish_nodes(
         &mut self,
         at: usize,
@@ -421,7 +433,7 @@ impl Shard {
         }
     }
 
-    /// Runs the graph until nothing waits. Returns the groups that marks have ended, with their spaces.
+    /// Runs the graph until no output is pending. Returns the groups that marks have ended, with their spaces.
     fn walk_graph(
         &mut self,
         at: usize,
@@ -460,16 +472,16 @@ impl Shard {
             let before = stage.points.count();
             let (sent, more) = stage.round(running, &task, &mut walk);
             for (node, flows) in sent.iter().enumerate() {
-                let over =
+                let deletions =
                     flows.iter().flat_map(Flow::marks).filter(|mark| matches!(mark, Mark::Delete { .. }));
-                deleted.extend(over.map(|mark| (running.spaces[node].1, mark.group())));
+                deleted.extend(deletions.map(|mark| (running.spaces[node].1, mark.group())));
             }
 
             if !more {
-                tell_once(&mut stage.effects.logs, first);
+                merge_repeated_errors(&mut stage.effects.logs, first);
                 return deleted;
             }
-            walk.pace.made(walk.pace.next(), stage.points.count() - before);
+            walk.pace.record_output(walk.pace.next(), stage.points.count() - before);
         }
     }
 }

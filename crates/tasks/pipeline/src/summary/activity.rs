@@ -96,7 +96,7 @@ impl Record for Activity {
 mod tests {
     use super::*;
 
-    fn of(minutes: &[u32]) -> Activity {
+    fn activity_at(minutes: &[u32]) -> Activity {
         let mut activity = Activity::default();
         for minute in minutes.iter() {
             activity.advance(*minute);
@@ -110,20 +110,23 @@ mod tests {
 
     #[test]
     fn only_the_latest_point_is_exact_and_old_ones_are_forgotten() {
-        assert_eq!(minutes(&of(&[])), []);
-        assert_eq!(minutes(&of(&[101, 102, 121])), [(120, 122), (100, 105)]);
-        assert_eq!(minutes(&of(&[101, 121, 1711])), [(1710, 1712), (120, 125)]);
-        assert_eq!(minutes(&of(&[101, 9001])), [(9000, 9002)]);
+        assert_eq!(minutes(&activity_at(&[])), []);
+        assert_eq!(minutes(&activity_at(&[101, 102, 121])), [(120, 122), (100, 105)]);
+        assert_eq!(minutes(&activity_at(&[101, 121, 1711])), [(1710, 1712), (120, 125)]);
+        assert_eq!(minutes(&activity_at(&[101, 9001])), [(9000, 9002)]);
     }
 
     #[test]
     fn merging_gives_the_activity_of_all_points() {
-        for (one, other) in [(&[101, 1711][..], &[121][..]), (&[], &[121]), (&[101], &[9001]), (&[7], &[])] {
-            let mut all = [one, other].concat();
+        for (first, other) in [(&[101, 1711][..], &[121][..]), (&[], &[121]), (&[101], &[9001]), (&[7], &[])]
+        {
+            let mut all = [first, other].concat();
             all.sort_unstable();
-            for (mut merged, other) in [(of(one), of(other)), (of(other), of(one))] {
+            for (mut merged, other) in
+                [(activity_at(first), activity_at(other)), (activity_at(other), activity_at(first))]
+            {
                 merged.merge(&other);
-                assert_eq!(merged, of(&all), "{all:?}");
+                assert_eq!(merged, activity_at(&all), "{all:?}");
             }
         }
     }

@@ -104,7 +104,7 @@ impl Readings {
 
         let has_ended = |since: &Time| pending_since.is_none_or(|next| next > *since);
         if let Some(since) = self.pending_since.filter(has_ended).filter(|_| level <= self.level) {
-            // A gap starts the next period at once, and was not part of this one.
+            // A gap starts the next period immediately, and was not part of this one.
             let mut before = self.activity.periods().skip(1).map(|period| period.end);
             let end = pending_since.and_then(|_| before.next()).filter(|end| (since..time).contains(end));
             let reset = (second_of(since), second_of(end.unwrap_or(time)));
@@ -112,7 +112,8 @@ impl Readings {
             self.current.reset = self.current.reset.into_iter().chain([reset]).max_by_key(length);
         }
 
-        (self.level, self.pending_since) = (level, pending_since);
+        self.level = level;
+        self.pending_since = pending_since;
         true
     }
 
@@ -120,7 +121,8 @@ impl Readings {
     pub(crate) fn reload(&mut self, has_state: bool) {
         self.has_thresholds = false;
         if !has_state {
-            (self.level, self.pending_since) = (Level::Ok, None);
+            self.level = Level::Ok;
+            self.pending_since = None;
         }
     }
 }

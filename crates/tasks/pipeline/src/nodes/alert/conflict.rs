@@ -32,7 +32,10 @@ impl Conflict {
                 known.rounds = known.rounds.saturating_add(std::mem::take(&mut known.is_lowered).into());
             }
             Some(known) if known.raising == *series => *conflict = None,
-            Some(known) if !holds => (known.lowering, known.is_lowered) = (Some(series.clone()), true),
+            Some(known) if !holds => {
+                known.lowering = Some(series.clone());
+                known.is_lowered = true;
+            }
             _ => {}
         }
     }

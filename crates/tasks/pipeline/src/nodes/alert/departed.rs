@@ -1,4 +1,4 @@
-//! The state that an alert keeps of groups that are over. If a group with the same id comes again, it
+//! The state that an alert keeps of groups that have ended. If a group with the same id comes again, it
 //! continues from the level that the topics still have. Alerts that the group inhibited must be released.
 
 use model::{Level, Name, Time};
@@ -22,7 +22,7 @@ pub(super) struct Legacy {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Departed {
+pub(super) struct EndedGroups {
     /// For each group id, the last level and when it last triggered. `None` means that the group was OK. This
     /// must be known, because the state that the topics had when the task started is outdated.
     groups: BTreeMap<Name, Option<(Level, Time)>>,
@@ -30,7 +30,7 @@ pub(super) struct Departed {
     holding: Vec<Name>,
 }
 
-impl Departed {
+impl EndedGroups {
     /// Adds a group. `known` is its level and when it last triggered, or `None` if it was OK.
     pub fn add(&mut self, legacy: Legacy, known: Option<(Level, Time)>) {
         if legacy.inhibits {
@@ -48,13 +48,13 @@ impl Departed {
     }
 
     /// Of two levels, one may be an outdated copy. The lower one may repeat an alert, but suppresses none.
-    pub fn copy_levels(&mut self, from: &Departed) {
+    pub fn copy_levels(&mut self, from: &EndedGroups) {
         for (group, known) in &from.groups {
             self.groups.entry(group.clone()).and_modify(|own| *own = (*own).min(*known)).or_insert(*known);
         }
     }
 
-    pub fn take_holding(&mut self, from: &mut Departed) {
+    pub fn take_holding(&mut self, from: &mut EndedGroups) {
         self.holding.append(&mut from.holding);
     }
 
@@ -68,7 +68,7 @@ impl Departed {
     }
 
     /// Returns the groups that still inhibit other alerts, and clears the list.
-    pub fn let_go(&mut self) -> Vec<Name> {
+    pub fn release_inhibited(&mut self) -> Vec<Name> {
         std::mem::take(&mut self.holding)
     }
 }
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn remembers_what_matters() {
-        let mut departed = Departed::default();
+        let mut departed = EndedGroups::default();
         departed.add(legacy("bad", false, true), Some((Level::Critical, 1)));
         departed.add(legacy("well", false, false), None);
         departed.add(legacy("well again", true, false), None);
@@ -95,13 +95,13 @@ mod tests {
         assert_eq!((departed.take("bad"), departed.take("well")), (None, None));
         assert_eq!(departed.take("well again"), Some(None));
         assert!(departed.is_empty());
-        assert_eq!(departed.let_go(), ["bad".into()]);
-        assert!(departed.let_go().is_empty());
+        assert_eq!(departed.release_inhibited(), ["bad".into()]);
+        assert!(departed.release_inhibited().is_empty());
     }
 
     #[test]
     fn is_bounded() {
-        let mut departed = Departed::default();
+        let mut departed = EndedGroups::default();
         for time in 0..=GROUPS_MAX as i64 {
             departed.add(legacy(&time.to_string(), false, false), Some((Level::Info, time)));
         }

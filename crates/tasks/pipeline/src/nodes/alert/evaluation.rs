@@ -1,5 +1,5 @@
 //! Evaluates the expressions of an alert for the points of one run or batch. Stateless expressions are
-//! evaluated for all points at once. Errors are counted point by point, because an expression cannot fail for
+//! evaluated for all points together. Errors are counted point by point, because an expression cannot fail for
 //! a point whose level does not need it.
 
 use super::levels::{SLOTS, enters};
@@ -17,7 +17,7 @@ use tick::ast::Expr;
 pub(super) struct Rules {
     rules: [Option<Rule>; SLOTS],
     /// An expression that enters a level is stateful, so it must be evaluated for every point.
-    remembers: bool,
+    has_stateful_condition: bool,
 }
 
 struct Rule {
@@ -40,8 +40,8 @@ impl Rules {
             }
         }
 
-        let remembers = rules[..3].iter().flatten().any(|rule| rule.lambda.is_stateful());
-        Ok(Rules { rules, remembers })
+        let has_stateful_condition = rules[..3].iter().flatten().any(|rule| rule.lambda.is_stateful());
+        Ok(Rules { rules, has_stateful_condition })
     }
 
     pub fn is_stateful(&self) -> bool {
@@ -50,7 +50,10 @@ impl Rules {
 
     /// Whether an expression refers to a tag or field.
     pub fn reads(&self, name: &str) -> bool {
-        self.rules.iter().flatten().any(|rule| rule.lambda.references().iter().any(|one| **one == *name))
+        self.rules
+            .iter()
+            .flatten()
+            .any(|rule| rule.lambda.references().iter().any(|reference| **reference == *name))
     }
 }
 
@@ -120,8 +123,9 @@ impl<'a> Evaluation<'a> {
     /// True if this point stays OK in a group that is OK, and no state changes.
     #[inline]
     pub fn is_calm(&self, row: usize) -> bool {
-        let stirs = |column: &Verdicts| column.passed(row as u32) || column.failed(row as u32);
-        self.silent || (!self.rules.remembers && !self.columns.iter().flatten().any(stirs))
+        let passes_or_fails = |column: &Verdicts| column.passed(row as u32) || column.failed(row as u32);
+        self.silent
+            || (!self.rules.has_stateful_condition && !self.columns.iter().flatten().any(passes_or_fails))
     }
 
     /// Evaluates the expression at `slot` for a point of `group`. Returns `None` if there is none, or if it
@@ -139,8 +143,13 @@ impl<'a> Evaluation<'a> {
         let scope = RowScope { rows: self.rows, row, series: cx.series };
         if rule.lambda.is_stateful() {
             let state = states.get(group).lambda(slot);
-            let truth = rule.lambda.eval_bool(&scope, state, cx.env);
-            return truth.map_err(|error| self.failures[slot].note(|| error.to_string())).ok();
+            return match rule.lambda.eval_bool(&scope, state, cx.env) {
+                Ok(result) => Some(result),
+                Err(error) => {
+                    self.failures[slot].note(|| error.to_string());
+                    None
+                }
+            };
         }
 
         let rows = self.rows;

@@ -1,8 +1,8 @@
 //! Handlers that a script attaches to an alert: `.log('/tmp/x').mode(0644)`. They become handlers of the node's
 //! anonymous topic, with the options that topic handlers have. The crate `handler` describes the kinds, and
-//! whoever compiles a script passes them.
+//! the caller of the compiler passes them in.
 
-use crate::args::{Args, Refused, TOO_MANY, same_name};
+use crate::args::{Args, Refused, same_name};
 use crate::node::needs::InlineHandler;
 use serde_json::{Map, Value};
 
@@ -23,7 +23,7 @@ impl InlineKind {
     /// Adds the properties to the error about too many arguments, such as those of `.slack('#alerts')`.
     fn hint(&self, refused: Refused) -> Refused {
         match (refused, self.properties.as_slice()) {
-            (Refused::Here(why), [first, ..]) if why.ends_with(TOO_MANY) => {
+            (Refused::TooMany(why), [first, ..]) => {
                 let method = self.method.name;
                 let names = self.properties.iter().map(|property| property.name);
                 let names = names.collect::<Vec<_>>().join(", ");
@@ -36,18 +36,18 @@ impl InlineKind {
 
 /// A handler as the script describes it.
 #[derive(Clone, Debug)]
-pub(super) struct Inline {
+pub(super) struct ScriptHandler {
     kind: InlineKind,
     options: Map<String, Value>,
 }
 
-impl Inline {
+impl ScriptHandler {
     /// Returns `None` if no handler is opened by that name.
-    pub fn open(kinds: &[InlineKind], a: &Args<'_>) -> Result<Option<Inline>, Refused> {
+    pub fn open(kinds: &[InlineKind], a: &Args<'_>) -> Result<Option<ScriptHandler>, Refused> {
         if let Some(kind) = kinds.iter().find(|kind| same_name(a.name, kind.method.name)) {
             let opened = (kind.method.open)(a).map_err(|refused| kind.hint(refused))?;
             let options = opened.into_iter().map(|(name, value)| (name.to_owned(), value));
-            return Ok(Some(Inline { kind: kind.clone(), options: options.collect() }));
+            return Ok(Some(ScriptHandler { kind: kind.clone(), options: options.collect() }));
         }
         Ok(None)
     }

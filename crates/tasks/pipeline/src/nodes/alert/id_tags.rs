@@ -1,6 +1,6 @@
 //! Finds the tags in which groups with the same alert ID agree.
 //!
-//! The template is rendered with probe values, which covers variables, `printf`, `range` and conditions alike. The answer
+//! The template is rendered with probe values, which covers variables, `printf`, `range` and conditions alike. The result
 //! only narrows a placement, so a wrong one costs parallelism or the order of a shared ID, but never splits a group.
 
 use super::Alert;

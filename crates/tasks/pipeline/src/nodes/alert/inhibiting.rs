@@ -1,4 +1,4 @@
-//! An alert that inhibits others. It is called whenever a group is over, for whatever reason, to release the
+//! An alert that inhibits others. It is called whenever a group ends, for whatever reason, to release the
 //! alerts that the group inhibited.
 
 use super::memory::Memory;
@@ -10,9 +10,9 @@ use crate::reshard::Targets;
 use crate::state::{States, Trailer};
 use model::{Event, Time};
 
-pub(super) struct Inhibiting(pub Operator);
+pub(super) struct InhibitingOperator(pub Operator);
 
-impl Node for Inhibiting {
+impl Node for InhibitingOperator {
     type State = Memory;
 
     const TIMED: bool = true;
@@ -20,7 +20,7 @@ impl Node for Inhibiting {
     const TRAILER: Option<Trailer<Memory>> = Operator::TRAILER;
 
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, inputs: &mut [Message]) -> Message {
-        self.0.let_go(cx, states);
+        self.0.release_inhibited(cx, states);
         self.0.feed(cx, states, inputs)
     }
 
@@ -61,7 +61,7 @@ impl Node for Inhibiting {
     }
 
     fn tick(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) -> Vec<Flow> {
-        self.0.let_go(cx, states);
+        self.0.release_inhibited(cx, states);
         states.set_due(Time::MAX);
         Vec::new()
     }
@@ -70,7 +70,7 @@ impl Node for Inhibiting {
         for group in states.used() {
             self.forget(states, group);
         }
-        self.0.let_go(cx, states);
+        self.0.release_inhibited(cx, states);
         Vec::new()
     }
 }

@@ -88,9 +88,9 @@ impl Marks {
 
     /// If two fields have the same name, the last one here wins, as in Kapacitor.
     fn mark_fields(&self, cx: &Cx<'_>, rows: &mut Rows, events: &[&EventState]) {
-        let mut texts = |field: &str, text: fn(&EventState) -> &str| {
+        let mut set_string_field = |field: &str, text: fn(&EventState) -> &str| {
             if !field.is_empty() {
-                // Each point of a batch gets the texts of the one event.
+                // The event's string is copied to each point of a batch, which can take much memory.
                 cx.expect_bytes(events.iter().map(|event| text(event).len()).sum());
                 let mut column = Column::of(Kind::Str);
                 for event in events.iter() {
@@ -99,9 +99,9 @@ impl Marks {
                 rows.set_field(field.into(), Arc::new(column));
             }
         };
-        texts(&self.level_field, |event| event.level.name());
-        texts(&self.message_field, |event| &event.message);
-        texts(&self.id_field, |event| &event.id);
+        set_string_field(&self.level_field, |event| event.level.name());
+        set_string_field(&self.message_field, |event| &event.message);
+        set_string_field(&self.id_field, |event| &event.id);
 
         if !self.duration_field.is_empty() {
             let durations: Vec<i64> = events.iter().map(|event| event.duration).collect();

@@ -2,9 +2,9 @@
 
 use super::conflict::Conflict;
 use super::delays::Clocks;
-use super::departed::{Departed, Legacy};
+use super::departed::{EndedGroups, Legacy};
 use super::levels::SLOTS;
-use super::suppressed::Suppressed;
+use super::suppressed::SuppressedPoint;
 use super::timeline::Timeline;
 use super::warm_up::WarmUp;
 use crate::state::{AnyStates, States, Trailer};
@@ -37,10 +37,10 @@ pub(super) struct Memory {
     lambdas: Box<[lambda::State]>,
     /// State that must outlive the group.
     pub legacy: Option<Box<Legacy>>,
-    /// State of groups that are over. Only group 0 has it, whichever group that is.
-    pub departed: Option<Box<Departed>>,
+    /// State of groups that have ended. Only group 0 has it, whichever group that is.
+    pub departed: Option<Box<EndedGroups>>,
     #[serde(skip)]
-    pub suppressed: Option<Box<Suppressed>>,
+    pub suppressed: Option<Box<SuppressedPoint>>,
     /// This isolated member has reported that it gets the points of the firing alert.
     #[serde(skip)]
     pub is_confirmed: bool,
@@ -117,11 +117,11 @@ enum Extra {
     History(Box<History>),
     Clocks(Box<(Clocks, Option<Box<History>>)>),
     /// With `.resolveOnExpiry()`, once the group has fired.
-    Expiring(Box<Expiring>),
+    Expiring(Box<ExpiryState>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Expiring {
+struct ExpiryState {
     /// The measurement and the tags of the last event.
     subject: (Name, TagSet),
     clocks: Option<Clocks>,
@@ -149,7 +149,7 @@ impl Memory {
             Extra::Clocks(both) => (Some(both.0), both.1),
             Extra::Expiring(all) => (all.clocks, all.history),
         };
-        self.history = Extra::Expiring(Box::new(Expiring { subject, clocks, history }));
+        self.history = Extra::Expiring(Box::new(ExpiryState { subject, clocks, history }));
     }
 
     /// Creates the clocks if the group has none.
@@ -171,12 +171,16 @@ impl Memory {
         &mut both.0
     }
 
-    /// Has each pending period begin again with the next point.
+    /// Restarts each pending period at the next point.
     pub fn restart_clocks(&mut self) {
         match &mut self.history {
             Extra::None | Extra::History(_) => {}
             Extra::Clocks(both) => both.0.restart(),
-            Extra::Expiring(all) => all.clocks.iter_mut().for_each(Clocks::restart),
+            Extra::Expiring(all) => {
+                if let Some(clocks) = &mut all.clocks {
+                    clocks.restart();
+                }
+            }
         }
     }
 
@@ -257,13 +261,18 @@ impl Memory {
     /// Continues from a level that last triggered at `time`, and left OK at `begun`.
     pub fn restore(&mut self, level: Level, time: Time, begun: Time, flapping: Option<&Flapping>) {
         self.add(level, flapping);
-        (self.first, self.last) = (Some(begun), Some(time));
+        self.first = Some(begun);
+        self.last = Some(time);
     }
 
     /// Takes the level that the topics have. While it is not OK, the time of the last event stays for a further reset.
     pub fn reset(&mut self, level: Level, begun: Time) {
         self.suppressed = None;
-        (self.level, self.first, self.last) = (level, Some(begun), self.last.filter(|_| level != Level::Ok));
+        self.level = level;
+        self.first = Some(begun);
+        if level == Level::Ok {
+            self.last = None;
+        }
     }
 }
 
@@ -300,19 +309,19 @@ impl History {
         self.levels[self.newest] = level;
         self.same = if changed { 1 } else { (self.same + 1).min(len) };
 
-        let restless = if self.same == len { 0.0 } else { self.restlessness() };
-        if self.flapping && restless < flapping.low {
+        let change_rate = if self.same == len { 0.0 } else { self.change_rate() };
+        if self.flapping && change_rate < flapping.low {
             self.flapping = false;
-        } else if !self.flapping && restless > flapping.high {
+        } else if !self.flapping && change_rate > flapping.high {
             self.flapping = true;
         }
     }
 
-    /// Returns the weighted share of changes. This repeats a mistake of Kapacitor, because users have tuned
+    /// Returns the weighted share of changes. This reproduces a bug of Kapacitor, because users have tuned
     /// their thresholds to it. The sum begins with the newest change at the *smallest* weight, continues with
     /// the (meaningless) change from the newest level to the oldest, and ends before the second newest
     /// change.
-    fn restlessness(&self) -> f64 {
+    fn change_rate(&self) -> f64 {
         let len = self.levels.len();
         let steps = (len - 1) as f64;
         let mut weight = WEIGHT_MAX / WEIGHT_RATIO;

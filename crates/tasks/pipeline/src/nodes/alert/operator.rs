@@ -10,16 +10,16 @@ mod warming;
 
 use super::conflict::Conflict;
 use super::delays::Delays;
-use super::departed::Departed;
+use super::departed::EndedGroups;
 use super::evaluation::{Evaluation, Rules};
 use super::levels::determine;
 use super::marks::Marks;
 use super::memory::{Flapping, Memory, TRAILER};
-use super::suppressed::{Observed, Suppressed};
+use super::suppressed::{Observation, SuppressedPoint};
 use super::templates::{Subject, Templates};
 use super::warm_up::WarmUp;
-use super::watched::Watched;
-use super::{Alert, Inhibits};
+use super::watched::WatchedValue;
+use super::{Alert, InhibitRule};
 use crate::cadence::Cadence;
 use crate::edge::{Batch, Flow, Mark, Message, Run};
 use crate::endpoint::Shown;
@@ -32,7 +32,7 @@ use crate::state::{States, Trailer};
 use model::{Event, Inhibitor, Level, Name, Purpose, Row, Rows, TagSet, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use warming::Evaluated;
+use warming::EvaluatedLevel;
 
 /// Indices of the counters. Those of the levels follow each other.
 pub(super) const TRIGGERED: usize = 0;
@@ -41,7 +41,7 @@ pub(super) const OKS_TRIGGERED: usize = 2;
 
 pub(super) struct Operator {
     rules: Rules,
-    watched: Option<Watched>,
+    watched: Option<WatchedValue>,
     delays: Delays,
     /// The longest time between two points of a group that the script causes, in nanoseconds.
     latency: i64,
@@ -57,11 +57,11 @@ pub(super) struct Operator {
     state_changes_only: Option<i64>,
     topics: Vec<Name>,
     category: Name,
-    inhibits: Vec<Inhibits>,
+    inhibits: Vec<InhibitRule>,
 }
 
 /// The effect of one point or batch on its group.
-struct Turn {
+struct Transition {
     level: Level,
     before: Level,
     time: Time,
@@ -69,7 +69,7 @@ struct Turn {
     audience: Audience,
 }
 
-/// The receivers of a turn.
+/// The receivers of a transition.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Audience {
     /// Handlers, and the nodes below.
@@ -81,7 +81,7 @@ enum Audience {
 }
 
 /// The data that an event describes.
-struct About<'a> {
+struct EventData<'a> {
     group: u32,
     name: &'a Name,
     tags: &'a TagSet,
@@ -94,7 +94,7 @@ struct FeedContext<'a> {
     /// Level and time of this node's events as the topics have them, by event id.
     remembered: Option<&'a BTreeMap<String, (Level, Time)>>,
     resets: Option<Resets<'a>>,
-    /// There is state of groups that are over.
+    /// There is state of groups that have ended.
     departed: bool,
     /// Buffer for rendering templates.
     scratch: String,
@@ -135,10 +135,11 @@ impl Operator {
         alert.handlers.iter().try_for_each(|handler| handler.check())?;
 
         let topics = alert.topics(cx);
+        let global_state_changes_only = cx.server.global_handlers.state_changes_only.then_some(0);
         Ok(Operator {
             templates,
             rules: Rules::compile(&alert.levels, &alert.resets)?,
-            watched: Watched::of(&alert.levels),
+            watched: WatchedValue::of(&alert.levels),
             delays: alert.delays,
             latency: Cadence::of(cx.cadences).latency(),
             lookback: cx.lookback.clone(),
@@ -146,14 +147,10 @@ impl Operator {
             marks: alert.marks.clone(),
             all: alert.all,
             no_recoveries: alert.no_recoveries,
-            // An isolated member cannot tell a silent group from one that writes to other members.
+            // An isolated member cannot distinguish a silent group from one that writes to other members.
             resolve_on_expiry: alert.resolve_on_expiry && cx.server.isolation.is_none(),
             isolation: cx.server.isolation.clone(),
-            state_changes_only: alert.state_changes_only.or(cx
-                .server
-                .global_handlers
-                .state_changes_only
-                .then_some(0)),
+            state_changes_only: alert.state_changes_only.or(global_state_changes_only),
             topics: topics.anonymous.into_iter().chain(topics.named).map(Name::from).collect(),
             category: alert.category.as_str().into(),
             inhibits: alert.inhibits.clone(),
@@ -189,7 +186,7 @@ impl Node for Operator {
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
         self.forget_marked(cx, states, &marks);
-        self.let_go(cx, states);
+        self.release_inhibited(cx, states);
         if cx.space_in == cx.space_out { vec![Flow::Marks(marks)] } else { Vec::new() }
     }
 
@@ -219,7 +216,7 @@ impl Node for Operator {
         if states.peek(0).is_some()
             && let Some(mut departed) = states.get(0).departed.take()
         {
-            // A group's id does not tell its shard.
+            // The shard of a group cannot be derived from its ID, so every shard gets all levels.
             to.each(|states| departed_of(states).copy_levels(&departed));
             departed_of(to.any()).take_holding(&mut departed);
         }
@@ -254,7 +251,7 @@ impl Node for Operator {
     }
 }
 
-fn departed_of(states: &mut States<Memory>) -> &mut Departed {
+fn departed_of(states: &mut States<Memory>) -> &mut EndedGroups {
     states.get(0).departed.get_or_insert_default()
 }
 
@@ -271,6 +268,7 @@ impl Operator {
         let mut triggered = Vec::new();
         let mut late = 0;
         let columns = self.watched_columns(cx, states, &run.rows);
+
         for (row, &group) in run.groups.iter().enumerate() {
             if !self.accepts(cx, states, group, run.rows.times[row]) {
                 late += 1;
@@ -326,18 +324,18 @@ impl Operator {
             Conflict::observe(&mut states.get(group).conflict, tags, level != Level::Ok);
         }
 
-        let evaluated = Evaluated { level, time: rows.times[row], point: Some((rows, row)) };
+        let evaluated = EvaluatedLevel { level, time: rows.times[row], point: Some((rows, row)) };
         let level = self.warm_up(cx, states, group, evaluated);
         let level = self.delay(cx, states, group, (rows.name(row), tags), level, rows.times[row]);
         self.trace(cx, group, rows, row, level, None);
         Operator::summarize_state(cx, states, group, level, rows.times[row]);
 
-        let point = Observed { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
-        let Some(turn) = self.observe(cx, states, group, level, point) else { return false };
+        let point = Observation { name: rows.name(row), tags, time: rows.times[row], rows, row, batch: None };
+        let Some(transition) = self.observe(cx, states, group, level, point) else { return false };
         let fields = fields(rows, row);
         let data = point_row_of(rows, row, series, &fields);
-        let about = About { group, name: rows.name(row), tags, fields, data };
-        self.fire(cx, states, &turn, about, context)
+        let event_data = EventData { group, name: rows.name(row), tags, fields, data };
+        self.fire(cx, states, &transition, event_data, context)
     }
 
     /// True if a calm point changes nothing in its group. The level must be OK, there must be no history, and
@@ -379,8 +377,9 @@ impl Operator {
         }
 
         let before = level_of(states, batch.group);
-        let (level, highest) = self.weigh(cx, states, batch);
-        let level = self.warm_up(cx, states, batch.group, Evaluated { level, time: batch.time, point: None });
+        let (level, highest) = self.batch_level(cx, states, batch);
+        let level =
+            self.warm_up(cx, states, batch.group, EvaluatedLevel { level, time: batch.time, point: None });
         let level = self.delay(cx, states, batch.group, (&batch.origin.name, &batch.tags), level, batch.time);
         Operator::summarize_state(cx, states, batch.group, level, batch.time);
 
@@ -393,17 +392,17 @@ impl Operator {
         let name = &batch.origin.name;
         let tags = &batch.tags;
         let rows = &batch.rows;
-        let point = Observed { name, tags, time, rows, row: highest, batch: Some(&*batch) };
-        let Some(turn) = self.observe(cx, states, batch.group, level, point) else { return false };
+        let point = Observation { name, tags, time, rows, row: highest, batch: Some(&*batch) };
+        let Some(transition) = self.observe(cx, states, batch.group, level, point) else { return false };
 
-        let about = About {
+        let event_data = EventData {
             group: batch.group,
             name: &batch.origin.name,
             tags: &batch.tags,
             fields: fields(&batch.rows, highest),
             data: batch_row(batch, cx.series),
         };
-        let fired = self.fire(cx, states, &turn, about, context);
+        let fired = self.fire(cx, states, &transition, event_data, context);
 
         if fired && self.marks.any() {
             let event = cx.effects.events.last().expect("an event was just made").state.clone();
@@ -414,7 +413,7 @@ impl Operator {
 
     /// Returns the level of a batch, and the first point with the highest level. Every point is compared with
     /// the level before the batch.
-    fn weigh(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, batch: &Batch) -> (Level, usize) {
+    fn batch_level(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, batch: &Batch) -> (Level, usize) {
         let mut evaluation = Evaluation::new(&self.rules, &batch.rows, cx, states);
         let current = level_of(states, batch.group);
         if evaluation.is_silent() && current == Level::Ok {
@@ -428,7 +427,8 @@ impl Operator {
             let level = determine(current, |slot| evaluation.result(cx, states, batch.group, slot, row));
             lowest = lowest.min(level);
             if level > highest {
-                (highest, at) = (level, row);
+                highest = level;
+                at = row;
             }
         }
 
@@ -460,7 +460,7 @@ impl Operator {
         {
             states.get(group).legacy(&group_id).found = true;
             if let Some(known) = known {
-                self.go_on(cx, states, (group, &group_id), known, None);
+                self.restore_level(cx, states, (group, &group_id), known, None);
             }
             return;
         }
@@ -474,7 +474,7 @@ impl Operator {
                 states.get(group).warm_up = WarmUp::new(known.0, &self.lookback);
                 self.identify(cx, &group_id, id.clone(), (name, tags));
             }
-            self.go_on(cx, states, (group, &group_id), known, Some(id));
+            self.restore_level(cx, states, (group, &group_id), known, Some(id));
         }
     }
 
@@ -504,12 +504,12 @@ impl Operator {
         }
 
         states.get(group).reset(level, begun);
-        let inhibits = self.note(cx, states, group, &group_id, level);
-        self.tell_inhibitors(cx, &group_id, inhibits);
+        let inhibits = self.update_legacy(cx, states, group, &group_id, level);
+        self.send_inhibitors(cx, &group_id, inhibits);
     }
 
     /// Continues from an earlier level. `id` is the event id if the level comes from the topics.
-    fn go_on(
+    fn restore_level(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<Memory>,
@@ -519,60 +519,57 @@ impl Operator {
     ) {
         let begun = id.as_ref().and_then(|id| cx.restored.begun(cx.name, id)).unwrap_or(time);
         states.get(group).restore(level, time, begun, self.flapping.as_ref());
-        let inhibits = self.note(cx, states, group, group_id, level);
+        let inhibits = self.update_legacy(cx, states, group, group_id, level);
         match id {
             Some(id) if self.topics.len() > 1 || cx.restored.is_inherited(cx.name, &id) => {
-                self.tell(cx, Purpose::Restore, group_id, id, inhibits)
+                self.send_notice(cx, Purpose::Restore, group_id, id, inhibits)
             }
-            _ => self.tell_inhibitors(cx, group_id, inhibits),
+            _ => self.send_inhibitors(cx, group_id, inhibits),
         }
     }
 
-    /// Takes a [turn](Self::turn), and keeps what reminders and the group's expiry need of its point.
+    /// Computes the [transition](Self::transition), and keeps what reminders and the group's expiry need of its point.
     fn observe(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<Memory>,
         group: u32,
         level: Level,
-        point: Observed<'_>,
-    ) -> Option<Turn> {
+        point: Observation<'_>,
+    ) -> Option<Transition> {
         let is_calm = level.max(level_of(states, group)) == Level::Ok;
         let unit = if point.batch.is_some() { Unit::Batch } else { Unit::Point };
-        let turn = self.turn(states, group, level, point.time, unit);
+        let transition = self.transition(states, group, level, point.time, unit);
         if is_calm {
-            return turn;
+            return transition;
         }
 
+        let is_suppressed = level != Level::Ok && transition.is_none();
         let memory = states.get(group);
         let before = memory.suppressed.take();
-        if level != Level::Ok
-            && turn.is_none()
-            && self.state_changes_only.is_some()
-            && !self.topics.is_empty()
-        {
-            memory.suppressed = Suppressed::keep(cx, before, point);
-        }
-
-        if level != Level::Ok && turn.is_none() {
+        if is_suppressed {
+            if self.state_changes_only.is_some() && !self.topics.is_empty() {
+                memory.suppressed = SuppressedPoint::keep(cx, before, point);
+            }
             self.confirm_in_isolation(cx, memory, group, point);
         }
-        if self.resolve_on_expiry && (turn.is_some() || memory.subject().is_none()) {
+
+        if self.resolve_on_expiry && (transition.is_some() || memory.subject().is_none()) {
             memory.set_subject((point.name.clone(), point.tags.clone()));
         }
-        turn
+        transition
     }
 
     /// Adds the level of a point or batch to the state of its group. Returns `None` if there is nothing to
     /// report.
-    fn turn(
+    fn transition(
         &self,
         states: &mut States<Memory>,
         group: u32,
         level: Level,
         time: Time,
         unit: Unit,
-    ) -> Option<Turn> {
+    ) -> Option<Transition> {
         let before = level_of(states, group);
         if self.flapping.is_none() && before == Level::Ok && level == Level::Ok {
             return None;
@@ -581,19 +578,19 @@ impl Operator {
         let memory = states.get(group);
         let changed = memory.add(level, self.flapping.as_ref());
         let expired = |longest: i64| longest != 0 && memory.is_silent(time, longest);
-        let dull = !changed && self.state_changes_only.is_some_and(|longest| !expired(longest));
-        let suppressed = memory.is_flapping() || dull;
+        let is_repeat = !changed && self.state_changes_only.is_some_and(|longest| !expired(longest));
+        let suppressed = memory.is_flapping() || is_repeat;
 
         // Flapping suppresses recoveries only on a stream.
-        let heard =
+        let notifies =
             if level == Level::Ok { changed && (!suppressed || unit == Unit::Batch) } else { !suppressed };
-        if !heard {
+        if !notifies {
             // The topics must get this recovery, or the task would start with the old level the next time.
             let open = memory.legacy.as_ref().is_some_and(|legacy| legacy.open);
             let recovers = open && changed && level == Level::Ok;
             let duration = memory.duration(time);
 
-            return recovers.then_some(Turn {
+            return recovers.then_some(Transition {
                 level,
                 before,
                 time,
@@ -605,12 +602,12 @@ impl Operator {
         let duration = memory.trigger(time, before);
         let silent = level == Level::Ok && self.no_recoveries;
         let audience = if silent { Audience::Topics } else { Audience::All };
-        Some(Turn { level, before, time, duration, audience })
+        Some(Transition { level, before, time, duration, audience })
     }
 
     /// Updates the state that must outlive a group that triggers. Returns the alerts that the group inhibits
     /// from now on, if that changes. As in Kapacitor, a suppressed alert does not change it.
-    fn note(
+    fn update_legacy(
         &self,
         cx: &Cx<'_>,
         states: &mut States<Memory>,
@@ -618,9 +615,9 @@ impl Operator {
         id: &Name,
         level: Level,
     ) -> Option<Vec<Inhibitor>> {
-        let bad = level != Level::Ok;
+        let is_firing = level != Level::Ok;
         let memory = states.get(group);
-        if memory.legacy.is_none() && !bad {
+        if memory.legacy.is_none() && !is_firing {
             return None;
         }
         if self.inhibits.is_empty() && self.topics.is_empty() {
@@ -628,32 +625,36 @@ impl Operator {
         }
 
         let legacy = memory.legacy(id);
-        legacy.open = bad;
-        let changed = !self.inhibits.is_empty() && std::mem::replace(&mut legacy.inhibits, bad) != bad;
-        if !bad && !legacy.found {
+        legacy.open = is_firing;
+        let changed =
+            !self.inhibits.is_empty() && std::mem::replace(&mut legacy.inhibits, is_firing) != is_firing;
+        if !is_firing && !legacy.found {
             memory.legacy = None;
         }
 
-        changed.then(|| if bad { self.held_back(cx, group) } else { Vec::new() })
+        if !changed {
+            return None;
+        }
+        Some(if is_firing { self.inhibitors(cx, group) } else { Vec::new() })
     }
 
-    fn held_back(&self, cx: &Cx<'_>, group: u32) -> Vec<Inhibitor> {
+    fn inhibitors(&self, cx: &Cx<'_>, group: u32) -> Vec<Inhibitor> {
         let group = cx.group(group);
         let value = |tag: &Name| (tag.clone(), Name::from(group.tags.get(tag).unwrap_or_default()));
-        let held = |inhibits: &Inhibits| Inhibitor {
+        let inhibitor = |inhibits: &InhibitRule| Inhibitor {
             category: inhibits.category.clone(),
             tags: inhibits.tags.iter().map(value).collect(),
         };
-        self.inhibits.iter().map(held).collect()
+        self.inhibits.iter().map(inhibitor).collect()
     }
 
-    /// Releases the alerts that were inhibited by groups that are over.
-    pub fn let_go(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) {
+    /// Releases the alerts that were inhibited by groups that have ended.
+    pub fn release_inhibited(&self, cx: &mut Cx<'_>, states: &mut States<Memory>) {
         if states.peek(0).is_none_or(|memory| memory.departed.is_none()) {
             return;
         }
-        for group in departed_of(states).let_go() {
-            self.tell_inhibitors(cx, &group, Some(Vec::new()));
+        for group in departed_of(states).release_inhibited() {
+            self.send_inhibitors(cx, &group, Some(Vec::new()));
         }
     }
 }

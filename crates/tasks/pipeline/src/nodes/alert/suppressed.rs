@@ -11,7 +11,7 @@ use std::iter::once;
 use std::sync::Arc;
 
 #[derive(Debug)]
-pub(super) struct Suppressed {
+pub(super) struct SuppressedPoint {
     pub name: Name,
     pub tags: TagSet,
     pub time: Time,
@@ -25,7 +25,7 @@ pub(super) struct Suppressed {
 
 /// The point that decides the level of a group.
 #[derive(Clone, Copy)]
-pub(super) struct Observed<'a> {
+pub(super) struct Observation<'a> {
     pub name: &'a Name,
     pub tags: &'a TagSet,
     pub time: Time,
@@ -34,10 +34,10 @@ pub(super) struct Observed<'a> {
     pub batch: Option<&'a Batch>,
 }
 
-impl Suppressed {
+impl SuppressedPoint {
     /// Reuses the buffers of the point `before`. Returns `None` if there is no memory.
-    pub fn keep(cx: &Cx<'_>, before: Option<Box<Self>>, point: Observed<'_>) -> Option<Box<Self>> {
-        let Observed { name, tags, time, rows, row, batch } = point;
+    pub fn keep(cx: &Cx<'_>, before: Option<Box<Self>>, point: Observation<'_>) -> Option<Box<Self>> {
+        let Observation { name, tags, time, rows, row, batch } = point;
         let mut kept = before.or_else(|| {
             let memory =
                 Reservation::new(cx.budget.filter(|budget| budget.has_trace_capacity(true))?.clone());
@@ -45,23 +45,25 @@ impl Suppressed {
             let tags = tags.clone();
             let fields = Vec::new();
             let id = OnceCell::new();
-            Some(Box::new(Suppressed { name, tags, time, fields, id, batch: None, memory }))
+            Some(Box::new(SuppressedPoint { name, tags, time, fields, id, batch: None, memory }))
         })?;
 
         if kept.name != *name || kept.tags != *tags {
-            (kept.name, kept.tags, kept.id) = (name.clone(), tags.clone(), OnceCell::new());
+            kept.name = name.clone();
+            kept.tags = tags.clone();
+            kept.id = OnceCell::new();
         }
 
         kept.time = time;
         kept.fields.clear();
         kept.fields.extend(rows.values(row).map(|(name, value)| (name.clone(), value)));
 
-        let texts =
+        let string_lengths =
             kept.fields.iter().map(|(_, value)| if let Value::Str(text) = value { text.len() } else { 0 });
-        let point_bytes = size_of_val(&*kept.fields) + texts.sum::<usize>();
+        let point_bytes = size_of_val(&*kept.fields) + string_lengths.sum::<usize>();
 
         let points = 1 + batch.map_or(0, |batch| batch.rows.len());
-        if !kept.memory.resize(size_of::<Suppressed>() + points * point_bytes) {
+        if !kept.memory.resize(size_of::<SuppressedPoint>() + points * point_bytes) {
             return None;
         }
 

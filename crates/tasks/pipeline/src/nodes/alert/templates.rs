@@ -35,7 +35,7 @@ impl<'a> Subject<'a> {
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Happening<'a> {
+pub(crate) struct EventValues<'a> {
     /// Fields, sorted by name.
     pub fields: &'a [(Name, model::Value)],
     pub level: Level,
@@ -70,10 +70,10 @@ impl Templates {
         &self,
         id: &str,
         subject: Subject<'_>,
-        happening: Happening<'_>,
+        values: EventValues<'_>,
     ) -> Vec<Result<(Name, String), template::Error>> {
         let rendered = self.annotations.iter().map(|(name, template)| {
-            let text = template.render_marked(&self.message_info(id, subject, happening))?;
+            let text = template.render_marked(&self.message_info(id, subject, values))?;
             Ok((
                 name.clone(),
                 if template.name() == Event::RUNBOOK { text.to_url() } else { text.text().to_owned() },
@@ -89,14 +89,14 @@ impl Templates {
 
     /// Renders the message and the details of an event. `scratch` is a buffer for reuse, whose content is
     /// lost.
-    pub fn texts(
+    pub fn message_and_details(
         &self,
         id: &str,
         subject: Subject<'_>,
-        happening: Happening<'_>,
+        values: EventValues<'_>,
         scratch: &mut String,
     ) -> Result<(String, String), template::Error> {
-        let info = self.message_info(id, subject, happening);
+        let info = self.message_info(id, subject, values);
         let message = render(&self.message, &info, scratch)?;
         let details = render(&self.details, &DetailsInfo { info, message: &message }, scratch)?;
         Ok((message, details))
@@ -106,9 +106,9 @@ impl Templates {
         &'a self,
         id: &'a str,
         subject: Subject<'a>,
-        happening: Happening<'a>,
+        values: EventValues<'a>,
     ) -> MessageInfo<'a> {
-        MessageInfo { id_info: self.id_info(subject), id, happening, fields: Fields(happening.fields) }
+        MessageInfo { id_info: self.id_info(subject), id, values, fields: Fields(values.fields) }
     }
 
     fn id_info<'a>(&'a self, subject: Subject<'a>) -> IdInfo<'a> {
@@ -193,7 +193,7 @@ impl Object for IdInfo<'_> {
 struct MessageInfo<'a> {
     id_info: IdInfo<'a>,
     id: &'a str,
-    happening: Happening<'a>,
+    values: EventValues<'a>,
     fields: Fields<'a>,
 }
 
@@ -212,16 +212,16 @@ impl Object for MessageInfo<'_> {
     }
 
     fn zone(&self) -> Option<&TimeZone> {
-        Some(self.happening.zone)
+        Some(self.values.zone)
     }
 
     fn field(&self, name: &str) -> Option<Value<'_>> {
         match name {
             "ID" => Some(Value::from(self.id)),
             "Fields" => Some(Value::Map(&self.fields)),
-            "Level" => Some(Value::from(self.happening.level.name())),
-            "Time" => Some(Value::time(self.happening.time)),
-            "Duration" => Some(Value::Duration(self.happening.duration)),
+            "Level" => Some(Value::from(self.values.level.name())),
+            "Time" => Some(Value::time(self.values.time)),
+            "Duration" => Some(Value::Duration(self.values.duration)),
             _ => self.id_info.field(name),
         }
     }

@@ -89,16 +89,16 @@ fn run(script: &str, restored: Restored, points: &[Point], cut: usize) -> (Vec<E
 }
 
 /// Returns the parts of events that do not depend on how points are cut into entries.
-fn told(events: &[Event]) -> Vec<(String, Level, Level, Time, i64)> {
-    let told = |event: &Event| {
+fn outcomes(events: &[Event]) -> Vec<(String, Level, Level, Time, i64)> {
+    let outcome = |event: &Event| {
         let state = &event.state;
         (state.id.clone(), state.level, event.previous_level, state.time, state.duration)
     };
-    events.iter().map(told).collect()
+    events.iter().map(outcome).collect()
 }
 
 #[test]
-fn an_alert_goes_on_where_its_topics_left_it() {
+fn an_alert_resumes_from_the_levels_in_its_topics() {
     let script = "stream|from().measurement('m').groupBy('h')|alert().id('{{ .Group }}').details('')
         .crit(lambda: \"v\" > 30).stateChangesOnly().topic('t')";
     let events = [("h=1".to_owned(), (Level::Critical, 5)), ("h=2".to_owned(), (Level::Warning, 7))];
@@ -121,13 +121,13 @@ fn an_alert_goes_on_where_its_topics_left_it() {
             ("h=1", Level::Critical, Level::Ok, 50, 0),
             ("h=3", Level::Critical, Level::Ok, 60, 0),
         ];
-        assert_eq!(told(&events), expected.map(|e| (e.0.to_owned(), e.1, e.2, e.3, e.4)));
+        assert_eq!(outcomes(&events), expected.map(|e| (e.0.to_owned(), e.1, e.2, e.3, e.4)));
         assert_eq!(errors, 0);
     }
 }
 
 #[test]
-fn what_another_node_left_is_not_taken() {
+fn levels_of_another_node_are_not_restored() {
     let script =
         "stream|from().measurement('m')|alert().id('e').details('').crit(lambda: \"v\" > 30).topic('t')";
     let events = BTreeMap::from([("e".to_owned(), (Level::Critical, 5))]);
@@ -265,7 +265,7 @@ impl Plain {
     }
 
     /// Kapacitor's weighted share of changes.
-    fn restlessness(newest_first: &[Level]) -> f64 {
+    fn change_rate(newest_first: &[Level]) -> f64 {
         let n = newest_first.len();
         // Pairs as (later, earlier), in the order of their weights: the newest change, the newest level
         // against the oldest, then from the oldest change on without the second newest.
@@ -296,8 +296,8 @@ impl Plain {
         self.levels.push(level);
         if let Some((low, high, history)) = config.flapping {
             let padded = self.levels.iter().rev().copied().chain(std::iter::repeat(Level::Ok));
-            let restless = Plain::restlessness(&padded.take(history).collect::<Vec<_>>());
-            self.flapping = if self.flapping { restless >= low } else { restless > high };
+            let change_rate = Plain::change_rate(&padded.take(history).collect::<Vec<_>>());
+            self.flapping = if self.flapping { change_rate >= low } else { change_rate > high };
         }
 
         let changed = level != before;
@@ -315,8 +315,8 @@ impl Plain {
             self.first = Some(time);
         }
 
-        let told = (level, before, time, since(self.first));
-        (level != Level::Ok || !config.no_recoveries).then_some(told)
+        let outcome = (level, before, time, since(self.first));
+        (level != Level::Ok || !config.no_recoveries).then_some(outcome)
     }
 }
 
@@ -332,7 +332,8 @@ proptest! {
         let points: Vec<Point> =
             points.into_iter().enumerate().map(|(at, (h, v))| (h, v, at as i64 * 1000)).collect();
         let mut groups: BTreeMap<u8, Plain> = BTreeMap::new();
-        let (mut expected, mut errors) = (Vec::new(), 0);
+        let mut expected = Vec::new();
+        let mut errors = 0;
         for &(host, value, time) in &points {
             let group = groups
                 .entry(host)
@@ -341,12 +342,12 @@ proptest! {
             expected.extend(event.map(|e| (format!("h={host}"), e.0, e.1, e.2, e.3)));
         }
         let (events, counted) = run(&config.script(), Restored::default(), &points, cut);
-        prop_assert_eq!(told(&events), expected);
+        prop_assert_eq!(outcomes(&events), expected);
         prop_assert_eq!(counted, errors);
     }
 
     #[test]
-    fn expressions_with_memories_do_not_see_how_points_are_cut(
+    fn stateful_expressions_do_not_depend_on_entry_boundaries(
         points in prop::collection::vec((0u8..3, prop::option::weighted(0.9, -1i64..12)), 0..60),
         cut in 2usize..70,
     ) {
@@ -357,7 +358,7 @@ proptest! {
             points.into_iter().enumerate().map(|(at, (h, v))| (h, v, at as i64 * 1000)).collect();
         let one_by_one = run(script, Restored::default(), &points, 1);
         let cut = run(script, Restored::default(), &points, cut);
-        prop_assert_eq!(told(&one_by_one.0), told(&cut.0));
+        prop_assert_eq!(outcomes(&one_by_one.0), outcomes(&cut.0));
         prop_assert_eq!(one_by_one.1, cut.1);
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 const MINUTE: i64 = 60_000_000_000;
 
-/// A gap of this length is observed time for every series: Prometheus' lookback of five minutes, with room for jitter.
+/// A gap of this length is observed time for every series: Prometheus' lookback of five minutes, with a margin for jitter.
 const GAP_MAX: i64 = 11 * MINUTE / 2;
 
 /// A series that reports rarely may have a gap of this many of its intervals.
@@ -49,14 +49,16 @@ impl Timeline {
 
         let is_ahead = |time: Time| time.saturating_sub(now) > SKEW_MAX;
         // If only older points arrive for long, the clock of their source was set back.
-        if time < newest
-            && !is_ahead(newest)
-            && now.saturating_sub(*self.late_since.get_or_insert(now)) <= GAP_MAX
-        {
-            return Arrival::Late;
+        if time < newest && !is_ahead(newest) {
+            let late_since = *self.late_since.get_or_insert(now);
+            if now.saturating_sub(late_since) <= GAP_MAX {
+                return Arrival::Late;
+            }
         }
 
-        (self.newest, self.late_since) = (Some((time, now)), None);
+        self.newest = Some((time, now));
+        self.late_since = None;
+
         let gap = time.saturating_sub(newest);
         let mut gap_max = GAP_MAX.max(self.interval.max(latency).saturating_mul(INTERVALS_MAX));
         if is_ahead(time) {

@@ -24,6 +24,8 @@ impl WarmUp {
     pub fn is_filling(&mut self, time: Time, lookback: &Lookback) -> bool {
         let first = *self.first.get_or_insert(time);
         self.messages = self.messages.saturating_add(1);
-        lookback.span > 0 && time.saturating_sub(first) < lookback.span || self.messages <= lookback.messages
+        let lacks_time = lookback.span > 0 && time.saturating_sub(first) < lookback.span;
+        let lacks_messages = self.messages <= lookback.messages;
+        lacks_time || lacks_messages
     }
 }

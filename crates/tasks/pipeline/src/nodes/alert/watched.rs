@@ -23,7 +23,7 @@ pub struct Thresholds {
     pub fields: Vec<(Level, String)>,
 }
 
-pub(super) struct Watched {
+pub(super) struct WatchedValue {
     expr: Arc<Expr>,
     value: Operand,
     /// From INFO to CRITICAL. A threshold can be a field, as with `sideload`.
@@ -61,24 +61,29 @@ fn comparisons(expr: &Expr) -> Vec<Comparison<'_>> {
             ExprKind::Lambda(inner) => open.push(inner),
             ExprKind::Binary { op: And | Or, left, right, .. } => open.extend([&**right, &**left]),
             ExprKind::Binary { op: op @ (Lt | Le | Gt | Ge | Eq | Ne), left, right, .. } => {
-                let one = match first_reference(left) {
+                let comparison = match first_reference(left) {
                     Some(_) => {
                         Comparison { value: left, threshold: right, is_falling: matches!(op, Lt | Le) }
                     }
                     None => Comparison { value: right, threshold: left, is_falling: matches!(op, Gt | Ge) },
                 };
-                let is_number = matches!(one.threshold.kind, ExprKind::Int { .. } | ExprKind::Float(_));
+                let is_number =
+                    matches!(comparison.threshold.kind, ExprKind::Int { .. } | ExprKind::Float(_));
 
                 match op {
-                    Eq | Ne => equal.extend(is_number.then_some(one)),
-                    _ => ordered.push(one),
+                    Eq | Ne => equal.extend(is_number.then_some(comparison)),
+                    _ => ordered.push(comparison),
                 }
             }
             _ => {}
         }
     }
 
-    ordered.into_iter().chain(equal).filter(|one| first_reference(one.value).is_some()).collect()
+    ordered
+        .into_iter()
+        .chain(equal)
+        .filter(|comparison| first_reference(comparison.value).is_some())
+        .collect()
 }
 
 fn first_reference(expr: &Expr) -> Option<&Expr> {
@@ -115,7 +120,7 @@ impl Operand {
         match self {
             Operand::Number(number) => Some(*number),
             Operand::Computed(lambda) if lambda.references().is_empty() => {
-                number(lambda, &Nothing, &lambda::Env::utc(0))
+                number(lambda, &EmptyScope, &lambda::Env::utc(0))
             }
             _ => None,
         }
@@ -131,20 +136,22 @@ impl Operand {
     }
 }
 
-impl Watched {
+impl WatchedValue {
     /// `conditions` enter INFO, WARNING and CRITICAL. Of several comparisons, the first one counts whose threshold differs
     /// between levels, or else the first of the highest level.
-    pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<Watched> {
-        let by_level = conditions.each_ref().map(|one| one.as_deref().map(comparisons).unwrap_or_default());
+    pub fn of(conditions: &[Option<Arc<Expr>>; 3]) -> Option<WatchedValue> {
+        let by_level =
+            conditions.each_ref().map(|condition| condition.as_deref().map(comparisons).unwrap_or_default());
         let thresholds_of = |value: &Expr| {
             let text = canonical(value);
             by_level
                 .each_ref()
-                .map(|all| Some(all.iter().find(|one| canonical(one.value) == text)?.threshold))
+                .map(|all| Some(all.iter().find(|comparison| canonical(comparison.value) == text)?.threshold))
         };
 
-        let differs = |one: &&Comparison<'_>| {
-            let limits: Vec<String> = thresholds_of(one.value).into_iter().flatten().map(canonical).collect();
+        let differs = |comparison: &&Comparison<'_>| {
+            let limits: Vec<String> =
+                thresholds_of(comparison.value).into_iter().flatten().map(canonical).collect();
             limits.windows(2).any(|pair| pair[0] != pair[1])
         };
         let all = || by_level.iter().rev().flatten();
@@ -159,7 +166,7 @@ impl Watched {
                 }
             });
 
-            return Some(Watched {
+            return Some(WatchedValue {
                 expr: Arc::new(expr.clone()),
                 value,
                 limits,
@@ -170,7 +177,7 @@ impl Watched {
 
         // A function such as `sigma` cannot be evaluated a second time, so its input is shown.
         let expr = first_reference(expr)?;
-        Some(Watched {
+        Some(WatchedValue {
             expr: Arc::new(expr.clone()),
             value: stateless(expr)?,
             limits: Default::default(),
@@ -250,9 +257,9 @@ fn number(lambda: &Lambda, scope: &dyn lambda::Scope, env: &lambda::Env) -> Opti
 }
 
 /// The scope of a constant.
-struct Nothing;
+struct EmptyScope;
 
-impl lambda::Scope for Nothing {
+impl lambda::Scope for EmptyScope {
     fn get(&self, _name: &str) -> Lookup<'_> {
         Lookup::Missing
     }
@@ -284,7 +291,7 @@ mod tests {
             ("", "TRUE", "none"),
         ] {
             let parse = |text: &str| (!text.is_empty()).then(|| tick::parse_lambda(text).expect(text));
-            let found = Watched::of(&[None, parse(warn), parse(crit)]);
+            let found = WatchedValue::of(&[None, parse(warn), parse(crit)]);
             let found = found.map(|found| format!("{} {:?}", found.title(), found.thresholds().constants));
             assert_eq!(found.as_deref().unwrap_or("none"), expected, "{crit}");
         }

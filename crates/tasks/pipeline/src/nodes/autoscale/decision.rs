@@ -77,7 +77,7 @@ mod tests {
             (unlimited, never, 1, i64::MAX, 0, Change(i64::MAX)),
             (unlimited, never, 1, i64::MIN, 0, Keep),
             (impossible, never, 1, 1, 0, Change(5)),
-            // Each direction has a cooldown of its own.
+            // Each direction has a separate cooldown.
             (limits, up, 3, 4, 159, CoolingDown),
             (limits, up, 3, 4, 160, Change(4)),
             (limits, up, 3, 2, 101, Change(2)),

@@ -1,12 +1,12 @@
-//! The node at work: points that wait for answers, and what is known of each resource.
+//! The autoscaling operator: the state of each resource, and the points that wait for responses.
 
 use super::decision::{Decision, History, Limits, decide};
 use super::{Autoscale, Resource};
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::group::Group;
-use crate::kept::Kept;
 use crate::node::{Answer, Call, Cx, Node, Request};
 use crate::nodes::influxql::go_kind;
+use crate::pending_points::PendingPoints;
 use crate::reshard::Targets;
 use crate::state::States;
 use lambda::{Lambda, RowScope};
@@ -29,7 +29,7 @@ const PAUSE_AFTER_FAILURE: Time = 500_000_000;
 /// Least time in nanoseconds for which a resource without points is remembered.
 const REMEMBERED_FOR: Time = 3_600_000_000_000;
 
-/// Points of one resource that wait for an answer. Further points are dropped.
+/// Points of one resource that wait for a response. Further points are dropped.
 const WAITING_MAX: usize = 1000;
 
 pub struct Operator {
@@ -41,13 +41,13 @@ pub struct Operator {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Memory {
     /// By name.
-    resources: BTreeMap<String, Scaled>,
+    resources: BTreeMap<String, ResourceState>,
     /// Only of lambdas with stateful functions, by the id of the group.
     lambdas: BTreeMap<String, lambda::State>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Asked {
+struct PendingCall {
     /// Index and sequence of the call.
     id: (u64, u32),
     /// The numbers of replicas before and after. `None` if it only reads the number.
@@ -56,18 +56,18 @@ struct Asked {
 
 /// The state of a resource.
 #[derive(Debug, Default, Serialize, Deserialize)]
-struct Scaled {
+struct ResourceState {
     /// The number of replicas, and when it was read.
     count: Option<(i64, Time)>,
     history: History,
-    /// The call that has no answer yet.
-    call: Option<Asked>,
-    waiting: VecDeque<Kept>,
+    /// The call that has no response yet.
+    call: Option<PendingCall>,
+    waiting: VecDeque<PendingPoints>,
     /// When the last call failed.
     failed: Option<Time>,
 }
 
-impl Scaled {
+impl ResourceState {
     fn has_failed_since(&self, time: Time) -> bool {
         self.failed.is_some_and(|failed| failed > time)
     }
@@ -121,24 +121,24 @@ impl Node for Operator {
 
     fn reshard(&self, states: &mut States<Memory>, to: &mut Targets<'_, Memory>) {
         let Memory { resources, lambdas } = std::mem::take(states.get(0));
-        // A group's id does not tell its shard.
+        // The shard of a group cannot be derived from its ID, so every shard gets all lambda states.
         to.each(|states| states.get(0).lambdas.extend(lambdas.clone()));
         for (name, known) in resources {
             let memory = to.of(&TagSet::new([(&*self.node.name_tag, &*name)])).get(0);
             // An unanswered call may have changed the number.
             let count = known.count.filter(|_| known.call.is_none());
-            memory.resources.insert(name, Scaled { call: None, count, ..known });
+            memory.resources.insert(name, ResourceState { call: None, count, ..known });
         }
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, answer: &Answer) -> Vec<Flow> {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, response: &Answer) -> Vec<Flow> {
         let memory = states.get(0);
         let mut resources = memory.resources.iter_mut();
-        let asked = resources.find(|(_, known)| known.call.is_some_and(|asked| asked.id == answer.call));
-        let Some((name, known)) = asked else { return Vec::new() };
+        let caller = resources.find(|(_, known)| known.call.is_some_and(|call| call.id == response.call));
+        let Some((name, known)) = caller else { return Vec::new() };
         let name = name.clone();
-        let change = known.call.take().and_then(|asked| asked.change);
-        let outcome = postcard::from_bytes(&answer.bytes).unwrap_or_else(|error| Err(error.to_string()));
+        let change = known.call.take().and_then(|call| call.change);
+        let outcome = postcard::from_bytes(&response.bytes).unwrap_or_else(|error| Err(error.to_string()));
 
         let mut flows = Vec::new();
         match outcome {
@@ -205,16 +205,16 @@ impl Operator {
             return self.fail(cx, name, 1, "the last call failed a moment ago");
         }
         if known.waiting.len() >= WAITING_MAX {
-            return self.fail(cx, name, 1, "too many points wait for an answer");
+            return self.fail(cx, name, 1, "too many points wait for a response");
         }
 
-        let mut point = Kept::new(origin, cx.group(group));
+        let mut point = PendingPoints::new(origin, cx.group(group));
         point.push(rows, row, cx.series);
         known.waiting.push_back(point);
         self.judge_waiting(cx, memory, name);
     }
 
-    /// Judges the points of a resource up to one that needs the answer to a call.
+    /// Judges the points of a resource up to one that needs the response to a call.
     fn judge_waiting(&self, cx: &mut Cx<'_>, memory: &mut Memory, name: &str) {
         let Some(known) = memory.resources.get_mut(name) else { return };
         while known.call.is_none()
@@ -235,7 +235,7 @@ impl Operator {
             };
 
             let identity = cx.next_identity();
-            known.call = Some(Asked { id: (identity.index, identity.sequence), change });
+            known.call = Some(PendingCall { id: (identity.index, identity.sequence), change });
             cx.effects.calls.push(Call {
                 identity,
                 task: cx.task.clone(),
@@ -254,7 +254,7 @@ impl Operator {
         name: &str,
         lambdas: &mut BTreeMap<String, lambda::State>,
         history: &History,
-        point: &Kept,
+        point: &PendingPoints,
         count: i64,
     ) -> Option<i64> {
         let rows = point.rows();
@@ -301,13 +301,13 @@ impl Operator {
         }
     }
 
-    /// Notes a change, and makes the point that tells of it.
+    /// Notes a change, and makes the point that reports it.
     fn changed(
         &self,
         cx: &mut Cx<'_>,
         name: &str,
         history: &mut History,
-        point: &Kept,
+        point: &PendingPoints,
         old: i64,
         new: i64,
     ) -> Flow {

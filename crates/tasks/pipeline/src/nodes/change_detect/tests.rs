@@ -6,10 +6,10 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 
 /// The last point that passed. As in Kapacitor's map of fields, a missing field reads as null.
-type Before = Option<Point>;
+type LastPoint = Option<Point>;
 
 /// Returns whether the point passes, and how many fields were found missing before that was known.
-fn model(before: &mut Before, point: &Point) -> (bool, u64) {
+fn model(before: &mut LastPoint, point: &Point) -> (bool, u64) {
     let mut missing = 0;
     for name in ["v", "w"] {
         let was = before.as_ref().and_then(|before| before.fields.get(name)).cloned().unwrap_or_default();
@@ -28,10 +28,11 @@ fn model(before: &mut Before, point: &Point) -> (bool, u64) {
 
 proptest! {
     #[test]
-    fn it_does_what_the_model_does((points, write) in points()) {
+    fn matches_the_model((points, write) in points()) {
         let ran = run("stream|from().groupBy('h')|changeDetect('v','w')|log()", &points, write);
-        let mut groups: BTreeMap<&str, Before> = BTreeMap::new();
-        let (mut wanted, mut errors) = (Vec::new(), 0);
+        let mut groups: BTreeMap<&str, LastPoint> = BTreeMap::new();
+        let mut wanted = Vec::new();
+        let mut errors = 0;
         for point in &points {
             let (passed, missing) = model(groups.entry(point.tag("h")).or_default(), point);
             errors += missing;
@@ -42,7 +43,7 @@ proptest! {
     }
 
     #[test]
-    fn each_batch_starts_afresh((points, write) in points(), size in 1..6usize) {
+    fn each_batch_starts_from_scratch((points, write) in points(), size in 1..6usize) {
         let ran = run(&windowed(size, "|changeDetect('v','w')"), &points, write);
         let wanted = logged_batches(&points, size, |points| {
             let mut before = None;

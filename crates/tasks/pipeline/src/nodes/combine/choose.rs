@@ -17,7 +17,12 @@ pub fn combinations(n: u64, k: u64) -> u128 {
 
 /// Calls `take` for each combination of `k` of `n` points in which every lambda finds a point, in the order
 /// of their indices. The argument of `take` is the point of each lambda.
-pub fn each(n: usize, k: usize, matched: impl Fn(usize, usize) -> bool, mut take: impl FnMut(&[usize])) {
+pub fn for_each_combination(
+    n: usize,
+    k: usize,
+    matched: impl Fn(usize, usize) -> bool,
+    mut take: impl FnMut(&[usize]),
+) {
     // A combination has as many points as there are lambdas, so each point must match one.
     let wanted: Vec<usize> = (0..n).filter(|&point| (0..k).any(|lambda| matched(lambda, point))).collect();
     if k == 0 || wanted.len() < k {

@@ -1,19 +1,19 @@
 //! Builds the combined points. They are collected as rows for each lambda, and gathered column by column.
 
-use super::Due;
+use super::DueSet;
 use crate::edge::{Message, Run};
 use crate::merge::gather_all;
 use crate::node::Cx;
 use model::{Field, Name, Origin, OriginColumn, Rows, SeriesTable, TagColumn, TagSet, Time};
 use std::sync::Arc;
 
-pub struct Made<'a> {
+pub struct PointCombiner<'a> {
     points: &'a Rows,
     prefixes: &'a [String],
     /// For each lambda, the source row of each combined point.
     rows: Vec<Vec<u32>>,
     /// For each lambda, the renamed tags of each source row, filled on demand.
-    tags: Vec<Vec<Option<Renamed>>>,
+    tags: Vec<Vec<Option<RenamedTags>>>,
     groups: Vec<u32>,
     times: Vec<Time>,
     ordinals: Vec<u32>,
@@ -22,11 +22,11 @@ pub struct Made<'a> {
 }
 
 /// Tags that do not belong to the group, under their new names.
-type Renamed = Vec<(String, String)>;
+type RenamedTags = Vec<(String, String)>;
 
-impl<'a> Made<'a> {
-    pub fn new(points: &'a Rows, prefixes: &'a [String]) -> Made<'a> {
-        Made {
+impl<'a> PointCombiner<'a> {
+    pub fn new(points: &'a Rows, prefixes: &'a [String]) -> PointCombiner<'a> {
+        PointCombiner {
             points,
             prefixes,
             rows: vec![Vec::new(); prefixes.len()],
@@ -40,7 +40,7 @@ impl<'a> Made<'a> {
     }
 
     /// Adds a combined point of a set. `chosen` has one point for each lambda.
-    pub fn push(&mut self, cx: &Cx<'_>, due: &Due, chosen: &[usize]) {
+    pub fn push(&mut self, cx: &Cx<'_>, due: &DueSet, chosen: &[usize]) {
         cx.expect_bytes(0);
         let group = cx.group(due.group).tags;
         for (lambda, &point) in chosen.iter().enumerate() {

@@ -1,10 +1,10 @@
 //! Compares `combine` with a model that takes one point at a time.
 
 use super::Combine;
-use super::choose::{combinations, each};
+use super::choose::{combinations, for_each_combination};
 use crate::dimensions::go_round;
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Values, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::{Group, GroupBy};
 use model::{TagSet, Time, Value};
@@ -15,8 +15,8 @@ const SECOND: Time = 1_000_000_000;
 
 /// The lambdas under test, with a model of each. The model gets the tags and fields of a point, and a count
 /// of the points that it has seen.
-type Said = fn(&TagSet, &Values, &mut u64) -> Option<bool>;
-const LAMBDAS: [(&str, Said); 5] = [
+type LambdaModel = fn(&TagSet, &Values, &mut u64) -> Option<bool>;
+const LAMBDAS: [(&str, LambdaModel); 5] = [
     ("TRUE", |_, _, _| Some(true)),
     ("\"h\" == 'h0'", |tags, _, _| Some(tags.get("h") == Some("h0"))),
     ("isPresent(\"w\")", |_, values, _| Some(values.contains_key("w"))),
@@ -82,9 +82,9 @@ impl Model<'_> {
         let mut matches = vec![Vec::new(); lambdas.len()];
         for (tags, values) in &points {
             for (at, &lambda) in lambdas.iter().enumerate() {
-                let said = (LAMBDAS[lambda].1)(tags, values, &mut set.seen[at]);
-                self.errors += u64::from(said.is_none());
-                matches[at].push(said == Some(true));
+                let result = (LAMBDAS[lambda].1)(tags, values, &mut set.seen[at]);
+                self.errors += u64::from(result.is_none());
+                matches[at].push(result == Some(true));
             }
         }
 
@@ -116,7 +116,7 @@ impl Model<'_> {
         outs
     }
 
-    fn batch(&mut self, written: &Written) -> Vec<Out> {
+    fn batch(&mut self, written: &TestInput) -> Vec<Out> {
         let group = self.setup.by.project(&written.tags());
         let mut outs = Vec::new();
         for (at, &(time, fields)) in (0..).zip(&written.rows) {
@@ -128,12 +128,12 @@ impl Model<'_> {
 }
 
 impl Reference for Model<'_> {
-    fn data(&mut self, written: &Written) -> Vec<Out> {
+    fn data(&mut self, written: &TestInput) -> Vec<Out> {
         let group = self.setup.by.project(&written.tags());
         self.add(&group, written.time, (written.tags(), written.values(written.fields, 0)))
     }
 
-    fn mark(&mut self, written: &Written, barrier: Option<Time>) -> Vec<Sent> {
+    fn mark(&mut self, written: &TestInput, barrier: Option<Time>) -> Vec<Emission> {
         let group = self.setup.by.project(&written.tags());
         let id = Group { tags: group.clone(), name: None }.id();
         let waits = self.sets.get(&group).and_then(|set| set.time);
@@ -141,20 +141,20 @@ impl Reference for Model<'_> {
         let outs = if over { self.flush(&group) } else { Vec::new() };
 
         let mark = match barrier {
-            Some(time) => Sent::Barrier(id, time),
+            Some(time) => Emission::Barrier(id, time),
             None => {
                 self.sets.remove(&group);
-                Sent::Delete(id)
+                Emission::Delete(id)
             }
         };
-        outs.into_iter().map(Sent::Data).chain([mark]).collect()
+        outs.into_iter().map(Emission::Data).chain([mark]).collect()
     }
 
-    fn finish(&mut self) -> Vec<Sent> {
+    fn finish(&mut self) -> Vec<Emission> {
         let mut groups: Vec<(Option<Time>, TagSet)> =
             self.sets.iter().map(|(group, set)| (set.time, group.clone())).collect();
         groups.sort();
-        groups.into_iter().flat_map(|(_, group)| self.flush(&group)).map(Sent::Data).collect()
+        groups.into_iter().flat_map(|(_, group)| self.flush(&group)).map(Emission::Data).collect()
     }
 
     fn errors(&self) -> u64 {
@@ -219,7 +219,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
             let rows: Vec<(i64, u8)> = rows;
             let time = (at as i64 / 8 + off / 2) * SECOND;
             let rows = rows.into_iter().map(|(at, fields)| (time + at * SECOND, fields)).collect();
-            let written = Written { parents: 1, h, c, time, fields, at: at as i64, rows };
+            let written = TestInput { parents: 1, h, c, time, fields, at: at as i64, rows };
             Step::of_kind(kind, written)
         };
         steps.into_iter().enumerate().map(step).collect()
@@ -245,7 +245,7 @@ proptest! {
     fn combines_batches_as_the_model_does(setup in setups(), steps in steps()) {
         let mut model = Model { setup: &setup, sets: BTreeMap::new(), errors: 0 };
         let mut fixture = Fixture::new(&setup.definition(), std::slice::from_ref(&setup.by), EdgeKind::Batch);
-        let written: Vec<Written> = steps.into_iter().filter_map(Step::data).collect();
+        let written: Vec<TestInput> = steps.into_iter().filter_map(Step::data).collect();
         let expected: Vec<Out> = written.iter().flat_map(|written| model.batch(written)).collect();
         prop_assert_eq!(fixture.feed(&written), expected);
         prop_assert_eq!(fixture.errors(), model.errors);
@@ -264,7 +264,7 @@ fn choices_are_counted_without_overflow() {
 
 #[test]
 fn a_point_that_no_lambda_wants_costs_nothing() {
-    let mut made = 0;
-    each(5000, 3, |_, point| point % 1000 == 0, |_| made += 1);
-    assert_eq!(made, 10);
+    let mut count = 0;
+    for_each_combination(5000, 3, |_, point| point % 1000 == 0, |_| count += 1);
+    assert_eq!(count, 10);
 }

@@ -16,7 +16,7 @@ pub(super) const REMEMBERED: usize = 1 << 17;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Memory {
     #[serde(skip)]
-    series: Vec<Option<Known>>,
+    series: Vec<Option<CacheEntry>>,
     /// For each group of the input, the run in which it was last looked up, and its new number. The numbers
     /// may belong to other groups by the next run.
     #[serde(skip)]
@@ -27,7 +27,7 @@ pub struct Memory {
 }
 
 #[derive(Debug)]
-struct Known {
+struct CacheEntry {
     /// The tags of the series, to notice when its number has been given to another series.
     from: TagSet,
     to: TagSet,
@@ -36,11 +36,11 @@ struct Known {
     run: u32,
 }
 
-impl Known {
+impl CacheEntry {
     /// `change` returns the new tags and how many were added or removed, or `None` for no change.
-    fn of(tags: &TagSet, change: impl Fn(&TagSet) -> Option<(TagSet, u32)>) -> Known {
+    fn of(tags: &TagSet, change: impl Fn(&TagSet) -> Option<(TagSet, u32)>) -> CacheEntry {
         let (to, changes) = change(tags).unwrap_or_else(|| (tags.clone(), 0));
-        Known { from: tags.clone(), to, changes, run: 0 }
+        CacheEntry { from: tags.clone(), to, changes, run: 0 }
     }
 }
 
@@ -62,20 +62,20 @@ impl Memory {
         change: impl Fn(&TagSet) -> Option<(TagSet, u32)>,
     ) -> Option<(TagColumn, u64)> {
         let mut changes = 0;
-        let mut take = |known: &Known| {
+        let mut take = |known: &CacheEntry| {
             changes += u64::from(known.changes);
             known.to.clone()
         };
 
         let sets: Vec<TagSet> = match &rows.tags {
-            TagColumn::Sets(sets) => sets.iter().map(|tags| take(&Known::of(tags, &change))).collect(),
+            TagColumn::Sets(sets) => sets.iter().map(|tags| take(&CacheEntry::of(tags, &change))).collect(),
             TagColumn::Series(ids) => {
                 if !self.learn(ids, series, &change) {
                     return None;
                 }
                 let known = |&id: &u32| match self.series.get(id as usize) {
                     Some(Some(known)) => take(known),
-                    _ => take(&Known::of(&series.get(id).tags, &change)),
+                    _ => take(&CacheEntry::of(&series.get(id).tags, &change)),
                 };
                 ids.iter().map(known).collect()
             }
@@ -138,15 +138,15 @@ impl Memory {
 
 /// Returns the cached result of a series. Computes it again if the number now belongs to another series.
 fn check<'a>(
-    known: &'a mut Option<Known>,
+    known: &'a mut Option<CacheEntry>,
     run: u32,
     tags: &TagSet,
     change: impl Fn(&TagSet) -> Option<(TagSet, u32)>,
-) -> &'a mut Known {
+) -> &'a mut CacheEntry {
     if known.as_ref().is_some_and(|known| known.from != *tags) {
         *known = None;
     }
-    let known = known.get_or_insert_with(|| Known::of(tags, change));
+    let known = known.get_or_insert_with(|| CacheEntry::of(tags, change));
     known.run = run;
     known
 }

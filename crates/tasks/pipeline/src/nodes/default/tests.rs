@@ -32,7 +32,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn it_does_what_the_model_does((points, write) in points()) {
+    fn matches_the_model((points, write) in points()) {
         let ran = run(&format!("stream|from().groupBy('h'){NODE}|log()"), &points, write);
         let (wanted, lacked): (Vec<Point>, Vec<[u64; 2]>) = points.iter().map(model).unzip();
         prop_assert_eq!(ran.lines, logged(".groupBy('h')", &wanted));
@@ -48,9 +48,9 @@ proptest! {
     }
 }
 
-/// Kapacitor counts the heads of batches as if they lacked every field.
+/// Kapacitor counts the headers of batches as if they lacked every field.
 #[test]
-fn heads_of_batches_count() {
+fn batch_headers_count() {
     let point = |tags: &[(&'static str, &'static str)], time| Point {
         tags: tags.iter().copied().collect(),
         fields: [("w", Value::Int(1))].into(),
@@ -67,7 +67,7 @@ fn heads_of_batches_count() {
 
 /// Looks up series numbers below and above the limit of the cache, then the same numbers for other series.
 #[test]
-fn what_is_remembered_of_a_series_is_checked() {
+fn cached_series_are_revalidated() {
     let origin = Arc::new(Origin { db: "db".into(), rp: "rp".into(), name: "m".into() });
     let ids = Arc::new(vec![1, REMEMBERED as u32 + 1, 1, 0]);
     let rows = Rows {

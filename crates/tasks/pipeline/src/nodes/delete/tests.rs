@@ -17,7 +17,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn it_does_what_the_model_does((points, write) in points()) {
+    fn matches_the_model((points, write) in points()) {
         let (wanted, gone): (Vec<Point>, Vec<[u64; 2]>) = points.iter().map(model).unzip();
         for (before, behind) in [("'h','t'", "'h'"), ("'t'", ""), ("'h'", "'h'"), ("*", "*")] {
             let ran = run(&format!("stream|from().groupBy({before}){NODE}|log()"), &points, write);
@@ -27,7 +27,7 @@ proptest! {
         }
     }
 
-    /// Without groups a batch has no tags of its own, so its head does not change.
+    /// Without groups a batch has no tags, so its header does not change.
     #[test]
     fn points_of_batches_lose_the_same((points, write) in points(), size in 1..5usize) {
         let ran = run(&windowed(size, NODE), &points, write);

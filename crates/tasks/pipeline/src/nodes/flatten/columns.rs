@@ -29,16 +29,18 @@ impl Naming {
     }
 
     fn name(&self, prefix: &str, field: &str) -> String {
-        match (self.drop_name, prefix.is_empty()) {
-            (true, _) => prefix.to_owned(),
-            (false, true) => field.to_owned(),
-            (false, false) => [prefix, &self.delimiter, field].concat(),
+        if self.drop_name {
+            prefix.to_owned()
+        } else if prefix.is_empty() {
+            field.to_owned()
+        } else {
+            [prefix, &self.delimiter, field].concat()
         }
     }
 }
 
 /// The rows of an entry or a batch, with the prefixes of their field names.
-pub struct Prefixed<'a> {
+pub struct PrefixedRows<'a> {
     naming: &'a Naming,
     rows: &'a Rows,
     /// For each row, the index of its prefix, or [`LACKS`] and the index of the missing tag.
@@ -51,9 +53,9 @@ pub struct Prefixed<'a> {
 const LACKS: u32 = 1 << 31;
 const UNKNOWN: u32 = u32::MAX;
 
-impl<'a> Prefixed<'a> {
+impl<'a> PrefixedRows<'a> {
     /// Computes the prefixes of the rows, once for each series.
-    pub fn of(naming: &'a Naming, rows: &'a Rows, series: &SeriesTable) -> Prefixed<'a> {
+    pub fn of(naming: &'a Naming, rows: &'a Rows, series: &SeriesTable) -> PrefixedRows<'a> {
         let mut prefixes: Vec<String> = Vec::new();
         let mut by_text: HashMap<String, u32> = HashMap::new();
         let mut code = |tags: &TagSet| match naming.prefix(tags) {
@@ -67,18 +69,20 @@ impl<'a> Prefixed<'a> {
         let of_row = match &rows.tags {
             TagColumn::Series(ids) => {
                 let mut known: HashMap<u32, u32> = HashMap::new();
-                let mut of = |&id: &u32| *known.entry(id).or_insert_with(|| code(&series.get(id).tags));
-                ids.iter().map(&mut of).collect()
+                let mut cached_code =
+                    |&id: &u32| *known.entry(id).or_insert_with(|| code(&series.get(id).tags));
+                ids.iter().map(&mut cached_code).collect()
             }
             TagColumn::Sets(sets) => {
                 let mut known: HashMap<&[u8], u32> = HashMap::new();
-                let mut of = |tags: &'a TagSet| *known.entry(tags.as_bytes()).or_insert_with(|| code(tags));
-                sets.iter().map(&mut of).collect()
+                let mut cached_code =
+                    |tags: &'a TagSet| *known.entry(tags.as_bytes()).or_insert_with(|| code(tags));
+                sets.iter().map(&mut cached_code).collect()
             }
         };
 
         let columns = vec![UNKNOWN; prefixes.len() * rows.fields.len()];
-        Prefixed { naming, rows, of_row, prefixes, columns }
+        PrefixedRows { naming, rows, of_row, prefixes, columns }
     }
 
     /// Returns the index of a row's prefix. The error is the index of the missing tag in `on`.
@@ -89,14 +93,14 @@ impl<'a> Prefixed<'a> {
         }
     }
 
-    /// Calls `each` for every field of a row with the column that it goes to, in order of the
+    /// Calls `visit` for every field of a row with the column that it goes to, in order of the
     /// fields' own names.
-    pub fn each(
+    pub fn for_each_field(
         &mut self,
-        made: &mut Made,
+        builder: &mut ColumnBuilder,
         prefix: u32,
         row: u32,
-        mut each: impl FnMut(&mut Made, u32, &Column),
+        mut visit: impl FnMut(&mut ColumnBuilder, u32, &Column),
     ) {
         let fields = self.rows.fields.len();
         for (at, field) in self.rows.fields.iter().enumerate() {
@@ -106,27 +110,27 @@ impl<'a> Prefixed<'a> {
             let slot = &mut self.columns[prefix as usize * fields + at];
             if *slot == UNKNOWN {
                 let name = self.naming.name(&self.prefixes[prefix as usize], &field.name);
-                *slot = made.column(&name);
+                *slot = builder.column(&name);
             }
-            each(made, *slot, &field.column);
+            visit(builder, *slot, &field.column);
         }
     }
 }
 
 /// The output columns, written row by row.
 #[derive(Default)]
-pub struct Made {
+pub struct ColumnBuilder {
     rows: usize,
     index: HashMap<Name, u32>,
-    columns: Vec<Named>,
+    columns: Vec<NamedColumn>,
 }
 
-pub struct Named {
+pub struct NamedColumn {
     name: Name,
     column: Column,
 }
 
-impl Made {
+impl ColumnBuilder {
     /// Returns the index of the column with this name, which is added if it is new.
     fn column(&mut self, name: &str) -> u32 {
         if let Some(&known) = self.index.get(name) {
@@ -134,7 +138,7 @@ impl Made {
         }
         let name = Name::from(name);
         let new = self.columns.len() as u32;
-        self.columns.push(Named { name: name.clone(), column: Column::default() });
+        self.columns.push(NamedColumn { name: name.clone(), column: Column::default() });
         self.index.insert(name, new);
         new
     }
@@ -171,7 +175,7 @@ impl Made {
     /// Returns the fields that have values, sorted by name.
     pub fn finish(self) -> Vec<Field> {
         let rows = self.rows;
-        let field = |Named { name, mut column }: Named| {
+        let field = |NamedColumn { name, mut column }: NamedColumn| {
             column.truncate(rows);
             column.pad_sparse(rows);
             (column.mask.count() > 0).then(|| Field { name, column: Arc::new(column) })

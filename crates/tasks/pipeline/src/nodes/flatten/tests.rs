@@ -3,7 +3,7 @@
 use super::Flatten;
 use crate::dimensions::go_round;
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Values, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::GroupBy;
 use model::{TagSet, Time};
@@ -75,7 +75,7 @@ impl Model<'_> {
         })
     }
 
-    fn batch(&mut self, written: &Written) -> Out {
+    fn batch(&mut self, written: &TestInput) -> Out {
         let group = self.by.project(&written.tags());
         self.sets.clear();
         let mut rows = Vec::new();
@@ -104,7 +104,7 @@ impl Model<'_> {
 }
 
 impl Reference for Model<'_> {
-    fn data(&mut self, written: &Written) -> Vec<Out> {
+    fn data(&mut self, written: &TestInput) -> Vec<Out> {
         let group = self.by.project(&written.tags());
         let time = go_round(written.time, self.flatten.tolerance);
         let before = self.sets.entry(group.clone()).or_default().time;
@@ -115,28 +115,28 @@ impl Reference for Model<'_> {
         out.into_iter().collect()
     }
 
-    fn mark(&mut self, written: &Written, barrier: Option<Time>) -> Vec<Sent> {
+    fn mark(&mut self, written: &TestInput, barrier: Option<Time>) -> Vec<Emission> {
         let group = self.by.project(&written.tags());
         let id = crate::group::Group { tags: group.clone(), name: None }.id();
         match barrier {
             Some(time) => {
                 let waits = self.sets.get(&group).and_then(|set| set.time);
                 let out = waits.filter(|waits| time > *waits).and_then(|_| self.flush(&group, true));
-                out.map(Sent::Data).into_iter().chain([Sent::Barrier(id, time)]).collect()
+                out.map(Emission::Data).into_iter().chain([Emission::Barrier(id, time)]).collect()
             }
             None => {
                 let out = self.flush(&group, false);
                 self.sets.remove(&group);
-                out.map(Sent::Data).into_iter().chain([Sent::Delete(id)]).collect()
+                out.map(Emission::Data).into_iter().chain([Emission::Delete(id)]).collect()
             }
         }
     }
 
-    fn finish(&mut self) -> Vec<Sent> {
+    fn finish(&mut self) -> Vec<Emission> {
         let mut groups: Vec<(Option<Time>, TagSet)> =
             self.sets.iter().map(|(group, set)| (set.time, group.clone())).collect();
         groups.sort();
-        groups.into_iter().filter_map(|(_, group)| self.flush(&group, false)).map(Sent::Data).collect()
+        groups.into_iter().filter_map(|(_, group)| self.flush(&group, false)).map(Emission::Data).collect()
     }
 
     fn errors(&self) -> u64 {
@@ -167,7 +167,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
             let rows: Vec<(i64, u8)> = rows;
             let time = (at as i64 / 5 + off / 2) * SECOND;
             let rows = rows.into_iter().map(|(at, fields)| (time + at * SECOND, fields)).collect();
-            let written = Written { parents: 1, h, c, time, fields, at: at as i64, rows };
+            let written = TestInput { parents: 1, h, c, time, fields, at: at as i64, rows };
             Step::of_kind(kind, written)
         };
         steps.into_iter().enumerate().map(step).collect()
@@ -193,7 +193,7 @@ proptest! {
     fn flattens_batches_as_the_model_does((flatten, by) in setups(), steps in steps()) {
         let mut model = Model { flatten: &flatten, by: &by, sets: BTreeMap::new(), errors: 0 };
         let mut fixture = Fixture::new(&flatten, std::slice::from_ref(&by), EdgeKind::Batch);
-        let written: Vec<Written> = steps.into_iter().filter_map(Step::data).collect();
+        let written: Vec<TestInput> = steps.into_iter().filter_map(Step::data).collect();
         let expected: Vec<Out> = written.iter().map(|written| model.batch(written)).collect();
         prop_assert_eq!(fixture.feed(&written), expected);
         prop_assert_eq!(fixture.errors(), model.errors);

@@ -35,7 +35,8 @@ proptest! {
 
     #[test]
     fn no_time_is_too_far(time in any::<i64>(), d in any::<i64>()) {
-        let (down, near) = (crate::dimensions::go_truncate(time, d), crate::dimensions::go_round(time, d));
+        let down = crate::dimensions::go_truncate(time, d);
+        let near = crate::dimensions::go_round(time, d);
         prop_assert!(down <= time);
         prop_assert!(near >= down);
     }

@@ -2,7 +2,7 @@
 
 use super::Regroup;
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Values, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput, Values};
 use crate::fixture::reference::{Reference, Step, compare};
 use crate::group::{Group, GroupBy};
 use crate::node::Definition;
@@ -24,7 +24,7 @@ struct Model {
     groups: Vec<Points>,
 }
 
-fn group(by: &GroupBy, written: &Written) -> Group {
+fn group(by: &GroupBy, written: &TestInput) -> Group {
     Group { tags: by.project(&written.tags()), name: by.by_name.then(|| Name::from(written.name())) }
 }
 
@@ -54,7 +54,7 @@ impl Model {
 }
 
 impl Reference for Model {
-    fn data(&mut self, written: &Written) -> Vec<Out> {
+    fn data(&mut self, written: &TestInput) -> Vec<Out> {
         let out = self.reach(written.time);
         let group = group(&self.by, written);
         for (at, &(time, fields)) in (0..).zip(&written.rows) {
@@ -68,7 +68,7 @@ impl Reference for Model {
         out
     }
 
-    fn mark(&mut self, written: &Written, barrier: Option<Time>) -> Vec<Sent> {
+    fn mark(&mut self, written: &TestInput, barrier: Option<Time>) -> Vec<Emission> {
         let group = group(&self.parent, written);
         let out = match barrier {
             Some(time) => self.reach(time),
@@ -79,15 +79,15 @@ impl Reference for Model {
         };
 
         let mark = match barrier {
-            Some(time) => Sent::Barrier(group.id(), time),
-            None => Sent::Delete(group.id()),
+            Some(time) => Emission::Barrier(group.id(), time),
+            None => Emission::Delete(group.id()),
         };
         let passed = (self.by == self.parent).then_some(mark);
-        out.into_iter().map(Sent::Data).chain(passed).collect()
+        out.into_iter().map(Emission::Data).chain(passed).collect()
     }
 
-    fn finish(&mut self) -> Vec<Sent> {
-        self.send().into_iter().map(Sent::Data).collect()
+    fn finish(&mut self) -> Vec<Emission> {
+        self.send().into_iter().map(Emission::Data).collect()
     }
 
     fn errors(&self) -> u64 {
@@ -117,7 +117,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
             let rows: Vec<(i64, u8)> = rows;
             let time = (at as i64 / 4 + off) * SECOND;
             let rows = rows.into_iter().map(|(at, fields)| (time + at * SECOND, fields)).collect();
-            let written = Written { parents: 1, h, c, time, fields: 0, at: at as i64, rows };
+            let written = TestInput { parents: 1, h, c, time, fields: 0, at: at as i64, rows };
             Step::of_kind(kind, written)
         };
         steps.into_iter().enumerate().map(step).collect()

@@ -4,7 +4,7 @@ use crate::tag_map::TagMap;
 use jiff::tz::TimeZone;
 use model::{Name, Row, Value};
 use template::json::{Unsupported, encode, put_string};
-use template::{Element, List, Map, Object, Slot, Value as Shown};
+use template::{Element, List, Map, Object, Slot, Value as TemplateValue};
 
 /// `{"series":[ROW]}` and a newline, as Kapacitor posts it.
 pub(super) fn json(row: &Row, out: &mut String) -> Result<(), Unsupported> {
@@ -24,7 +24,7 @@ pub(super) fn json(row: &Row, out: &mut String) -> Result<(), Unsupported> {
 
     if !row.tags.is_empty() {
         key(out, "tags");
-        encode(out, &Shown::Map(&TagMap(&row.tags)))?;
+        encode(out, &TemplateValue::Map(&TagMap(&row.tags)))?;
     }
 
     if !row.columns.is_empty() {
@@ -62,15 +62,15 @@ fn list<T>(
     Ok(())
 }
 
-fn shown(value: Option<&Value>) -> Shown<'_> {
+fn shown(value: Option<&Value>) -> TemplateValue<'_> {
     match value {
-        None | Some(Value::Null) => Shown::Nil,
-        Some(Value::Float(value)) => Shown::Float(*value),
-        Some(Value::Int(value)) => Shown::Int(*value),
-        Some(Value::Bool(value)) => Shown::Bool(*value),
-        Some(Value::Str(value)) => Shown::from(&**value),
-        Some(Value::Time(value)) => Shown::time(*value),
-        Some(Value::Duration(value)) => Shown::Duration(*value),
+        None | Some(Value::Null) => TemplateValue::Nil,
+        Some(Value::Float(value)) => TemplateValue::Float(*value),
+        Some(Value::Int(value)) => TemplateValue::Int(*value),
+        Some(Value::Bool(value)) => TemplateValue::Bool(*value),
+        Some(Value::Str(value)) => TemplateValue::from(&**value),
+        Some(Value::Time(value)) => TemplateValue::time(*value),
+        Some(Value::Duration(value)) => TemplateValue::Duration(*value),
     }
 }
 
@@ -107,11 +107,11 @@ impl Object for View<'_> {
         Some(self.zone)
     }
 
-    fn field(&self, name: &str) -> Option<Shown<'_>> {
+    fn field(&self, name: &str) -> Option<TemplateValue<'_>> {
         match name {
-            "Name" => Some(Shown::from(self.name)),
-            "Tags" => Some(Shown::Map(&self.tags)),
-            "Values" => Some(Shown::list(&self.values)),
+            "Name" => Some(TemplateValue::from(self.name)),
+            "Tags" => Some(TemplateValue::Map(&self.tags)),
+            "Values" => Some(TemplateValue::list(&self.values)),
             _ => None,
         }
     }
@@ -128,8 +128,8 @@ impl List for Points<'_> {
         self.0.len()
     }
 
-    fn get(&self, index: usize) -> Option<Shown<'_>> {
-        self.0.get(index).map(|cells| Shown::Map(cells))
+    fn get(&self, index: usize) -> Option<TemplateValue<'_>> {
+        self.0.get(index).map(|cells| TemplateValue::Map(cells))
     }
 
     fn type_name(&self) -> &str {
@@ -137,18 +137,18 @@ impl List for Points<'_> {
     }
 }
 
-struct Cells<'a>(Vec<(&'a Name, Shown<'a>)>);
+struct Cells<'a>(Vec<(&'a Name, TemplateValue<'a>)>);
 
 impl Map for Cells<'_> {
     fn len(&self) -> usize {
         self.0.len()
     }
 
-    fn get(&self, key: &str) -> Option<Shown<'_>> {
+    fn get(&self, key: &str) -> Option<TemplateValue<'_>> {
         self.0.iter().find(|(name, _)| ***name == *key).map(|(_, value)| value.clone())
     }
 
-    fn entry(&self, index: usize) -> Option<(&str, Shown<'_>)> {
+    fn entry(&self, index: usize) -> Option<(&str, TemplateValue<'_>)> {
         self.0.get(index).map(|(name, value)| (&***name, value.clone()))
     }
 

@@ -1,12 +1,12 @@
 //! Functions of several points: those of a batch, or those of equal time on a stream. On a stream
 //! the result is due when a point with another time arrives.
 
-use super::answer::Answer;
 use super::fold::Acc;
 use super::function::{Function, Method};
-use super::points::{Among, Points, Unused};
-use super::sent::{Place, Sent, nowhere};
-use crate::buffer::{Buffer, Wanted};
+use super::output::{Place, PointBuilder, nowhere};
+use super::points::{InputKind, Points, UnusablePoints};
+use super::reduction::Reduction;
+use crate::buffer::{Buffer, Projection};
 use crate::edge::{Batch, Message, Run};
 use crate::node::{Cx, Node};
 use crate::state::States;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub struct Aggregate {
     pub function: Function,
     /// The parts of a point that must be buffered.
-    pub wanted: Wanted,
+    pub wanted: Projection,
     /// The field of the result.
     pub as_: Name,
     /// Results have the time of the selected point, not that of the batch.
@@ -26,7 +26,7 @@ pub struct Aggregate {
 
 /// State of a group. On a stream it holds the points of one time, for batches only a name.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Held {
+pub struct AggregateState {
     /// The time of the points, and the measurement of the first. For batches, the name is that of the group's
     /// first batch, which all results take.
     at: Option<(Time, Name)>,
@@ -39,9 +39,9 @@ pub struct Held {
 }
 
 struct Out {
-    points: Sent,
+    points: PointBuilder,
     batches: Vec<Batch>,
-    unused: Unused,
+    unused: UnusablePoints,
 }
 
 /// The points of one result.
@@ -52,11 +52,16 @@ struct Source<'a> {
 }
 
 impl Node for Aggregate {
-    type State = Held;
+    type State = AggregateState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Held>, inputs: &mut [Message]) -> Message {
-        let among = if matches!(inputs[0], Message::Batches(_)) { Among::Batch } else { Among::Stream };
-        let mut out = Out { points: Sent::default(), batches: Vec::new(), unused: Unused::new(among) };
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<AggregateState>, inputs: &mut [Message]) -> Message {
+        let input_kind =
+            if matches!(inputs[0], Message::Batches(_)) { InputKind::Batch } else { InputKind::Stream };
+        let mut out = Out {
+            points: PointBuilder::default(),
+            batches: Vec::new(),
+            unused: UnusablePoints::new(input_kind),
+        };
         match &inputs[0] {
             Message::None => {}
             Message::Stream(run) => self.stream(cx, states, run, &mut out),
@@ -77,7 +82,7 @@ impl Node for Aggregate {
 }
 
 impl Aggregate {
-    fn stream(&self, cx: &Cx<'_>, states: &mut States<Held>, run: &Run, out: &mut Out) {
+    fn stream(&self, cx: &Cx<'_>, states: &mut States<AggregateState>, run: &Run, out: &mut Out) {
         let column = run.rows.column(&self.function.field);
         for (row, &group) in run.groups.iter().enumerate() {
             let held = states.get(group);
@@ -100,7 +105,7 @@ impl Aggregate {
 
     fn hold(
         &self,
-        held: &mut Held,
+        held: &mut AggregateState,
         rows: &Rows,
         row: usize,
         column: Option<&Arc<Column>>,
@@ -115,10 +120,10 @@ impl Aggregate {
     }
 
     /// Sends the result of the points in the state, and clears them.
-    fn finish(&self, held: &mut Held, place: Place<'_>, series: &SeriesTable, out: &mut Out) {
+    fn finish(&self, held: &mut AggregateState, place: Place<'_>, series: &SeriesTable, out: &mut Out) {
         held.latch = None;
         if let Some(acc) = held.acc.take() {
-            return self.send_point(place, acc.answer(), None, &mut out.points);
+            return self.send_point(place, acc.result(), None, &mut out.points);
         }
         if held.buffer.is_empty() {
             return;
@@ -130,7 +135,7 @@ impl Aggregate {
         self.reduce(place, &rows, &origin, series, out);
     }
 
-    fn batch(&self, cx: &Cx<'_>, held: &mut Held, batch: &Batch, out: &mut Out) {
+    fn batch(&self, cx: &Cx<'_>, held: &mut AggregateState, batch: &Batch, out: &mut Out) {
         let (_, name) = &*held.at.get_or_insert_with(|| (batch.time, batch.origin.name.clone()));
         let origin = if *name == batch.origin.name { batch.origin.clone() } else { nowhere(name.clone()) };
         let Batch { group, ordinal, time, .. } = *batch;
@@ -151,71 +156,77 @@ impl Aggregate {
             if let Method::Fold(fold) = self.function.method
                 && let Some(acc) = Acc::of_nothing(fold)
             {
-                self.send_point(place, acc.answer(), None, &mut out.points);
+                self.send_point(place, acc.result(), None, &mut out.points);
             }
             return;
         };
 
-        let answers = match self.function.reduce(&points) {
-            Ok(answers) => answers,
+        let results = match self.function.reduce(&points) {
+            Ok(results) => results,
             Err(why) => return out.unused.add(|| why),
         };
 
         let source = Source { rows, points: &points, series };
         if self.function.method.gives_batches() {
-            out.batches.push(self.made(place, answers, &source, origin));
+            out.batches.push(self.result_batch(place, results, &source, origin));
         } else {
-            for answer in answers {
-                self.send_point(place.clone(), answer, Some(&source), &mut out.points);
+            for result in results {
+                self.send_point(place.clone(), result, Some(&source), &mut out.points);
             }
         }
     }
 
-    fn time(&self, answer: &Answer, end: Time) -> Time {
-        if self.point_times { answer.time.unwrap_or(end) } else { end }
+    fn time(&self, result: &Reduction, end: Time) -> Time {
+        if self.point_times { result.time.unwrap_or(end) } else { end }
     }
 
-    fn send_point(&self, mut place: Place<'_>, answer: Answer, source: Option<&Source<'_>>, sent: &mut Sent) {
-        place.time = self.time(&answer, place.time);
-        match (source, answer.at) {
+    fn send_point(
+        &self,
+        mut place: Place<'_>,
+        result: Reduction,
+        source: Option<&Source<'_>>,
+        output: &mut PointBuilder,
+    ) {
+        place.time = self.time(&result, place.time);
+        match (source, result.at) {
             (Some(source), Some(at)) if self.function.method.is_selector() => {
                 let row = source.points.row(at);
                 for (name, value) in source.rows.values(row) {
                     if **name == *self.function.field {
-                        sent.push_field(&self.as_, value);
+                        output.push_field(&self.as_, value);
                     } else if *name != self.as_ {
-                        sent.push_field(name, value);
+                        output.push_field(name, value);
                     }
                 }
 
                 place.tags = source.rows.tags.get(row, source.series).clone();
-                sent.push_place(place);
+                output.push_place(place);
             }
-            _ => sent.push(place, &self.as_, answer.value),
+            _ => output.push(place, &self.as_, result.value),
         }
     }
 
-    /// Makes a batch of the answers. It ends no earlier than the latest of them.
-    fn made(
+    /// Makes a batch of the results. It ends no earlier than the latest of them.
+    fn result_batch(
         &self,
         place: Place<'_>,
-        answers: Vec<Answer>,
+        results: Vec<Reduction>,
         source: &Source<'_>,
         origin: &Arc<Origin>,
     ) -> Batch {
-        let mut sent = Sent::default();
-        for answer in answers {
-            let time = self.time(&answer, place.time);
-            let tags = match answer.at {
+        let mut output = PointBuilder::default();
+        for result in results {
+            let time = self.time(&result, place.time);
+            let tags = match result.at {
                 Some(at) => joined(&place.tags, source.rows.tags.get(source.points.row(at), source.series)),
                 None => place.tags.clone(),
             };
-            sent.push(Place { tags, time, ..place.clone() }, &self.as_, answer.value);
+            output.push(Place { tags, time, ..place.clone() }, &self.as_, result.value);
         }
 
-        let time = sent.latest().map_or(place.time, |latest| latest.max(place.time));
+        let time = output.latest().map_or(place.time, |latest| latest.max(place.time));
         let Place { group, ordinal, tags, .. } = place;
-        Batch { group, ordinal, origin: origin.clone(), tags, time, rows: sent.into_batch(origin.clone()) }
+        Batch { group, ordinal, origin: origin.clone(), tags, time, rows: output.into_batch(origin.clone()) }
     }
 }
 

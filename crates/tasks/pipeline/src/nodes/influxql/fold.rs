@@ -1,6 +1,6 @@
 //! Functions that remember a few numbers and not the points: count, sum, mean, spread.
 
-use super::answer::Answer;
+use super::reduction::Reduction;
 use model::{Kind, Value};
 use serde::{Deserialize, Serialize};
 
@@ -98,13 +98,13 @@ impl Acc {
         }
     }
 
-    pub fn answer(self) -> Answer {
-        let at_end = |value: Value| Answer { time: None, value, at: None };
+    pub fn result(self) -> Reduction {
+        let at_end = |value: Value| Reduction { time: None, value, at: None };
         match self {
             // With `usePointTimes` Kapacitor gives sums, and counts of nothing, the time 1970.
-            Acc::Count(0) => Answer { time: Some(0), value: Value::Int(0), at: None },
-            Acc::SumFloat(sum) => Answer { time: Some(0), value: Value::Float(sum), at: None },
-            Acc::SumInt(sum) => Answer { time: Some(0), value: Value::Int(sum), at: None },
+            Acc::Count(0) => Reduction { time: Some(0), value: Value::Int(0), at: None },
+            Acc::SumFloat(sum) => Reduction { time: Some(0), value: Value::Float(sum), at: None },
+            Acc::SumInt(sum) => Reduction { time: Some(0), value: Value::Int(sum), at: None },
             Acc::Count(n) => at_end(Value::Int(i64::try_from(n).unwrap_or(i64::MAX))),
             Acc::MeanFloat(sum, n) => at_end(Value::Float(sum / n as f64)),
             Acc::MeanInt(sum, n) => at_end(Value::Float(sum as f64 / n as f64)),

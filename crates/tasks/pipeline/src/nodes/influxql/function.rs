@@ -2,7 +2,7 @@
 
 use super::fold::Fold;
 use super::holt_winters::HoltWinters;
-use crate::buffer::Wanted;
+use crate::buffer::Projection;
 use model::Kind;
 
 #[derive(Clone, Debug)]
@@ -85,8 +85,8 @@ impl Method {
 
 impl Function {
     /// Returns the parts of a point that must be buffered.
-    pub fn wanted(&self) -> Wanted {
-        if self.method.gives_points() { Wanted::All } else { Wanted::Field(self.field.clone()) }
+    pub fn wanted(&self) -> Projection {
+        if self.method.gives_points() { Projection::All } else { Projection::Field(self.field.clone()) }
     }
 
     /// Refuses arguments that Kapacitor accepts and then crashes on.

@@ -1,8 +1,8 @@
 //! Forecasts by the damped Holt-Winters method. The parameters that fit the points best are searched from a
 //! grid of guesses.
 
-use super::answer::Answer;
 use super::nelder_mead::minimise;
+use super::reduction::Reduction;
 use model::{Time, Value};
 
 #[derive(Clone, Copy, Debug)]
@@ -75,7 +75,7 @@ impl HoltWinters {
     }
 
     /// The forecast from these points.
-    pub fn of(&self, times: &[Time], values: &[f64]) -> Result<Vec<Answer>, String> {
+    pub fn of(&self, times: &[Time], values: &[f64]) -> Result<Vec<Reduction>, String> {
         let season = if self.season < 2 { 0 } else { self.season as usize };
         let (Some(&first), Some(&last)) = (times.first(), times.last()) else { return Ok(Vec::new()) };
         if times.len() < 2 || times.len() < season || self.horizon <= 0 || self.interval <= 0 {
@@ -96,17 +96,17 @@ impl HoltWinters {
         let mut best = fit.search();
         let forecast = fit.forecast(self.horizon as usize, &mut best);
 
-        // The step from the time `from` to the first answer is `offset` intervals.
-        let (from, offset, answers) =
+        // The step from the time `from` to the first result is `offset` intervals.
+        let (from, offset, results) =
             if self.with_fit { (first, 0, &forecast[..]) } else { (last, 1, &forecast[fit.values.len()..]) };
-        let steps = answers.iter().zip(offset..).filter(|(value, _)| !value.is_nan());
+        let steps = results.iter().zip(offset..).filter(|(value, _)| !value.is_nan());
 
-        let answer = |(value, step): (&f64, i64)| Answer {
+        let result = |(value, step): (&f64, i64)| Reduction {
             time: Some(from.wrapping_add(self.interval.wrapping_mul(step))),
             value: Value::Float(*value),
             at: None,
         };
-        Ok(steps.map(answer).collect())
+        Ok(steps.map(result).collect())
     }
 
     fn round(&self, time: Time) -> Time {
@@ -240,7 +240,8 @@ impl Fit {
             }
 
             y = (next_level + damping * next_trend) * ahead;
-            (level, trend) = (next_level, next_trend);
+            level = next_level;
+            trend = next_trend;
             if !settled {
                 let more = power(phi, t as u64);
                 // A term this small no longer changes the sum, and all that follow are smaller.

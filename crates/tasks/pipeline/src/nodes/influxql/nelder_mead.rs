@@ -6,13 +6,17 @@ const REFLECTION: f64 = 1.0;
 const CONTRACTION: f64 = 0.5;
 const EXPANSION: f64 = 2.0;
 
-/// Searches a minimum of `of` from `start` on. Returns the value and the place of the minimum. `of` may
+/// Searches a minimum of `objective` from `start` on. Returns the value and the place of the minimum. `objective` may
 /// change its argument to keep it in range, and the search continues from there.
-pub fn minimise(mut of: impl FnMut(&mut [f64]) -> f64, start: &[f64], epsilon: f64) -> (f64, Vec<f64>) {
+pub fn minimise(
+    mut objective: impl FnMut(&mut [f64]) -> f64,
+    start: &[f64],
+    epsilon: f64,
+) -> (f64, Vec<f64>) {
     let mut simplex = Simplex::around(start);
-    simplex.values = simplex.corners.iter_mut().map(|corner| of(corner)).collect();
+    simplex.values = simplex.corners.iter_mut().map(|corner| objective(corner)).collect();
     for _ in 0..ITERATIONS_MAX {
-        simplex.step(&mut of);
+        simplex.step(&mut objective);
         if simplex.spread() < epsilon {
             break;
         }
@@ -20,7 +24,7 @@ pub fn minimise(mut of: impl FnMut(&mut [f64]) -> f64, start: &[f64], epsilon: f
 
     let best = simplex.ends().0;
     let place = simplex.corners[best].clone();
-    (of(&mut simplex.corners[best]), place)
+    (objective(&mut simplex.corners[best]), place)
 }
 
 struct Simplex {
@@ -91,7 +95,7 @@ impl Simplex {
         self.values[corner] = value;
     }
 
-    fn step(&mut self, of: &mut impl FnMut(&mut [f64]) -> f64) {
+    fn step(&mut self, objective: &mut impl FnMut(&mut [f64]) -> f64) {
         let (smallest, greatest) = self.ends();
         let second = self.second(smallest, greatest);
         let centre = self.centre(greatest);
@@ -99,7 +103,7 @@ impl Simplex {
             centre.iter().zip(other).map(|(&c, &o)| mix(c, o)).collect()
         };
         let mut reflected = pairs(&self.corners[greatest], &|c, worst| c + REFLECTION * (c - worst));
-        let value = of(&mut reflected);
+        let value = objective(&mut reflected);
 
         let least = self.values[smallest];
         let next = self.values[second];
@@ -109,7 +113,7 @@ impl Simplex {
 
         if value < least {
             let mut expanded = pairs(&reflected, &|c, r| c + EXPANSION * (r - c));
-            let further = of(&mut expanded);
+            let further = objective(&mut expanded);
             if further < value {
                 self.replace(greatest, &expanded, further);
             } else {
@@ -124,14 +128,14 @@ impl Simplex {
             } else {
                 pairs(&self.corners[greatest], &|c, worst| c - CONTRACTION * (c - worst))
             };
-            let nearer = of(&mut contracted);
+            let nearer = objective(&mut contracted);
 
             if nearer < self.values[greatest] {
                 self.replace(greatest, &contracted, nearer);
             } else {
                 self.shrink(smallest);
-                self.values[greatest] = of(&mut self.corners[greatest]);
-                self.values[second] = of(&mut self.corners[second]);
+                self.values[greatest] = objective(&mut self.corners[greatest]);
+                self.values[second] = objective(&mut self.corners[second]);
             }
         }
     }

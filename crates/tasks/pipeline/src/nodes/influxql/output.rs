@@ -17,7 +17,7 @@ pub struct Place<'a> {
 }
 
 #[derive(Debug, Default)]
-pub struct Sent {
+pub struct PointBuilder {
     groups: Vec<u32>,
     ordinals: Vec<u32>,
     /// The measurement of the points, until there are several.
@@ -30,7 +30,7 @@ pub struct Sent {
     fields: Vec<(Name, Column)>,
 }
 
-impl Sent {
+impl PointBuilder {
     /// Adds a point with one field.
     pub fn push(&mut self, place: Place<'_>, field: &Name, value: Value) {
         self.push_field(field, value);
@@ -63,9 +63,9 @@ impl Sent {
     fn push_name(&mut self, name: &Name) {
         match &self.name {
             None => self.name = Some(name.clone()),
-            Some(one) if self.names.is_empty() => {
-                if !Arc::ptr_eq(one, name) && one != name {
-                    self.names = vec![one.clone(); self.times.len()];
+            Some(first) if self.names.is_empty() => {
+                if !Arc::ptr_eq(first, name) && first != name {
+                    self.names = vec![first.clone(); self.times.len()];
                     self.names.push(name.clone());
                 }
             }

@@ -8,26 +8,26 @@ use std::borrow::Cow;
 
 /// The place of a point, which errors mention if it is not the first of its batch or time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Among {
+pub enum InputKind {
     /// On a stream.
     Stream,
     /// In a batch, for a function of several points.
     Batch,
     /// In a batch, for a function that gives a result for each point.
-    Followed,
+    BatchTransform,
 }
 
 /// Points that could not be used. They are reported together.
 #[derive(Debug)]
-pub struct Unused {
-    among: Among,
+pub struct UnusablePoints {
+    input_kind: InputKind,
     points: u64,
     first: Option<String>,
 }
 
-impl Unused {
-    pub fn new(among: Among) -> Unused {
-        Unused { among, points: 0, first: None }
+impl UnusablePoints {
+    pub fn new(input_kind: InputKind) -> UnusablePoints {
+        UnusablePoints { input_kind, points: 0, first: None }
     }
 
     /// Counts a point. Only the first reason is kept.
@@ -47,7 +47,7 @@ impl Function {
     /// Returns whether a point is used. `got` is the kind of its field, or `None` if the point lacks it.
     /// `latch` is the latched kind.
     #[inline]
-    pub fn uses(&self, latch: &mut Option<Kind>, got: Option<Kind>, unused: &mut Unused) -> bool {
+    pub fn uses(&self, latch: &mut Option<Kind>, got: Option<Kind>, unused: &mut UnusablePoints) -> bool {
         match (*latch, got) {
             (Some(latched), Some(kind)) if latched == kind => true,
             (None, Some(kind)) if self.method.takes(kind) => {
@@ -55,8 +55,8 @@ impl Function {
                 true
             }
             (latch, got) => {
-                let among = unused.among;
-                unused.add(|| why_not(self.name, &self.field, among, latch, got));
+                let input_kind = unused.input_kind;
+                unused.add(|| why_not(self.name, &self.field, input_kind, latch, got));
                 false
             }
         }
@@ -64,12 +64,18 @@ impl Function {
 }
 
 /// Returns the reason why a point is not used. `got` is the kind of its field, and `latch` the latched kind.
-pub fn why_not(name: &str, field: &str, among: Among, latch: Option<Kind>, got: Option<Kind>) -> String {
+pub fn why_not(
+    name: &str,
+    field: &str,
+    input_kind: InputKind,
+    latch: Option<Kind>,
+    got: Option<Kind>,
+) -> String {
     let realize = "failed to realize reduce context from fields";
-    let aggregate = match among {
-        Among::Stream => "failed to aggregate point",
-        Among::Batch => "failed to aggregate point in batch",
-        Among::Followed => "failed to aggregate batch point",
+    let aggregate = match input_kind {
+        InputKind::Stream => "failed to aggregate point",
+        InputKind::Batch => "failed to aggregate point in batch",
+        InputKind::BatchTransform => "failed to aggregate batch point",
     };
 
     match (latch, got) {
@@ -120,7 +126,7 @@ pub enum Values<'a> {
 
 impl<'a> Points<'a> {
     /// Returns the points of `rows` that the function uses, or `None` if it uses none.
-    pub fn of(rows: &'a Rows, function: &Function, unused: &mut Unused) -> Option<Points<'a>> {
+    pub fn of(rows: &'a Rows, function: &Function, unused: &mut UnusablePoints) -> Option<Points<'a>> {
         let Some(column) = rows.column(&function.field) else {
             for _ in 0..rows.len() {
                 function.uses(&mut None, None, unused);

@@ -1,9 +1,9 @@
 //! Applies a function to a number of points.
 
-use super::answer::Answer;
 use super::fold::{Acc, Fold};
 use super::function::{Function, Method};
 use super::points::{Points, Values};
+use super::reduction::Reduction;
 use super::{select, statistics, top};
 use model::Kind;
 
@@ -32,30 +32,30 @@ impl Acc {
 
 impl Function {
     /// Returns an error if the points cannot be reduced.
-    pub fn reduce(&self, points: &Points<'_>) -> Result<Vec<Answer>, String> {
+    pub fn reduce(&self, points: &Points<'_>) -> Result<Vec<Reduction>, String> {
         let times = &points.times[..];
-        let one = |answer| Ok(vec![answer]);
+        let single = |result| Ok(vec![result]);
         match (self.method, &points.values) {
-            (Method::Fold(fold), _) => one(Acc::of(fold, points).answer()),
+            (Method::Fold(fold), _) => single(Acc::of(fold, points).result()),
             (Method::Distinct, values) => Ok(statistics::distinct(times, values)),
-            (Method::First, values) => one(select::by_time(times, values, select::End::First)),
-            (Method::Last, values) => one(select::by_time(times, values, select::End::Last)),
-            (Method::Min, Values::Float(v)) => one(select::extreme(times, v, |a, b| a < b)),
-            (Method::Min, Values::Int(v)) => one(select::extreme(times, v, |a, b| a < b)),
-            (Method::Max, Values::Float(v)) => one(select::extreme(times, v, |a, b| a > b)),
-            (Method::Max, Values::Int(v)) => one(select::extreme(times, v, |a, b| a > b)),
+            (Method::First, values) => single(select::by_time(times, values, select::End::First)),
+            (Method::Last, values) => single(select::by_time(times, values, select::End::Last)),
+            (Method::Min, Values::Float(v)) => single(select::extreme(times, v, |a, b| a < b)),
+            (Method::Min, Values::Int(v)) => single(select::extreme(times, v, |a, b| a < b)),
+            (Method::Max, Values::Float(v)) => single(select::extreme(times, v, |a, b| a > b)),
+            (Method::Max, Values::Int(v)) => single(select::extreme(times, v, |a, b| a > b)),
             (Method::Percentile(p), Values::Float(v)) => {
                 Ok(select::percentile(times, v, p).into_iter().collect())
             }
             (Method::Percentile(p), Values::Int(v)) => {
                 Ok(select::percentile(times, v, p).into_iter().collect())
             }
-            (Method::Median, Values::Float(v)) => one(statistics::median_of_floats(times, v)),
-            (Method::Median, Values::Int(v)) => one(statistics::median_of_ints(v)),
-            (Method::Mode, Values::Float(v)) => one(statistics::mode(times, v)),
-            (Method::Mode, Values::Int(v)) => one(statistics::mode(times, v)),
-            (Method::Stddev, Values::Float(v)) => one(statistics::stddev(v)),
-            (Method::Stddev, Values::Int(v)) => one(statistics::stddev(v)),
+            (Method::Median, Values::Float(v)) => single(statistics::median_of_floats(times, v)),
+            (Method::Median, Values::Int(v)) => single(statistics::median_of_ints(v)),
+            (Method::Mode, Values::Float(v)) => single(statistics::mode(times, v)),
+            (Method::Mode, Values::Int(v)) => single(statistics::mode(times, v)),
+            (Method::Stddev, Values::Float(v)) => single(statistics::stddev(v)),
+            (Method::Stddev, Values::Int(v)) => single(statistics::stddev(v)),
             (Method::Top(n), Values::Float(v)) => Ok(top::best(times, v, n, top::Best::Greatest)),
             (Method::Top(n), Values::Int(v)) => Ok(top::best(times, v, n, top::Best::Greatest)),
             (Method::Bottom(n), Values::Float(v)) => Ok(top::best(times, v, n, top::Best::Smallest)),

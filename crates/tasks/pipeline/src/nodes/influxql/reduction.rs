@@ -3,7 +3,7 @@
 use model::{Time, Value};
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Answer {
+pub struct Reduction {
     /// `None` if the result has the time of the batch.
     pub time: Option<Time>,
     pub value: Value,

@@ -1,8 +1,8 @@
 //! Functions that select a point: first, last, min, max, percentile.
 
-use super::answer::Answer;
 use super::number::Number;
 use super::points::Values;
+use super::reduction::Reduction;
 use model::{Time, Value};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub enum End {
 
 /// Selects the earliest or the latest point. Among points with the same time, the greatest value wins. Among
 /// booleans, `First` prefers FALSE and `Last` prefers TRUE.
-pub fn by_time(times: &[Time], values: &Values<'_>, end: End) -> Answer {
+pub fn by_time(times: &[Time], values: &Values<'_>, end: End) -> Reduction {
     match values {
         Values::Float(v) => at_end(times, v, end, |a, b| a > b, |&v| Value::Float(v)),
         Values::Int(v) => at_end(times, v, end, |a, b| a > b, |&v| Value::Int(v)),
@@ -33,7 +33,7 @@ fn at_end<T>(
     end: End,
     better: impl Fn(&T, &T) -> bool,
     value: impl Fn(&T) -> Value,
-) -> Answer {
+) -> Reduction {
     let mut best = 0;
     for at in 1..values.len() {
         let nearer = match end {
@@ -45,11 +45,11 @@ fn at_end<T>(
         }
     }
 
-    Answer { time: Some(times[best]), value: value(&values[best]), at: Some(best) }
+    Reduction { time: Some(times[best]), value: value(&values[best]), at: Some(best) }
 }
 
 /// Selects the point with the best value. Among equal values the earliest point wins.
-pub fn extreme<T: Number>(times: &[Time], values: &[T], better: impl Fn(T, T) -> bool) -> Answer {
+pub fn extreme<T: Number>(times: &[Time], values: &[T], better: impl Fn(T, T) -> bool) -> Reduction {
     let mut best = 0;
     for at in 1..values.len() {
         let equal = values[at] == values[best];
@@ -57,11 +57,11 @@ pub fn extreme<T: Number>(times: &[Time], values: &[T], better: impl Fn(T, T) ->
             best = at;
         }
     }
-    Answer { time: Some(times[best]), value: values[best].value(), at: Some(best) }
+    Reduction { time: Some(times[best]), value: values[best].value(), at: Some(best) }
 }
 
 /// Selects the point at rank `floor(n * percent / 100 + 0.5)` of the sorted values, if that rank exists.
-pub fn percentile<T: Number>(times: &[Time], values: &[T], percent: f64) -> Option<Answer> {
+pub fn percentile<T: Number>(times: &[Time], values: &[T], percent: f64) -> Option<Reduction> {
     let rank = (values.len() as f64 * percent / 100.0 + 0.5).floor();
     if !(1.0..=values.len() as f64).contains(&rank) {
         return None;
@@ -69,5 +69,5 @@ pub fn percentile<T: Number>(times: &[Time], values: &[T], percent: f64) -> Opti
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_by(|&a, &b| values[a].order(values[b]));
     let at = *order.get(rank as usize - 1)?;
-    Some(Answer { time: Some(times[at]), value: values[at].value(), at: Some(at) })
+    Some(Reduction { time: Some(times[at]), value: values[at].value(), at: Some(at) })
 }

@@ -1,13 +1,13 @@
 //! Functions of all values together: median, mode, stddev, distinct.
 
-use super::answer::Answer;
 use super::number::Number;
 use super::points::Values;
+use super::reduction::Reduction;
 use hashbrown::HashSet;
 use model::{Time, Value};
 
-fn at_end(value: Value) -> Answer {
-    Answer { time: None, value, at: None }
+fn at_end(value: Value) -> Reduction {
+    Reduction { time: None, value, at: None }
 }
 
 fn sorted<T: Number>(values: &[T]) -> Vec<T> {
@@ -17,11 +17,11 @@ fn sorted<T: Number>(values: &[T]) -> Vec<T> {
 }
 
 /// The middle value, or the mean of the two middle ones. A single point keeps its time.
-pub fn median_of_floats(times: &[Time], values: &[f64]) -> Answer {
+pub fn median_of_floats(times: &[Time], values: &[f64]) -> Reduction {
     let sorted = sorted(values);
     let half = sorted.len() / 2;
     if sorted.len() == 1 {
-        return Answer { time: Some(times[0]), ..at_end(Value::Float(sorted[0])) };
+        return Reduction { time: Some(times[0]), ..at_end(Value::Float(sorted[0])) };
     }
 
     at_end(Value::Float(if sorted.len().is_multiple_of(2) {
@@ -33,8 +33,8 @@ pub fn median_of_floats(times: &[Time], values: &[f64]) -> Answer {
     }))
 }
 
-/// The median of integers is always a float, and never has a time of its own.
-pub fn median_of_ints(values: &[i64]) -> Answer {
+/// The median of integers is always a float, and always has the time of the batch.
+pub fn median_of_ints(values: &[i64]) -> Reduction {
     let sorted = sorted(values);
     let half = sorted.len() / 2;
     at_end(Value::Float(if sorted.len().is_multiple_of(2) {
@@ -49,9 +49,9 @@ pub fn median_of_ints(values: &[i64]) -> Answer {
 /// Returns the most frequent value. Values are checked in ascending order. One that is as frequent as the
 /// best so far replaces it, unless its first point is later than the last point of the best. A value that
 /// occurs once replaces none.
-pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Answer {
+pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Reduction {
     if values.len() == 1 {
-        return Answer { time: Some(times[0]), ..at_end(values[0].value()) };
+        return Reduction { time: Some(times[0]), ..at_end(values[0].value()) };
     }
 
     let mut order: Vec<usize> = (0..values.len()).collect();
@@ -62,23 +62,26 @@ pub fn mode<T: Number>(times: &[Time], values: &[T]) -> Answer {
     let mut leader_time = times[first];
     let mut value = values[first];
     let mut count = 0;
-
     let mut start = times[first];
     for &at in &order {
         if values[at] != value {
-            (value, count, start) = (values[at], 1, times[at]);
+            value = values[at];
+            count = 1;
+            start = times[at];
             continue;
         }
         count += 1;
         if count > leader_count || (count == leader_count && start <= leader_time) {
-            (leader, leader_count, leader_time) = (value, count, times[at]);
+            leader = value;
+            leader_count = count;
+            leader_time = times[at];
         }
     }
     at_end(leader.value())
 }
 
 /// The sample standard deviation; NaN of a single point. NaN values are left out.
-pub fn stddev<T: Number>(values: &[T]) -> Answer {
+pub fn stddev<T: Number>(values: &[T]) -> Reduction {
     if values.len() < 2 {
         return at_end(Value::Float(f64::NAN));
     }
@@ -99,7 +102,7 @@ pub fn stddev<T: Number>(values: &[T]) -> Answer {
 }
 
 /// Each value once, with the time at which it came first, sorted by time and then by value.
-pub fn distinct(times: &[Time], values: &Values<'_>) -> Vec<Answer> {
+pub fn distinct(times: &[Time], values: &Values<'_>) -> Vec<Reduction> {
     match values {
         Values::Float(v) => {
             // Zero is equal to its negative, and NaN to nothing.
@@ -122,10 +125,10 @@ fn firsts<T, K: std::hash::Hash + Eq>(
     mut key: impl FnMut(&T) -> K,
     value: impl Fn(&T) -> Value,
     order: impl Fn(&T, &T) -> std::cmp::Ordering,
-) -> Vec<Answer> {
+) -> Vec<Reduction> {
     let mut seen = HashSet::new();
     let mut firsts: Vec<usize> = (0..values.len()).filter(|&at| seen.insert(key(&values[at]))).collect();
     firsts.sort_by(|&a, &b| times[a].cmp(&times[b]).then_with(|| order(&values[a], &values[b])));
-    let answer = |at: usize| Answer { time: Some(times[at]), value: value(&values[at]), at: None };
-    firsts.into_iter().map(answer).collect()
+    let result = |at: usize| Reduction { time: Some(times[at]), value: value(&values[at]), at: None };
+    firsts.into_iter().map(result).collect()
 }

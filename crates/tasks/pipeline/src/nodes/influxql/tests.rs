@@ -22,7 +22,7 @@ proptest! {
     ) {
         let (values, times): (Vec<i64>, Vec<i64>) = points.into_iter().unzip();
         let rows = |which| -> Vec<(Value, Option<i64>)> {
-            best(&times, &values, n, which).into_iter().map(|answer| (answer.value, answer.time)).collect()
+            best(&times, &values, n, which).into_iter().map(|result| (result.value, result.time)).collect()
         };
         let mut sorted: Vec<(i64, i64)> = values.iter().copied().zip(times.iter().copied()).collect();
         sorted.sort_by_key(|(value, time)| (-value, *time));
@@ -37,7 +37,7 @@ proptest! {
     #[test]
     fn selectors_select_what_no_other_point_beats(points in prop::collection::vec((-5i64..5, 0i64..9), 1..40)) {
         let (values, times): (Vec<i64>, Vec<i64>) = points.iter().copied().unzip();
-        let found = |answer: super::answer::Answer| points[answer.at.unwrap_or(usize::MAX)];
+        let found = |result: super::reduction::Reduction| points[result.at.unwrap_or(usize::MAX)];
         let all = Values::Int(Cow::Borrowed(&values));
         let earliest = |v: i64| points.iter().filter(|p| p.0 == v).map(|p| p.1).min();
         let greatest = |t: i64| points.iter().filter(|p| p.1 == t).map(|p| p.0).max();
@@ -55,9 +55,9 @@ proptest! {
     fn a_percentile_is_a_rank(values in prop::collection::vec(any::<f64>(), 1..50), percent in -10.0..120.0f64) {
         let times: Vec<i64> = (0..values.len() as i64).collect();
         let rank = (values.len() as f64 * percent / 100.0 + 0.5).floor() as i64;
-        let answer = percentile(&times, &values, percent);
-        prop_assert_eq!(answer.is_some(), (1..=values.len() as i64).contains(&rank));
-        if let Some(Value::Float(found)) = answer.map(|answer| answer.value)
+        let result = percentile(&times, &values, percent);
+        prop_assert_eq!(result.is_some(), (1..=values.len() as i64).contains(&rank));
+        if let Some(Value::Float(found)) = result.map(|result| result.value)
             && !found.is_nan()
         {
             let below = values.iter().filter(|v| **v < found).count() as i64;
@@ -78,7 +78,7 @@ proptest! {
             }
         }
         wanted.sort();
-        let got: Vec<(Option<i64>, Value)> = ints.into_iter().map(|answer| (answer.time, answer.value)).collect();
+        let got: Vec<(Option<i64>, Value)> = ints.into_iter().map(|result| (result.time, result.value)).collect();
         let wanted: Vec<(Option<i64>, Value)> =
             wanted.into_iter().map(|(time, value)| (Some(time), Value::Int(value))).collect();
         prop_assert_eq!(&got, &wanted);
@@ -93,7 +93,7 @@ proptest! {
         let times: Vec<i64> = (0..values.len() as i64).collect();
         let numbers = values.iter().filter(|v| !v.is_nan()).count().min(n as usize);
         for which in [Best::Greatest, Best::Smallest] {
-            let nan = |answer: &super::answer::Answer| matches!(answer.value, Value::Float(v) if v.is_nan());
+            let nan = |result: &super::reduction::Reduction| matches!(result.value, Value::Float(v) if v.is_nan());
             let rows = best(&times, &values, n, which);
             prop_assert_eq!(rows.len(), values.len().min(n as usize));
             prop_assert!(!rows[..numbers].iter().any(nan) && rows[numbers..].iter().all(nan));
@@ -101,7 +101,7 @@ proptest! {
     }
 
     #[test]
-    fn no_numbers_upset_a_kernel(values in prop::collection::vec(prop_oneof![any::<f64>(), Just(f64::NAN)], 1..40)) {
+    fn kernels_accept_any_numbers(values in prop::collection::vec(prop_oneof![any::<f64>(), Just(f64::NAN)], 1..40)) {
         let times: Vec<i64> = values.iter().map(|v| v.to_bits() as i64 >> 20).collect();
         let ints: Vec<i64> = values.iter().map(|v| v.to_bits() as i64).collect();
         mode(&times, &values);
@@ -115,16 +115,16 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
-    fn no_points_upset_a_forecast(
+    fn forecasts_accept_any_points(
         points in prop::collection::vec((any::<i64>(), prop_oneof![any::<f64>(), -9.0..9.0, Just(f64::NAN)]), 0..9),
         season in 0i64..4,
     ) {
-        // At most some 32 intervals, in any order.
+        // At most about 32 intervals, in any order.
         let (times, values): (Vec<i64>, Vec<f64>) = points.into_iter().map(|(t, v)| (t >> 20, v)).unzip();
         let forecast = HoltWinters { horizon: 2, season, interval: 1 << 39, with_fit: true };
-        if let Ok(answers) = forecast.of(&times, &values) {
-            prop_assert!(answers.iter().all(|answer| matches!(answer.value, Value::Float(v) if !v.is_nan())));
-            prop_assert!(answers.is_sorted_by_key(|answer| answer.time));
+        if let Ok(results) = forecast.of(&times, &values) {
+            prop_assert!(results.iter().all(|result| matches!(result.value, Value::Float(v) if !v.is_nan())));
+            prop_assert!(results.is_sorted_by_key(|result| result.time));
         }
     }
 }
@@ -140,7 +140,7 @@ fn the_search_finds_the_bottom_of_a_valley() {
 }
 
 #[test]
-fn times_at_the_ends_of_time_upset_no_forecast() {
+fn forecasts_accept_extreme_timestamps() {
     let ends = [i64::MAX - 1, i64::MIN + 2, 1, i64::MAX - 1, -1, 0, -1, 1, 1_700_000_000_000_000_000];
     for interval in [1, 1000, i64::MAX] {
         let forecast = HoltWinters { horizon: 2, season: 0, interval, with_fit: true };
@@ -161,7 +161,7 @@ fn a_forecast_over_too_many_intervals_is_refused() {
 }
 
 #[test]
-fn arguments_that_end_kapacitor_are_refused() {
+fn arguments_that_crash_kapacitor_are_refused() {
     let check = |method| Function { name: "f", field: "v".into(), method }.check();
     let hw = |horizon, season, interval| {
         Method::HoltWinters(HoltWinters { horizon, season, interval, with_fit: false })

@@ -1,8 +1,8 @@
 //! `top` and `bottom`: the points with the best values, best first. Kapacitor keeps them in a binary heap,
 //! which decides which of several equal points stay. So this uses the same heap.
 
-use super::answer::Answer;
 use super::number::Number;
+use super::reduction::Reduction;
 use model::Time;
 use std::cmp::Ordering;
 
@@ -52,7 +52,7 @@ pub enum Best {
 
 /// The `n` best points, best first. Of equal values the earlier one is better; NaN is worse than any
 /// number.
-pub fn best<T: Number>(times: &[Time], values: &[T], n: i64, best: Best) -> Vec<Answer> {
+pub fn best<T: Number>(times: &[Time], values: &[T], n: i64, best: Best) -> Vec<Reduction> {
     let n = usize::try_from(n).unwrap_or(0);
     // Best first.
     let order = |a: usize, b: usize| {
@@ -75,6 +75,6 @@ pub fn best<T: Number>(times: &[Time], values: &[T], n: i64, best: Best) -> Vec<
 
     let mut best = heap.points;
     best.sort_by(|&a, &b| order(a, b));
-    let answer = |at: usize| Answer { time: Some(times[at]), value: values[at].value(), at: Some(at) };
-    best.into_iter().map(answer).collect()
+    let result = |at: usize| Reduction { time: Some(times[at]), value: values[at].value(), at: Some(at) };
+    best.into_iter().map(result).collect()
 }

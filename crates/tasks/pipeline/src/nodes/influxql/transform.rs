@@ -1,12 +1,12 @@
 //! Functions that give a result for each point: elapsed, difference, movingAverage, cumulativeSum. On a
-//! stream they continue forever. In each batch they start afresh.
+//! stream they continue forever. In each batch they start from scratch.
 //!
 //! As in Kapacitor, a point that cannot be used repeats the last result.
 
 use super::function::{Function, Method};
 use super::number::Num;
-use super::points::{Among, Unused};
-use super::sent::{Place, Sent};
+use super::output::{Place, PointBuilder};
+use super::points::{InputKind, UnusablePoints};
 use crate::edge::{Batch, Message, Run};
 use crate::node::{Cx, Node};
 use crate::state::States;
@@ -21,7 +21,7 @@ pub struct Transform {
 
 /// State of a group on a stream.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Followed {
+pub struct TransformState {
     /// Measurement of the group's first point, which all results take.
     name: Option<Name>,
     series: Series,
@@ -50,17 +50,21 @@ enum Memory {
 }
 
 impl Node for Transform {
-    type State = Followed;
+    type State = TransformState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Followed>, inputs: &mut [Message]) -> Message {
-        let among = if matches!(inputs[0], Message::Batches(_)) { Among::Followed } else { Among::Stream };
-        let mut unused = Unused::new(among);
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<TransformState>, inputs: &mut [Message]) -> Message {
+        let input_kind = if matches!(inputs[0], Message::Batches(_)) {
+            InputKind::BatchTransform
+        } else {
+            InputKind::Stream
+        };
+        let mut unused = UnusablePoints::new(input_kind);
         let message = match std::mem::take(&mut inputs[0]) {
             Message::None => Message::None,
             Message::Stream(run) => self.stream(cx, states, &run, &mut unused),
             Message::Batches(batches) => {
-                let each = |batch| self.batch(batch, &mut unused);
-                Message::Batches(batches.into_iter().map(each).collect())
+                let transform = |batch| self.batch(batch, &mut unused);
+                Message::Batches(batches.into_iter().map(transform).collect())
             }
         };
 
@@ -70,37 +74,43 @@ impl Node for Transform {
 }
 
 impl Transform {
-    fn stream(&self, cx: &Cx<'_>, states: &mut States<Followed>, run: &Run, unused: &mut Unused) -> Message {
+    fn stream(
+        &self,
+        cx: &Cx<'_>,
+        states: &mut States<TransformState>,
+        run: &Run,
+        unused: &mut UnusablePoints,
+    ) -> Message {
         let column = run.rows.column(&self.function.field).map(|column| &**column);
-        let mut sent = Sent::default();
+        let mut output = PointBuilder::default();
         for (row, &group) in run.groups.iter().enumerate() {
-            let followed = states.get(group);
-            let name = followed.name.get_or_insert_with(|| run.rows.name(row).clone());
-            let result = followed.series.follow(&self.function, run.rows.times[row], column, row, unused);
+            let state = states.get(group);
+            let name = state.name.get_or_insert_with(|| run.rows.name(row).clone());
+            let result = state.series.follow(&self.function, run.rows.times[row], column, row, unused);
             if let Some((time, value)) = result {
                 let tags = cx.group(group).tags.clone();
                 let ordinal = run.rows.ordinals[row];
-                sent.push(Place { group, ordinal, name, tags, time }, &self.as_, value);
+                output.push(Place { group, ordinal, name, tags, time }, &self.as_, value);
             }
         }
-        sent.into_message()
+        output.into_message()
     }
 
-    fn batch(&self, batch: Batch, unused: &mut Unused) -> Batch {
+    fn batch(&self, batch: Batch, unused: &mut UnusablePoints) -> Batch {
         let column = batch.rows.column(&self.function.field).map(|column| &**column);
         let mut series = Series::default();
-        let mut sent = Sent::default();
+        let mut output = PointBuilder::default();
         for row in 0..batch.rows.len() {
             let result = series.follow(&self.function, batch.rows.times[row], column, row, unused);
             if let Some((time, value)) = result {
                 let Batch { group, ordinal, tags, origin, .. } = &batch;
                 let name = &origin.name;
                 let tags = tags.clone();
-                sent.push(Place { group: *group, ordinal: *ordinal, name, tags, time }, &self.as_, value);
+                output.push(Place { group: *group, ordinal: *ordinal, name, tags, time }, &self.as_, value);
             }
         }
 
-        let rows = sent.into_batch(batch.origin.clone());
+        let rows = output.into_batch(batch.origin.clone());
         Batch { rows, ..batch }
     }
 }
@@ -113,21 +123,21 @@ impl Series {
         time: Time,
         column: Option<&Column>,
         row: usize,
-        unused: &mut Unused,
+        unused: &mut UnusablePoints,
     ) -> Option<(Time, Value)> {
         let kind = column.and_then(|column| column.kind_at(row));
         if function.uses(&mut self.latch, kind, unused) {
             let value = column.and_then(|column| column.get(row));
             // Only `elapsed` takes strings and booleans, and it does not look at the value.
             let number = value.as_ref().and_then(Num::of).unwrap_or(Num::Int(0));
-            self.memory.go_on(function.method, time, number);
+            self.memory.add(function.method, time, number);
         }
         self.memory.result(function.method)
     }
 }
 
 impl Memory {
-    fn go_on(&mut self, method: Method, now: Time, value: Num) {
+    fn add(&mut self, method: Method, now: Time, value: Num) {
         match self {
             Memory::Empty => *self = Memory::start(method, now, value),
             Memory::Elapsed { before, last } => {

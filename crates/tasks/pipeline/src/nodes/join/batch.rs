@@ -2,9 +2,9 @@
 //! The output is a batch even if it has no points.
 
 use super::Rules;
-use super::columns::{Fields, Grown};
+use super::columns::{Fields, SparseColumns};
 use super::ends::State;
-use super::on::{Piece, Sent, Waiting};
+use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::Set;
 use crate::edge::{Batch, Flow, Mark, Message};
 use crate::merge::order::InOrder;
@@ -15,23 +15,23 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-pub struct OfBatches {
+pub struct BatchOperator {
     pub(super) rules: Rules,
 }
 
 /// A batch that waits. It shares the columns of the batch that arrived.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Held {
+pub struct HeldBatch {
     name: Name,
     tags: TagSet,
     times: Arc<Vec<Time>>,
     fields: Vec<(Name, Arc<Column>)>,
 }
 
-impl Held {
-    fn of(batch: &Batch) -> Held {
+impl HeldBatch {
+    fn of(batch: &Batch) -> HeldBatch {
         let fields = batch.rows.fields.iter();
-        Held {
+        HeldBatch {
             name: batch.origin.name.clone(),
             tags: batch.tags.clone(),
             times: batch.rows.times.clone(),
@@ -40,9 +40,9 @@ impl Held {
     }
 }
 
-impl Piece for Held {
-    fn adopted(&self, specific: &Held) -> Held {
-        Held { tags: specific.tags.clone(), ..self.clone() }
+impl Piece for HeldBatch {
+    fn adopted(&self, specific: &HeldBatch) -> HeldBatch {
+        HeldBatch { tags: specific.tags.clone(), ..self.clone() }
     }
 
     fn weight(&self) -> usize {
@@ -50,13 +50,18 @@ impl Piece for Held {
     }
 }
 
-impl Node for OfBatches {
-    type State = State<Held>;
+impl Node for BatchOperator {
+    type State = State<HeldBatch>;
 
     /// For parents that fall silent.
     const TIMED: bool = true;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<State<Held>>, inputs: &mut [Message]) -> Message {
+    fn feed(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<State<HeldBatch>>,
+        inputs: &mut [Message],
+    ) -> Message {
         let parts: Vec<&[Batch]> = inputs.iter().map(as_batches).collect();
         let ordinals: Vec<Vec<u32>> =
             parts.iter().map(|part| part.iter().map(|batch| batch.ordinal).collect()).collect();
@@ -64,18 +69,19 @@ impl Node for OfBatches {
         let mut out = Vec::new();
         self.rules.shed(cx, states, |cx, set, group| out.extend(self.join(cx, set, group, 0)));
 
-        let mut came = 0;
+        let mut added = 0;
         for (source, at) in InOrder::new(ordinals.iter().map(Vec::as_slice)) {
             let batch = &parts[source][at];
             cx.expect_bytes(0);
             let group = self.rules.group(cx, spaces[source], batch.group);
             let time = self.rules.round(batch.time);
             let group = cx.spaces[cx.space_in].get(group);
-            let new = Sent { group, source: source as u32, time, now: cx.now, piece: Held::of(batch) };
-            came += new.piece.weight();
+            let new =
+                Arrival { group, source: source as u32, time, now: cx.now, piece: HeldBatch::of(batch) };
+            added += new.piece.weight();
 
             for sent in self.matched(cx, states, new) {
-                came += sent.piece.weight();
+                added += sent.piece.weight();
                 let mut sets = Vec::new();
                 self.rules.collect(cx, states, sent, |set, group| sets.push((set, group)));
                 out.extend(
@@ -84,7 +90,7 @@ impl Node for OfBatches {
             }
         }
 
-        self.rules.came(states, came);
+        self.rules.count_arrived(states, added);
         self.rules.wake(cx, states);
         if out.is_empty() { Message::None } else { Message::Batches(out) }
     }
@@ -92,7 +98,7 @@ impl Node for OfBatches {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<State<Held>>,
+        states: &mut States<State<HeldBatch>>,
         input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
@@ -102,12 +108,12 @@ impl Node for OfBatches {
         data.into_iter().chain(self.rules.passed(cx, input, marks)).collect()
     }
 
-    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<State<Held>>) -> Vec<Flow> {
+    fn tick(&self, cx: &mut Cx<'_>, states: &mut States<State<HeldBatch>>) -> Vec<Flow> {
         let ended = self.rules.idle(cx, states);
         self.flow(cx, ended)
     }
 
-    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<State<Held>>) -> Vec<Flow> {
+    fn finish(&self, cx: &mut Cx<'_>, states: &mut States<State<HeldBatch>>) -> Vec<Flow> {
         let ended = self.rules.end(cx, states);
         self.flow(cx, ended)
     }
@@ -120,31 +126,36 @@ fn as_batches(message: &Message) -> &[Batch] {
     }
 }
 
-impl OfBatches {
+impl BatchOperator {
     /// Joins batches that have waited.
-    fn flow(&self, cx: &mut Cx<'_>, ended: Vec<(Set<Held>, u32)>) -> Vec<Flow> {
+    fn flow(&self, cx: &mut Cx<'_>, ended: Vec<(Set<HeldBatch>, u32)>) -> Vec<Flow> {
         let out: Vec<Batch> =
             ended.into_iter().filter_map(|(set, group)| self.join(cx, set, group, 0)).collect();
         if out.is_empty() { Vec::new() } else { vec![Message::Batches(out).into()] }
     }
 
     /// Returns the batches that go to the sets after `new` has arrived. Without `on` that is `new` itself.
-    fn matched(&self, cx: &mut Cx<'_>, states: &mut States<State<Held>>, new: Sent<Held>) -> Vec<Sent<Held>> {
+    fn matched(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<State<HeldBatch>>,
+        new: Arrival<HeldBatch>,
+    ) -> Vec<Arrival<HeldBatch>> {
         if self.rules.on.is_empty() {
             return vec![new];
         }
         let (on, specific) = self.rules.on_group(cx, &new.group);
-        let fresh = || Box::new(Waiting::new(self.rules.sources()));
+        let fresh = || Box::new(OnBuffer::new(self.rules.sources()));
         states.get(on).on.get_or_insert_with(fresh).arrive(new, specific)
     }
 
     /// Returns the joined batch of a set. If a batch is missing, the joined one has no points unless there is
     /// `fill`.
-    fn join(&self, cx: &mut Cx<'_>, set: Set<Held>, group: u32, ordinal: u32) -> Option<Batch> {
+    fn join(&self, cx: &mut Cx<'_>, set: Set<HeldBatch>, group: u32, ordinal: u32) -> Option<Batch> {
         let first = set.points.iter().flatten().next()?;
         let name = self.rules.stream_name.as_ref().unwrap_or(&first.name);
         let origin = self.rules.origin(name);
-        let zipped = Zipped::of(&self.rules, &set.points);
+        let zipped = MatchedRows::of(&self.rules, &set.points);
 
         let rows = Rows {
             origins: OriginColumn::One(origin.clone()),
@@ -160,7 +171,7 @@ impl OfBatches {
 }
 
 /// The points of several batches, matched by time.
-struct Zipped {
+struct MatchedRows {
     times: Vec<Time>,
     /// For each time the row of each batch, if it has one.
     rows: Vec<SmallVec<[Option<u32>; 2]>>,
@@ -171,11 +182,11 @@ struct Zipped {
     named: usize,
 }
 
-impl Zipped {
+impl MatchedRows {
     /// Matches points as Kapacitor does. This expects batches that are sorted by time. Points of an unsorted
     /// batch are joined in the order in which they are reached.
-    fn of(rules: &Rules, batches: &[Option<Held>]) -> Zipped {
-        let mut zipped = Zipped { times: Vec::new(), rows: Vec::new(), names: Vec::new(), named: 0 };
+    fn of(rules: &Rules, batches: &[Option<HeldBatch>]) -> MatchedRows {
+        let mut zipped = MatchedRows { times: Vec::new(), rows: Vec::new(), names: Vec::new(), named: 0 };
         let len = |source: usize| batches[source].as_ref().map_or(0, |batch| batch.times.len());
         let mut next: SmallVec<[usize; 2]> = SmallVec::from_elem(0, batches.len());
         loop {
@@ -213,7 +224,7 @@ impl Zipped {
         }
     }
 
-    fn fields(&self, rules: &Rules, batches: &[Option<Held>]) -> Vec<Field> {
+    fn fields(&self, rules: &Rules, batches: &[Option<HeldBatch>]) -> Vec<Field> {
         let mut fields = Fields::default();
         for (source, (prefix, batch)) in rules.prefixes.iter().zip(batches).enumerate() {
             let rows: Option<Vec<u32>> = self.rows.iter().map(|row| row[source]).collect();
@@ -230,8 +241,8 @@ impl Zipped {
     }
 
     /// Returns the fields of a parent whose batch is missing or lacks some points.
-    fn grown(&self, rules: &Rules, source: usize, batch: Option<&Held>) -> Grown {
-        let mut grown = Grown::default();
+    fn grown(&self, rules: &Rules, source: usize, batch: Option<&HeldBatch>) -> SparseColumns {
+        let mut grown = SparseColumns::default();
         for (row, picked) in self.rows.iter().enumerate() {
             match (picked[source], batch, &rules.fill) {
                 (Some(at), Some(batch), _) => {

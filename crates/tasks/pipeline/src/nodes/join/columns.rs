@@ -27,7 +27,7 @@ impl Fields {
     }
 
     /// Adds grown columns, padded to `rows` rows.
-    pub fn put_grown(&mut self, prefix: &str, grown: Grown, rows: usize) {
+    pub fn put_grown(&mut self, prefix: &str, grown: SparseColumns, rows: usize) {
         for (name, mut column) in grown.0 {
             column.pad_sparse(rows);
             self.put(prefix, &name, Arc::new(column));
@@ -49,9 +49,9 @@ fn overlay(below: &Column, above: &Column) -> Column {
 
 /// Columns that are written row by row, sorted by name; rows in between are missing.
 #[derive(Default)]
-pub struct Grown(Vec<(Name, Column)>);
+pub struct SparseColumns(Vec<(Name, Column)>);
 
-impl Grown {
+impl SparseColumns {
     /// Returns the column of a field, padded to `row` rows.
     pub fn at(&mut self, name: &Name, row: usize) -> &mut Column {
         let column = column_of(&mut self.0, name);

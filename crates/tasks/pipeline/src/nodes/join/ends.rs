@@ -1,8 +1,8 @@
-//! Handles barriers, idle parents, and the end of groups and of the task for a join. Also gives up the oldest
+//! Handles barriers, idle parents, and the end of groups and of the task for a join. Also flushes the oldest
 //! points when too many are waiting.
 
 use super::Rules;
-use super::on::{Piece, Sent, Waiting};
+use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::{Set, Sets};
 use crate::edge::Mark;
 use crate::node::Cx;
@@ -18,8 +18,8 @@ const IDLE_CHECKS_PER_TIMEOUT: i64 = 8;
 pub struct State<P> {
     pub sets: Sets<P>,
     /// Only in groups of `on` tags.
-    pub on: Option<Box<Waiting<P>>>,
-    /// Only in group 0: the weight that may still arrive, in all groups, before what is waiting must be
+    pub on: Option<Box<OnBuffer<P>>>,
+    /// Only in group 0: the weight that may still arrive, in all groups, before the backlog must be
     /// counted. If the state of group 0 is dropped, the next entry counts.
     room: u64,
 }
@@ -31,12 +31,12 @@ impl<P> Default for State<P> {
 }
 
 /// A point or a batch that can be saved.
-pub trait Saved: Piece + Send + Serialize + DeserializeOwned + 'static {}
-impl<P: Piece + Send + Serialize + DeserializeOwned + 'static> Saved for P {}
+pub trait StorablePiece: Piece + Send + Serialize + DeserializeOwned + 'static {}
+impl<P: Piece + Send + Serialize + DeserializeOwned + 'static> StorablePiece for P {}
 
 impl Rules {
     /// Handles marks of a parent. Calls `send` with the sets that are due and their group.
-    pub(super) fn mark<P: Saved>(
+    pub(super) fn mark<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
@@ -59,7 +59,7 @@ impl Rules {
                         None => Some(group),
                         Some(space) => cx.spaces[cx.space_in].find(&cx.spaces[space].get(group)),
                     };
-                    for group in known {
+                    if let Some(group) = known {
                         self.delete(cx, states, input, group);
                     }
                 }
@@ -67,13 +67,16 @@ impl Rules {
         }
     }
 
-    fn delete<P: Saved>(&self, cx: &mut Cx<'_>, states: &mut States<State<P>>, input: usize, group: u32) {
-        let mut waiting = states
-            .peek(group)
-            .is_some_and(|state| state.on.is_some())
-            .then(|| states.get(group).on.take())
-            .flatten();
-        let others = waiting.as_mut().is_some_and(|waiting| waiting.over(input));
+    fn delete<P: StorablePiece>(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<State<P>>,
+        input: usize,
+        group: u32,
+    ) {
+        let has_buffer = states.peek(group).is_some_and(|state| state.on.is_some());
+        let mut waiting = if has_buffer { states.get(group).on.take() } else { None };
+        let others = waiting.as_mut().is_some_and(|waiting| waiting.end_parent(input));
 
         states.forget(group);
         if others {
@@ -81,8 +84,8 @@ impl Rules {
         }
 
         if self.delete_all && !self.on.is_empty() {
-            let of = cx.spaces[cx.space_in].get(group);
-            let (on, _) = self.on_group(cx, &of);
+            let key = cx.spaces[cx.space_in].get(group);
+            let (on, _) = self.on_group(cx, &key);
             if states.peek(on).is_some_and(|state| state.on.is_some())
                 && let Some(waiting) = &mut states.get(on).on
             {
@@ -92,13 +95,17 @@ impl Rules {
     }
 
     /// Returns everything that is waiting, in order of time, with the groups. No more data comes.
-    pub(super) fn end<P: Saved>(&self, cx: &mut Cx<'_>, states: &mut States<State<P>>) -> Vec<(Set<P>, u32)> {
-        self.give_up(cx, states, Time::MAX).0
+    pub(super) fn end<P: StorablePiece>(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<State<P>>,
+    ) -> Vec<(Set<P>, u32)> {
+        self.flush_up_to(cx, states, Time::MAX).0
     }
 
-    /// Returns what is waiting up to a time, in the form of [`Self::end`], and the weight of what is dropped.
+    /// Returns the buffered sets up to a time, in the form of [`Self::end`], and the weight of what is dropped.
     /// Points that only wait for more specific ones are dropped.
-    fn give_up<P: Saved>(
+    fn flush_up_to<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
@@ -111,7 +118,7 @@ impl Rules {
                 continue;
             }
             let Some(waiting) = &mut states.get(on).on else { continue };
-            let (specific, general) = waiting.give_up(to);
+            let (specific, general) = waiting.flush_up_to(to);
             dropped += general;
             for sent in specific {
                 self.collect(cx, states, sent, |set, group| ended.push((set, group)));
@@ -120,18 +127,18 @@ impl Rules {
 
         for group in states.used() {
             if states.peek(group).is_some_and(|state| !state.sets.is_empty()) {
-                states.get(group).sets.give_up(to, |set| ended.push((set, group)));
+                states.get(group).sets.flush_up_to(to, |set| ended.push((set, group)));
             }
         }
         (sorted(cx, ended), dropped)
     }
 
     /// Adds a point to the sets of its group. Calls `send` with the sets that are due.
-    pub(super) fn collect<P: Saved>(
+    pub(super) fn collect<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
-        Sent { group, source, time, now, piece }: Sent<P>,
+        Arrival { group, source, time, now, piece }: Arrival<P>,
         mut send: impl FnMut(Set<P>, u32),
     ) {
         let group = cx.spaces[cx.space_in].intern(group);
@@ -139,9 +146,9 @@ impl Rules {
         sets.collect(self.sources(), (source as usize, now), time, piece, |set| send(set, group));
     }
 
-    /// Returns what waits only for parents that have been silent for `idleTimeout`, in the order of
-    /// [`Self::end`]. Without `fill` that is nothing, because such points go on waiting for their partners.
-    pub(super) fn idle<P: Saved>(
+    /// Returns the sets that wait only for parents that have been silent for `idleTimeout`, in the order of
+    /// [`Self::end`]. Without `fill` that is nothing, because such points keep waiting for their partners.
+    pub(super) fn idle<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
@@ -158,7 +165,7 @@ impl Rules {
 
             while idle_at(states) <= cx.now {
                 let waiting = states.get(on).on.as_mut();
-                let Some(sent) = waiting.and_then(|waiting| waiting.give_up_first()) else { break };
+                let Some(sent) = waiting.and_then(|waiting| waiting.pop_specific()) else { break };
                 self.collect(cx, states, sent, |set, group| ended.push((set, group)));
             }
             next = next.min(idle_at(states));
@@ -169,7 +176,7 @@ impl Rules {
                 states.peek(group).map_or(Time::MAX, |state| state.sets.idle_at(timeout))
             };
             while idle_at(states) <= cx.now {
-                states.get(group).sets.give_up_oldest(|set| ended.push((set, group)));
+                states.get(group).sets.flush_oldest(|set| ended.push((set, group)));
             }
             next = next.min(idle_at(states));
         }
@@ -182,7 +189,7 @@ impl Rules {
     }
 
     /// Schedules a check for idle parents, because something may be waiting now.
-    pub(super) fn wake<P: Saved>(&self, cx: &Cx<'_>, states: &mut States<State<P>>) {
+    pub(super) fn wake<P: StorablePiece>(&self, cx: &Cx<'_>, states: &mut States<State<P>>) {
         if let Some(timeout) = self.idle_timeout() {
             states.wake_by(cx.now.saturating_add(timeout));
         }
@@ -192,10 +199,10 @@ impl Rules {
         (self.fill.is_some() && self.idle_timeout > 0).then_some(self.idle_timeout)
     }
 
-    /// Gives up the oldest points if too many are waiting from earlier entries, and calls `send` with their
+    /// Flushes the oldest points if too many are waiting from earlier entries, and calls `send` with their
     /// sets. Scans the groups only if enough has arrived since the last scan.
     #[inline]
-    pub(super) fn shed<P: Saved>(
+    pub(super) fn shed<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
@@ -208,22 +215,22 @@ impl Rules {
 
     /// Records the weight of what has arrived.
     #[inline]
-    pub(super) fn came<P: Saved>(&self, states: &mut States<State<P>>, weight: usize) {
-        let room = &mut states.get(0).room;
-        *room = room.saturating_sub(weight as u64);
+    pub(super) fn count_arrived<P: StorablePiece>(&self, states: &mut States<State<P>>, weight: usize) {
+        let capacity = &mut states.get(0).room;
+        *capacity = capacity.saturating_sub(weight as u64);
     }
 
     #[cold]
-    fn count<P: Saved>(
+    fn count<P: StorablePiece>(
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<State<P>>,
         mut send: impl FnMut(&mut Cx<'_>, Set<P>, u32),
     ) {
-        let waits = waiting(states).map(|(_, weight)| weight).sum();
-        let mut left = waits;
-        if let Some(excess) = self.limit.excess(waits) {
-            let (sets, mut dropped) = self.give_up(cx, states, time_of(states, excess));
+        let backlog = waiting(states).map(|(_, weight)| weight).sum();
+        let mut left = backlog;
+        if let Some(excess) = self.limit.excess(backlog) {
+            let (sets, mut dropped) = self.flush_up_to(cx, states, time_of(states, excess));
             let mut sent = 0;
             for (set, group) in sets {
                 if self.fill.is_some() || set.is_complete() {
@@ -235,26 +242,26 @@ impl Rules {
             }
 
             left = waiting(states).map(|(_, weight)| weight).sum();
-            self.limit.tell(cx, sent);
+            self.limit.log_sent_early(cx, sent);
             self.limit.dropped(cx, dropped);
         }
 
-        states.get(0).room = self.limit.room(left);
+        states.get(0).room = self.limit.capacity(left);
     }
 }
 
 /// Sorts by time. Ties are broken by name and tags, because the numbers of groups depend on other tasks.
 fn sorted<P>(cx: &Cx<'_>, mut ended: Vec<(Set<P>, u32)>) -> Vec<(Set<P>, u32)> {
     let key = |group: u32| {
-        let of = cx.spaces[cx.space_in].get(group);
-        (of.name, of.tags)
+        let group = cx.spaces[cx.space_in].get(group);
+        (group.name, group.tags)
     };
     ended.sort_by_cached_key(|(set, group)| (set.time, key(*group)));
     ended
 }
 
 /// Returns the time and the weight of everything that is waiting.
-fn waiting<P: Saved>(states: &States<State<P>>) -> impl Iterator<Item = (Time, usize)> {
+fn waiting<P: StorablePiece>(states: &States<State<P>>) -> impl Iterator<Item = (Time, usize)> {
     states.iter().flat_map(|(_, state)| {
         let on = state.on.iter().flat_map(|on| on.iter()).map(|sent| (sent.time, sent.piece.weight()));
         state.sets.iter().map(|set| (set.time, weight(set))).chain(on)
@@ -267,7 +274,7 @@ fn weight<P: Piece>(set: &Set<P>) -> usize {
 
 /// Returns the earliest time up to which the waiting points weigh at least `excess`. It applies to all
 /// groups, so that their order does not matter.
-fn time_of<P: Saved>(states: &States<State<P>>, excess: usize) -> Time {
+fn time_of<P: StorablePiece>(states: &States<State<P>>, excess: usize) -> Time {
     let mut all: Vec<(Time, usize)> = waiting(states).collect();
     // Nothing weighs less than one, so the oldest `excess` items are enough.
     if let Some(last) = excess.checked_sub(1).filter(|&last| last < all.len()) {

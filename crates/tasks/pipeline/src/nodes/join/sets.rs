@@ -1,11 +1,11 @@
 //! Sets of points that are joined. They have the same group and the same rounded time.
 //!
 //! A point goes into the first set of its time that has no point of its parent yet. After each point only the
-//! sets of the *oldest* time are checked. They are sent on from the front as long as they are complete. Once
-//! every parent has passed that time, all of them are sent on, and the next time is checked. So a complete
+//! sets of the *oldest* time are checked. They are emitted from the front as long as they are complete. Once
+//! every parent has passed that time, all of them are emitted, and the next time is checked. So a complete
 //! set waits behind an older one that is not.
 
-use crate::merge::limit::give_back;
+use crate::merge::limit::shrink_if_oversized;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -26,7 +26,7 @@ pub struct Sets<P> {
 struct Head {
     /// Its last time.
     time: Time,
-    /// Clock of the entry that brought it.
+    /// Clock of the entry that contained it.
     heard: Time,
 }
 
@@ -35,7 +35,7 @@ struct Head {
 pub struct Set<P> {
     /// The rounded time.
     pub time: Time,
-    /// Clock of the entry that brought its first point.
+    /// Clock of the entry that contained its first point.
     since: Time,
     /// Number of points.
     filled: u32,
@@ -103,16 +103,16 @@ impl<P> Sets<P> {
         self.queue.iter()
     }
 
-    /// Gives up the sets up to a time, as if every parent had passed it, and sends those that are due then.
-    pub fn give_up(&mut self, to: Time, mut send: impl FnMut(Set<P>)) {
-        while self.queue.front().is_some_and(|set| set.time <= to) {
-            self.queue.pop_front().into_iter().for_each(&mut send);
+    /// Flushes the sets up to a time, as if every parent had passed it, and sends those that are due then.
+    pub fn flush_up_to(&mut self, to: Time, mut send: impl FnMut(Set<P>)) {
+        while let Some(set) = self.queue.pop_front_if(|set| set.time <= to) {
+            send(set);
         }
         self.release(send);
-        give_back(&mut self.queue);
+        shrink_if_oversized(&mut self.queue);
     }
 
-    /// Returns when the oldest set can be given up. It must have waited for `timeout` nanoseconds, and the
+    /// Returns when the oldest set can be flushed. It must have waited for `timeout` nanoseconds, and the
     /// parents that it waits for must have been silent for as long.
     pub fn idle_at(&self, timeout: i64) -> Time {
         let Some(set) = self.queue.front() else { return Time::MAX };
@@ -121,9 +121,11 @@ impl<P> Sets<P> {
         awaited.map(|(_, head)| head.heard).fold(set.since, Time::max).saturating_add(timeout)
     }
 
-    /// Gives up the oldest set, and sends those that are due then.
-    pub fn give_up_oldest(&mut self, mut send: impl FnMut(Set<P>)) {
-        self.queue.pop_front().into_iter().for_each(&mut send);
+    /// Flushes the oldest set, and sends those that are due then.
+    pub fn flush_oldest(&mut self, mut send: impl FnMut(Set<P>)) {
+        if let Some(set) = self.queue.pop_front() {
+            send(set);
+        }
         self.release(send);
     }
 
@@ -153,15 +155,15 @@ impl<P> Sets<P> {
         while let Some(oldest) = self.queue.front().map(|set| set.time) {
             let reached = self.heads.iter().all(|head| head.time > oldest);
             let ready = |set: &Set<P>| set.time == oldest && (reached || set.is_complete());
-            while self.queue.front().is_some_and(ready) {
-                self.queue.pop_front().into_iter().for_each(&mut send);
+            while let Some(set) = self.queue.pop_front_if(|set| ready(set)) {
+                send(set);
             }
             if !reached {
                 break;
             }
         }
 
-        give_back(&mut self.queue);
+        shrink_if_oversized(&mut self.queue);
     }
 
     /// Returns the parent's first point at that time for which `earlier` is false. The parent's points of one

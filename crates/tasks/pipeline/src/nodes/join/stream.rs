@@ -4,9 +4,9 @@
 //! the entry ends is copied into the state. The output is gathered column by column.
 
 use super::Rules;
-use super::columns::{Fields, Grown};
+use super::columns::{Fields, SparseColumns};
 use super::ends::State;
-use super::on::{Piece, Sent, Waiting};
+use super::on::{Arrival, OnBuffer, Piece};
 use super::sets::Set;
 use crate::edge::{Flow, Mark, Message, Run};
 use crate::merge::order::InOrder;
@@ -16,31 +16,31 @@ use model::{Name, OriginColumn, Rows, TagColumn, Time, Value};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-pub struct OfStreams {
+pub struct StreamOperator {
     pub(super) rules: Rules,
 }
 
 /// A point that waits.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Point {
-    Held(Arc<Held>),
+    Held(Arc<HeldPoint>),
     /// A row of the current entry. This variant must come last, because serde gives a skipped variant no
-    /// number of its own.
+    /// number.
     #[serde(skip)]
     Row(u32),
 }
 
 /// A point in the state. Its time is the set's, its tags are the group's.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Held {
+pub struct HeldPoint {
     name: Name,
     fields: Vec<(Name, Value)>,
 }
 
-impl Held {
-    fn of(rows: &Rows, row: usize) -> Arc<Held> {
+impl HeldPoint {
+    fn of(rows: &Rows, row: usize) -> Arc<HeldPoint> {
         let fields = rows.values(row).map(|(name, value)| (name.clone(), value)).collect();
-        Arc::new(Held { name: rows.name(row).clone(), fields })
+        Arc::new(HeldPoint { name: rows.name(row).clone(), fields })
     }
 }
 
@@ -54,7 +54,7 @@ impl Piece for Point {
     }
 }
 
-impl Node for OfStreams {
+impl Node for StreamOperator {
     type State = State<Point>;
 
     /// For parents that fall silent.
@@ -63,16 +63,16 @@ impl Node for OfStreams {
     fn feed(&self, cx: &mut Cx<'_>, states: &mut States<State<Point>>, inputs: &mut [Message]) -> Message {
         let runs: Vec<Option<&Run>> = inputs.iter().map(as_run).collect();
         let rows: usize = runs.iter().flatten().map(|run| run.rows.len()).sum();
-        let mut joined = Joined::new(self.rules.sources(), self.rules.fill.is_none(), rows);
+        let mut joined = JoinedSets::new(self.rules.sources(), self.rules.fill.is_none(), rows);
         self.rules.shed(cx, states, |_, set, group| joined.take(set, group, 0));
 
-        let came = if self.rules.on.is_empty() {
+        let added = if self.rules.on.is_empty() {
             self.collect(cx, states, &runs, &mut joined);
             rows
         } else {
             self.collect_on(cx, states, &runs, &mut joined)
         };
-        self.rules.came(states, came);
+        self.rules.count_arrived(states, added);
         self.rules.wake(cx, states);
         self.message(cx, &runs, joined)
     }
@@ -118,13 +118,13 @@ fn in_order<'a>(runs: &'a [Option<&Run>]) -> InOrder<'a> {
     InOrder::new(runs.iter().map(|run| run.map_or(&[][..], |run| &run.rows.ordinals)))
 }
 
-impl OfStreams {
-    fn nothing(&self) -> Joined {
-        Joined::new(self.rules.sources(), self.rules.fill.is_none(), 0)
+impl StreamOperator {
+    fn nothing(&self) -> JoinedSets {
+        JoinedSets::new(self.rules.sources(), self.rules.fill.is_none(), 0)
     }
 
     /// Sends joined points that all come from the state.
-    fn flow(&self, cx: &mut Cx<'_>, joined: Joined) -> Option<Flow> {
+    fn flow(&self, cx: &mut Cx<'_>, joined: JoinedSets) -> Option<Flow> {
         let runs = vec![None; self.rules.sources()];
         match self.message(cx, &runs, joined) {
             Message::None => None,
@@ -137,11 +137,11 @@ impl OfStreams {
         cx: &mut Cx<'_>,
         states: &mut States<State<Point>>,
         runs: &[Option<&Run>],
-        joined: &mut Joined,
+        joined: &mut JoinedSets,
     ) {
         let sources = self.rules.sources();
         let spaces = self.rules.spaces(cx, |source| runs[source].is_some());
-        let mut left: Vec<Left> = Vec::new();
+        let mut left: Vec<PendingRow> = Vec::new();
 
         // Most points have the time of the one before.
         let mut rounded = (0, self.rules.round(0));
@@ -160,11 +160,11 @@ impl OfStreams {
             sets.collect(sources, (source, cx.now), time, Point::Row(row as u32), send);
 
             if !sets.is_empty() {
-                left.push(Left { group, source: source as u32, row: row as u32, time });
+                left.push(PendingRow { group, source: source as u32, row: row as u32, time });
             }
         }
 
-        for Left { group, source, row, time } in left {
+        for PendingRow { group, source, row, time } in left {
             let sets = &mut states.get(group).sets;
             let earlier =
                 |point: &Point| matches!(point, Point::Held(_)) || matches!(point, Point::Row(r) if *r < row);
@@ -172,7 +172,7 @@ impl OfStreams {
                 && matches!(point, Point::Row(r) if *r == row)
                 && let Some(run) = runs[source as usize]
             {
-                *point = Point::Held(Held::of(&run.rows, row as usize));
+                *point = Point::Held(HeldPoint::of(&run.rows, row as usize));
             }
         }
     }
@@ -183,40 +183,40 @@ impl OfStreams {
         cx: &mut Cx<'_>,
         states: &mut States<State<Point>>,
         runs: &[Option<&Run>],
-        joined: &mut Joined,
+        joined: &mut JoinedSets,
     ) -> usize {
         let sources = self.rules.sources();
         let spaces = self.rules.spaces(cx, |source| runs[source].is_some());
-        let mut came = 0;
+        let mut added = 0;
         for (source, row) in in_order(runs) {
             let Some(run) = runs[source] else { continue };
             cx.expect_bytes(0);
             let group = self.rules.group(cx, spaces[source], run.groups[row]);
             let group = cx.spaces[cx.space_in].get(group);
             let (on, specific) = self.rules.on_group(cx, &group);
-            let piece = Point::Held(Held::of(&run.rows, row));
+            let piece = Point::Held(HeldPoint::of(&run.rows, row));
             let time = self.rules.round(run.rows.times[row]);
-            let new = Sent { group, source: source as u32, time, now: cx.now, piece };
-            let waiting = states.get(on).on.get_or_insert_with(|| Box::new(Waiting::new(sources)));
+            let new = Arrival { group, source: source as u32, time, now: cx.now, piece };
+            let waiting = states.get(on).on.get_or_insert_with(|| Box::new(OnBuffer::new(sources)));
 
-            came += 1;
+            added += 1;
             for sent in waiting.arrive(new, specific) {
-                came += 1;
+                added += 1;
                 let send = |set, group| joined.take(set, group, run.rows.ordinals[row]);
                 self.rules.collect(cx, states, sent, send);
             }
         }
-        came
+        added
     }
 
-    fn message(&self, cx: &mut Cx<'_>, runs: &[Option<&Run>], joined: Joined) -> Message {
+    fn message(&self, cx: &mut Cx<'_>, runs: &[Option<&Run>], joined: JoinedSets) -> Message {
         if joined.times.is_empty() {
             return Message::None;
         }
 
         let fields = self.fields(cx, runs, &joined);
         let origins = self.origins(runs, &joined);
-        let Joined { mut groups, times, ordinals, .. } = joined;
+        let JoinedSets { mut groups, times, ordinals, .. } = joined;
         let table = &cx.spaces[cx.space_in];
         let tags = groups.iter().map(|&group| table.get(group).tags).collect();
 
@@ -236,7 +236,7 @@ impl OfStreams {
         Message::Stream(Run { rows, groups: Arc::new(groups), groups_end })
     }
 
-    fn origins(&self, runs: &[Option<&Run>], joined: &Joined) -> OriginColumn {
+    fn origins(&self, runs: &[Option<&Run>], joined: &JoinedSets) -> OriginColumn {
         if let Some(name) = &self.rules.stream_name {
             return OriginColumn::One(self.rules.origin(name));
         }
@@ -263,7 +263,7 @@ impl OfStreams {
         OriginColumn::Many(Arc::new(origins.collect()))
     }
 
-    fn fields(&self, cx: &Cx<'_>, runs: &[Option<&Run>], joined: &Joined) -> Vec<model::Field> {
+    fn fields(&self, cx: &Cx<'_>, runs: &[Option<&Run>], joined: &JoinedSets) -> Vec<model::Field> {
         let mut fields = Fields::default();
         for (source, prefix) in self.rules.prefixes.iter().enumerate() {
             match runs[source] {
@@ -284,8 +284,8 @@ impl OfStreams {
     }
 
     /// Returns the fields of a parent if some of its points come from the state or are missing.
-    fn grown(&self, cx: &Cx<'_>, source: usize, runs: &[Option<&Run>], joined: &Joined) -> Grown {
-        let mut grown = Grown::default();
+    fn grown(&self, cx: &Cx<'_>, source: usize, runs: &[Option<&Run>], joined: &JoinedSets) -> SparseColumns {
+        let mut grown = SparseColumns::default();
         let fields_of = |source: usize| runs[source].map_or(&[][..], |run| &run.rows.fields);
         for row in 0..joined.times.len() {
             // With `on`, many points can get all fields of one.
@@ -321,7 +321,7 @@ impl OfStreams {
 }
 
 /// A row after which its group still had waiting sets.
-struct Left {
+struct PendingRow {
     group: u32,
     source: u32,
     row: u32,
@@ -329,7 +329,7 @@ struct Left {
 }
 
 /// The sets that an entry completes, in order.
-struct Joined {
+struct JoinedSets {
     /// Sets that are not complete are dropped.
     inner: bool,
     groups: Vec<u32>,
@@ -337,7 +337,7 @@ struct Joined {
     ordinals: Vec<u32>,
     /// By parent.
     picks: Vec<Picks>,
-    held: Vec<Arc<Held>>,
+    held: Vec<Arc<HeldPoint>>,
 }
 
 /// A parent's points in the sets.
@@ -354,15 +354,15 @@ const MISSING: u32 = u32::MAX;
 /// A decoded element of [`Picks::codes`].
 enum Pick<'a> {
     Row(usize),
-    Held(&'a Held),
+    Held(&'a HeldPoint),
     Missing,
 }
 
-impl Joined {
-    fn new(sources: usize, inner: bool, rows: usize) -> Joined {
+impl JoinedSets {
+    fn new(sources: usize, inner: bool, rows: usize) -> JoinedSets {
         let likely = rows / sources.max(1) + 1;
         let picks = || Picks { only_rows: true, codes: Vec::with_capacity(likely) };
-        Joined {
+        JoinedSets {
             inner,
             groups: Vec::with_capacity(likely),
             times: Vec::with_capacity(likely),

@@ -5,7 +5,7 @@ mod model;
 
 use super::{Fill, Join};
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput};
 use crate::group::GroupBy;
 use crate::node::Definition;
 use crate::node::Turn;
@@ -86,7 +86,7 @@ fn setups(edge: EdgeKind) -> impl Strategy<Value = Setup> {
 }
 
 /// Points for some of the parents, with some tags and fields, not always in order.
-fn written() -> impl Strategy<Value = Vec<Written>> {
+fn written() -> impl Strategy<Value = Vec<TestInput>> {
     let point =
         (1..8_u8, 0..2_u8, 0..3_u8, -3..3_i64, 0..8_u8, prop::collection::vec((0..6_i64, 0..8_u8), 0..5));
     prop::collection::vec(point, 0..60).prop_map(|points| {
@@ -95,7 +95,7 @@ fn written() -> impl Strategy<Value = Vec<Written>> {
             let parents = if parents == 7 { 3 } else { 1 << (parents % 3) };
             let time = (at as i64 / 4 + off / 2) * SECOND + off * 100_000_000;
             let rows = rows.into_iter().map(|(at, fields)| (time - 6 * SECOND + at * SECOND, fields));
-            Written { parents, h, c, time, fields, at: at as i64, rows: rows.collect() }
+            TestInput { parents, h, c, time, fields, at: at as i64, rows: rows.collect() }
         });
         written.collect()
     })
@@ -105,7 +105,7 @@ fn fixture(setup: &Setup) -> Fixture {
     Fixture::new(&setup.join, &setup.parents, setup.edge)
 }
 
-fn check(setup: &Setup, written: &[Written], cuts: &[bool], saves: &[bool]) {
+fn check(setup: &Setup, written: &[TestInput], cuts: &[bool], saves: &[bool]) {
     let expected = model::run(setup, written);
     let mut fixture = fixture(setup);
     let mut found: Vec<Out> = Vec::new();
@@ -120,7 +120,7 @@ fn check(setup: &Setup, written: &[Written], cuts: &[bool], saves: &[bool]) {
 }
 
 /// Cuts the points into entries.
-fn entries<'a>(written: &'a [Written], cuts: &[bool]) -> Vec<&'a [Written]> {
+fn entries<'a>(written: &'a [TestInput], cuts: &[bool]) -> Vec<&'a [TestInput]> {
     let mut entries = Vec::new();
     let mut start = 0;
     for end in 1..=written.len() {
@@ -156,8 +156,8 @@ proptest! {
     }
 }
 
-fn point(parents: u8, second: i64, at: i64) -> Written {
-    Written { parents, h: 0, c: 0, time: second * SECOND, fields: 1, at, rows: Vec::new() }
+fn point(parents: u8, second: i64, at: i64) -> TestInput {
+    TestInput { parents, h: 0, c: 0, time: second * SECOND, fields: 1, at, rows: Vec::new() }
 }
 
 fn plain(join: Join) -> Setup {
@@ -174,7 +174,7 @@ fn a_backlog_of_one_time_is_joined_in_order() {
     let setup = plain(Join::default());
     let left = (0..3000).map(|at| point(1, 5, at));
     let right = (3000..6000).map(|at| point(2, 5, at));
-    let written: Vec<Written> = left.chain(right).collect();
+    let written: Vec<TestInput> = left.chain(right).collect();
     let mut fixture = fixture(&setup);
     let found: Vec<Out> = written.chunks(500).flat_map(|entry| fixture.feed(entry)).collect();
     assert_eq!(found.len(), 3000);
@@ -217,14 +217,14 @@ fn the_most_specific_parent_groups_the_output() {
 }
 
 /// A mark of the group that all points of these tests are in.
-fn mark(fixture: &mut Fixture, parent: usize, barrier: Option<i64>) -> Vec<Sent> {
+fn mark(fixture: &mut Fixture, parent: usize, barrier: Option<i64>) -> Vec<Emission> {
     fixture.mark(parent, &point(1, 0, 0), barrier)
 }
 
-fn values(sent: &[Sent]) -> Vec<Vec<Value>> {
-    let values = |sent: &Sent| match sent {
-        Sent::Data(out) => Some(out.rows[0].1.values().cloned().collect()),
-        Sent::Barrier(..) | Sent::Delete(_) => None,
+fn values(sent: &[Emission]) -> Vec<Vec<Value>> {
+    let values = |sent: &Emission| match sent {
+        Emission::Data(out) => Some(out.rows[0].1.values().cloned().collect()),
+        Emission::Barrier(..) | Emission::Delete(_) => None,
     };
     sent.iter().filter_map(values).collect()
 }
@@ -237,37 +237,37 @@ fn a_barrier_is_as_good_as_a_later_point() {
 
     // This is no later than the first point, so the partner can still come.
     let sent = mark(&mut fixture, 1, Some(SECOND));
-    assert_eq!(sent, [Sent::Barrier(String::new(), SECOND)]);
+    assert_eq!(sent, [Emission::Barrier(String::new(), SECOND)]);
 
     fixture.save_and_load();
     let sent = mark(&mut fixture, 1, Some(2 * SECOND));
     assert_eq!(values(&sent), [[Value::Int(7), Value::Null]]);
-    assert_eq!(sent.last(), Some(&Sent::Barrier(String::new(), 2 * SECOND)));
+    assert_eq!(sent.last(), Some(&Emission::Barrier(String::new(), 2 * SECOND)));
 }
 
 #[test]
 fn a_barrier_from_before_the_points_does_no_harm() {
     let mut fixture = fixture(&plain(Join::default()));
-    assert_eq!(mark(&mut fixture, 0, Some(-SECOND)), [Sent::Barrier(String::new(), -SECOND)]);
+    assert_eq!(mark(&mut fixture, 0, Some(-SECOND)), [Emission::Barrier(String::new(), -SECOND)]);
     assert_eq!(fixture.feed(&[point(1, 5, 1)]), []);
     assert_eq!(mark(&mut fixture, 1, Some(SECOND)).len(), 1);
     assert_eq!(fixture.feed(&[point(2, 5, 2)]).len(), 1);
 }
 
 #[test]
-fn the_end_of_a_group_drops_what_waits_in_it() {
+fn the_end_of_a_group_drops_its_backlog() {
     let mut fixture = fixture(&plain(Join { fill: Fill::With(Value::Null), ..Join::default() }));
     assert_eq!(fixture.feed(&[point(1, 1, 7)]), []);
-    assert_eq!(mark(&mut fixture, 0, None), [Sent::Delete(String::new())]);
+    assert_eq!(mark(&mut fixture, 0, None), [Emission::Delete(String::new())]);
     assert_eq!(fixture.turn(Turn::Finish), []);
 }
 
 #[test]
-fn the_end_of_the_task_sends_what_waits_in_order_of_time() {
+fn the_end_of_the_task_flushes_the_backlog_in_time_order() {
     let setup = Setup { parents: vec![by(&["h"]); 2], ..plain(Join::default()) };
     let setup = Setup { join: Join { fill: Fill::With(Value::Null), ..setup.join }, ..setup };
     let mut fixture = fixture(&setup);
-    let other = |second, at| Written { h: 1, ..point(2, second, at) };
+    let other = |second, at| TestInput { h: 1, ..point(2, second, at) };
     assert_eq!(fixture.feed(&[other(3, 1), point(1, 2, 2), point(1, 4, 3), other(4, 4)]), []);
 
     fixture.save_and_load();
@@ -282,7 +282,7 @@ fn the_end_of_the_task_sends_what_waits_in_order_of_time() {
 }
 
 #[test]
-fn a_specific_point_goes_on_alone_at_the_end() {
+fn an_unmatched_specific_point_is_emitted_at_the_end() {
     let fine = Join { on: vec!["h".into()], fill: Fill::With(Value::Null), ..Join::default() };
     let setup = Setup { parents: vec![by(&["c", "h"]), by(&["h"])], ..plain(fine) };
     let mut fixture = fixture(&setup);
@@ -297,13 +297,13 @@ fn delete_all_forgets_how_far_the_other_parents_are() {
         let fine = Join { on, delete_all, fill: Fill::With(Value::Null), ..Join::default() };
         let setup = Setup { parents: vec![by(&["c", "h"]), by(&["h"])], ..plain(fine) };
         let mut fixture = fixture(&setup);
-        let other = Written { c: 1, ..point(1, 9, 2) };
+        let other = TestInput { c: 1, ..point(1, 9, 2) };
         assert_eq!(fixture.feed(&[point(1, 9, 0), point(2, 9, 1), other.clone()]).len(), 2);
         assert_eq!(fixture.mark(0, &other, None).len(), 1);
 
         // Late points of a group that continues. `deleteAll` forgets the last time of the less specific
         // parent.
-        let late: Vec<Written> = (1..4).map(|second| point(1, second, second)).collect();
+        let late: Vec<TestInput> = (1..4).map(|second| point(1, second, second)).collect();
         assert_eq!(fixture.feed(&late).len(), sent, "deleteAll {delete_all}");
     }
 }

@@ -1,13 +1,13 @@
-//! Answers of InfluxDB, as they come back to the node through the log of its shard.
+//! Responses of InfluxDB, as they come back to the node through the log of its shard.
 
 use crate::node::Answer;
 use model::{Column, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};
 
-/// A piece of an answer. A large answer comes in several entries of the log.
+/// A piece of a response. A large response comes in several entries of the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Part {
-    /// The answer begins here. Whatever came before was of an attempt that was given up.
+    /// The response begins here. Any earlier parts belong to an abandoned attempt.
     pub first: bool,
     pub series: Vec<Series>,
     pub end: End,
@@ -21,15 +21,16 @@ pub enum End {
     Failed(String),
 }
 
-/// A batch that was recorded. A node that gets one asks InfluxDB no more.
+/// A batch that was recorded. A node that gets one stops querying InfluxDB.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Recorded RecordedBatch"]
 pub struct Recorded {
     /// End of the batch.
     pub time: Time,
     pub series: Series,
 }
 
-/// The call that recorded batches answer. No call has it, because the entries of a log are numbered from 1.
+/// The call ID of responses with recorded batches. No call has it, because the entries of a log are numbered from 1.
 pub const RECORDED: (u64, u32) = (0, 0);
 
 /// Rows of one series.
@@ -55,7 +56,8 @@ impl Part {
 }
 
 impl Recorded {
-    /// The answer that brings a batch to a node. `None` only ends the node's own queries.
+    /// The response that delivers a batch to a node. `None` only ends the node's own queries.
+    #[deprecated = "RENAME answer response"]
     pub fn answer(batch: Option<&Recorded>, task: &Name, node: &Name) -> Answer {
         let bytes = postcard::to_allocvec(&batch).expect("plain values always encode");
         Answer { task: task.clone(), node: node.clone(), call: RECORDED, last: true, bytes }

@@ -1,4 +1,4 @@
-//! The runs of a query: made on time, each answered once, sent on as batches.
+//! The runs of a query. Each is started on schedule and gets one response, which is emitted as batches.
 
 use super::answer::{End, Part, RECORDED, Recorded, Series};
 use super::schedule::{Schedule, Timing};
@@ -18,11 +18,11 @@ pub const COUNTERS: &[&str] = &["batches_queried", "points_queried"];
 const BATCHES: usize = 0;
 const POINTS: usize = 1;
 
-/// Runs of one node that wait for their answers, or twice those of one tick if that is more. Further ones are missed.
-const ASKED_MAX: usize = 10;
+/// Runs of one node that wait for their responses, or twice those of one tick if that is more. Further ones are missed.
+const IN_FLIGHT_MAX: usize = 10;
 
 /// The text of a query for a certain time.
-pub trait Question: Send + Sync + 'static {
+pub trait QueryTemplate: Send + Sync + 'static {
     /// The query for the data up to `stop`.
     fn at(&self, stop: Time) -> Influx;
 
@@ -42,7 +42,7 @@ pub struct Runner<Q> {
 pub struct Runs {
     /// Time of the next run. `None` before the first tick.
     next: Option<Time>,
-    /// Those that wait for their answers, in order.
+    /// Those that wait for their responses, in order.
     asked: VecDeque<Run>,
 }
 
@@ -51,11 +51,11 @@ struct Run {
     /// Index and sequence of the call.
     call: (u64, u32),
     stop: Time,
-    /// The parts of the answer that have arrived.
+    /// The parts of the response that have arrived.
     series: Vec<Series>,
 }
 
-impl<Q: Question> Runner<Q> {
+impl<Q: QueryTemplate> Runner<Q> {
     pub fn new(question: Q, timing: &Timing, cluster: &str) -> Result<Runner<Q>, String> {
         Ok(Runner {
             question,
@@ -66,7 +66,7 @@ impl<Q: Question> Runner<Q> {
         })
     }
 
-    fn ask(&self, cx: &mut Cx<'_>, run: Time) -> Run {
+    fn start_run(&self, cx: &mut Cx<'_>, run: Time) -> Run {
         let stop = run.saturating_sub(self.offset);
         let identity = cx.next_identity();
         cx.effects.calls.push(Call {
@@ -117,7 +117,7 @@ impl<Q: Question> Runner<Q> {
     }
 }
 
-impl<Q: Question> PastRuns for Runner<Q> {
+impl<Q: QueryTemplate> PastRuns for Runner<Q> {
     fn cluster(&self) -> &str {
         &self.cluster
     }
@@ -135,7 +135,7 @@ impl<Q: Question> PastRuns for Runner<Q> {
     }
 }
 
-impl<Q: Question> Node for Runner<Q> {
+impl<Q: QueryTemplate> Node for Runner<Q> {
     /// One state for all groups, because there is one schedule.
     type State = Runs;
 
@@ -158,13 +158,13 @@ impl<Q: Question> Node for Runner<Q> {
             None => self.schedule.after(cx.now, &cx.env.zone),
             Some(next) => {
                 let mut due = self.schedule.due(next, cx.now, &cx.env.zone, self.catch_up);
-                let room = ASKED_MAX.max(2 * self.schedule.runs_per_tick()).saturating_sub(runs.asked.len());
-                due.missed += due.runs.len().saturating_sub(room) as u64;
-                due.runs.truncate(room);
+                let capacity =
+                    IN_FLIGHT_MAX.max(2 * self.schedule.runs_per_tick()).saturating_sub(runs.asked.len());
+                due.missed += due.runs.len().saturating_sub(capacity) as u64;
+                due.runs.truncate(capacity);
 
                 for run in due.runs {
-                    let asked = self.ask(cx, run);
-                    runs.asked.push_back(asked);
+                    runs.asked.push_back(self.start_run(cx, run));
                 }
 
                 if due.missed > 0 {
@@ -181,10 +181,10 @@ impl<Q: Question> Node for Runner<Q> {
         Vec::new()
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Runs>, answer: &Answer) -> Vec<Flow> {
-        if answer.call == RECORDED {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Runs>, response: &Answer) -> Vec<Flow> {
+        if response.call == RECORDED {
             states.set_due(Time::MAX);
-            let Ok(Some(Recorded { time, series })) = postcard::from_bytes(&answer.bytes) else {
+            let Ok(Some(Recorded { time, series })) = postcard::from_bytes(&response.bytes) else {
                 return Vec::new();
             };
             cx.expect_bytes(series.bytes());
@@ -192,11 +192,11 @@ impl<Q: Question> Node for Runner<Q> {
         }
 
         let runs = states.get(0);
-        let Some(at) = runs.asked.iter().position(|run| run.call == answer.call) else { return Vec::new() };
-        let part = Part::decode(&answer.bytes).unwrap_or_else(|error| Part {
+        let Some(at) = runs.asked.iter().position(|run| run.call == response.call) else { return Vec::new() };
+        let part = Part::decode(&response.bytes).unwrap_or_else(|error| Part {
             first: false,
             series: Vec::new(),
-            end: End::Failed(format!("the answer cannot be read: {error}")),
+            end: End::Failed(format!("the response cannot be read: {error}")),
         });
 
         let run = &mut runs.asked[at];
@@ -222,8 +222,7 @@ impl<Q: Question> Node for Runner<Q> {
             }
         };
 
-        ended.map_or_else(Vec::new, |Run { stop, series, .. }| {
-            self.batches(cx, series, |last| self.question.batch_time(stop, last))
-        })
+        let Some(Run { stop, series, .. }) = ended else { return Vec::new() };
+        self.batches(cx, series, |last| self.question.batch_time(stop, last))
     }
 }

@@ -10,7 +10,7 @@ use jiff::civil;
 use jiff::tz::TimeZone;
 use model::Time;
 
-/// Runs that are made up for at once. Earlier ones are missed for good.
+/// The most runs that one tick catches up on. Earlier ones are skipped.
 const CATCH_UP_MAX: usize = 1_000;
 
 /// A run that is less than this many nanoseconds overdue is on time. A shard's clock ticks only about ten times a second,
@@ -36,7 +36,7 @@ pub enum Schedule {
 
 /// The runs that are due.
 #[derive(Debug, Default, PartialEq)]
-pub struct Due {
+pub struct DueRuns {
     pub runs: Vec<Time>,
     /// Number of runs that will not be made.
     pub missed: u64,
@@ -98,8 +98,8 @@ impl Schedule {
     }
 
     /// The runs from `next` up to `now`: all of them with `catch_up`, otherwise the last [`Self::runs_per_tick`].
-    pub fn due(&self, mut next: Time, now: Time, zone: &TimeZone, catch_up: bool) -> Due {
-        let mut due = Due::default();
+    pub fn due(&self, mut next: Time, now: Time, zone: &TimeZone, catch_up: bool) -> DueRuns {
+        let mut due = DueRuns::default();
         let kept = if catch_up { CATCH_UP_MAX } else { self.runs_per_tick() };
         if let Schedule::Every { every, .. } = self {
             let runs = now.saturating_sub(next) / every + 1;
@@ -114,11 +114,11 @@ impl Schedule {
 
         let surplus = due.runs.len().saturating_sub(kept);
         due.runs.drain(..surplus);
-        Due { missed: due.missed + surplus as u64, next, ..due }
+        DueRuns { missed: due.missed + surplus as u64, next, ..due }
     }
 }
 
-/// The next time at which a clock on the wall shows what the expression says.
+/// The next time at which the local time matches the expression.
 fn next_of(cron: &Cron, time: Time, zone: &TimeZone) -> Option<Time> {
     let mut shown = zone.to_datetime(Timestamp::from_nanosecond(time.into()).ok()?);
     loop {
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn cron_follows_the_clock_on_the_wall() {
+    fn cron_follows_local_time() {
         let berlin = TimeZone::get("Europe/Berlin").expect("it is built in");
         for (cron, after, next) in [
             ("0 9 * * MON-FRI", "2026-12-24T08:00:00Z", "2026-12-25T08:00:00Z"),
@@ -193,11 +193,11 @@ mod tests {
 
         let every = schedule(10 * S, true, "");
         let due = |next, now, catch_up| every.due(next * S, now * S, &TimeZone::UTC, catch_up);
-        assert_eq!(due(20, 20, false), Due { runs: vec![20 * S], missed: 0, next: 30 * S });
-        assert_eq!(due(20, 55, false), Due { runs: vec![50 * S], missed: 3, next: 60 * S });
+        assert_eq!(due(20, 20, false), DueRuns { runs: vec![20 * S], missed: 0, next: 30 * S });
+        assert_eq!(due(20, 55, false), DueRuns { runs: vec![50 * S], missed: 3, next: 60 * S });
         assert_eq!(
             due(20, 55, true),
-            Due { runs: vec![20 * S, 30 * S, 40 * S, 50 * S], missed: 0, next: 60 * S }
+            DueRuns { runs: vec![20 * S, 30 * S, 40 * S, 50 * S], missed: 0, next: 60 * S }
         );
 
         let late = due(0, 1_000_000_000, true);
@@ -206,14 +206,14 @@ mod tests {
         let minutes = schedule(0, false, "* * * * *");
         let minute = 60_000_000_000;
         let due = minutes.due(minute, 3 * minute + 1, &TimeZone::UTC, false);
-        assert_eq!(due, Due { runs: vec![3 * minute], missed: 2, next: 4 * minute });
+        assert_eq!(due, DueRuns { runs: vec![3 * minute], missed: 2, next: 4 * minute });
     }
 
     #[test]
     fn runs_between_two_ticks_are_all_made() {
         const MS: i64 = 1_000_000;
         let due = |now| schedule(50 * MS, true, "").due(50 * MS, now * MS, &TimeZone::UTC, false);
-        assert_eq!(due(160), Due { runs: vec![50 * MS, 100 * MS, 150 * MS], missed: 0, next: 200 * MS });
+        assert_eq!(due(160), DueRuns { runs: vec![50 * MS, 100 * MS, 150 * MS], missed: 0, next: 200 * MS });
         let after_downtime = due(5_000);
         assert_eq!((after_downtime.runs.len(), after_downtime.missed), (10, 90));
     }

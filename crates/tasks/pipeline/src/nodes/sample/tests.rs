@@ -16,7 +16,7 @@ fn every() -> impl Strategy<Value = i64> {
 
 proptest! {
     #[test]
-    fn every_so_manieth_of_a_group((points, write) in points(), n in prop_oneof![-3..0i64, 1..5i64]) {
+    fn every_nth_point_of_a_group((points, write) in points(), n in prop_oneof![-3..0i64, 1..5i64]) {
         let ran = run(&format!("stream|from().groupBy('h')|sample({n})|log()"), &points, write);
         let mut counts: BTreeMap<&str, i64> = BTreeMap::new();
         let keep = |point: &&Point| {
@@ -29,7 +29,7 @@ proptest! {
     }
 
     #[test]
-    fn every_so_manieth_of_a_batch((points, write) in points(), n in 1..5i64, size in 1..6usize) {
+    fn every_nth_point_of_a_batch((points, write) in points(), n in 1..5i64, size in 1..6usize) {
         let ran = run(&windowed(size, &format!("|sample({n})")), &points, write);
         let wanted =
             logged_batches(&points, size, |points| (0..points.len()).map(|at| at as i64 % n == 0).collect());

@@ -106,9 +106,12 @@ pub(super) fn clean(key: &str) -> String {
         }
     }
 
-    match (rooted, parts.join("/")) {
-        (true, path) => format!("/{path}"),
-        (false, path) if path.is_empty() => ".".into(),
-        (false, path) => path,
+    let path = parts.join("/");
+    if rooted {
+        format!("/{path}")
+    } else if path.is_empty() {
+        ".".into()
+    } else {
+        path
     }
 }

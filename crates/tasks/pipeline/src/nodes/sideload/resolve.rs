@@ -7,14 +7,14 @@ use crate::logfmt::pair;
 use crate::tag_map::TagMap;
 use model::{Name, Rows, SeriesTable, TagColumn, TagSet, Value};
 use std::sync::Arc;
-use template::{Template, Value as Shown};
+use template::{Template, Value as TemplateValue};
 
 /// Series with numbers from here on are not cached, which bounds the memory.
 const REMEMBERED: usize = 1 << 17;
 
 /// A field or tag to look up.
 #[derive(Debug)]
-pub(super) struct Wanted {
+pub(super) struct Lookup {
     pub name: Name,
     /// Its key in the source.
     pub key: String,
@@ -26,13 +26,13 @@ pub(super) struct Wanted {
 pub(super) struct Rules {
     /// Templates of the places to search, which get the point's tags.
     pub order: Vec<Template>,
-    pub fields: Vec<Wanted>,
-    pub tags: Vec<Wanted>,
+    pub fields: Vec<Lookup>,
+    pub tags: Vec<Lookup>,
 }
 
 /// Results for the points of one series.
 #[derive(Debug)]
-pub(super) struct Resolved {
+pub(super) struct Resolution {
     /// One value for each field. Empty if the places could not be determined.
     pub fields: Vec<Value>,
     /// All tags of the points, including new ones.
@@ -44,16 +44,16 @@ pub(super) struct Resolved {
 /// Cached results. They are not saved.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
-    series: Vec<Option<Known>>,
+    series: Vec<Option<CacheEntry>>,
     /// Number of the current run.
     run: u32,
 }
 
 #[derive(Debug)]
-struct Known {
+struct CacheEntry {
     /// The tags of the series, to notice when its number has been given to another series.
     tags: TagSet,
-    resolved: Arc<Resolved>,
+    resolved: Arc<Resolution>,
     /// The run in which `tags` was last checked.
     run: u32,
 }
@@ -71,10 +71,10 @@ impl Memory {
         content: &Content,
         rows: &Rows,
         series: &SeriesTable,
-    ) -> Vec<Arc<Resolved>> {
+    ) -> Vec<Arc<Resolution>> {
         match &rows.tags {
             TagColumn::Sets(sets) => {
-                let mut resolved: Vec<Arc<Resolved>> = Vec::with_capacity(sets.len());
+                let mut resolved: Vec<Arc<Resolution>> = Vec::with_capacity(sets.len());
                 for (at, tags) in sets.iter().enumerate() {
                     let same = at > 0 && sets[at - 1] == *tags;
                     resolved.push(match resolved.last() {
@@ -95,7 +95,7 @@ impl Memory {
         }
     }
 
-    fn of_series(&mut self, rules: &Rules, content: &Content, id: u32, tags: &TagSet) -> Arc<Resolved> {
+    fn of_series(&mut self, rules: &Rules, content: &Content, id: u32, tags: &TagSet) -> Arc<Resolution> {
         let at = id as usize;
         if at >= REMEMBERED {
             return Arc::new(rules.resolve(content, tags));
@@ -111,7 +111,7 @@ impl Memory {
             }
             place => {
                 let resolved = Arc::new(rules.resolve(content, tags));
-                *place = Some(Known { tags: tags.clone(), resolved: resolved.clone(), run: self.run });
+                *place = Some(CacheEntry { tags: tags.clone(), resolved: resolved.clone(), run: self.run });
                 resolved
             }
         }
@@ -119,16 +119,16 @@ impl Memory {
 }
 
 impl Rules {
-    pub fn resolve(&self, content: &Content, tags: &TagSet) -> Resolved {
+    pub fn resolve(&self, content: &Content, tags: &TagSet) -> Resolution {
         let order = match self.places(tags) {
             Ok(order) => order,
             Err(problem) => {
-                return Resolved { fields: Vec::new(), tags: tags.clone(), problems: vec![problem] };
+                return Resolution { fields: Vec::new(), tags: tags.clone(), problems: vec![problem] };
             }
         };
 
         let mut problems = Vec::new();
-        let mut value = |wanted: &Wanted| {
+        let mut value = |wanted: &Lookup| {
             let Some(datum) = content.lookup(&order, &wanted.key) else { return wanted.default.clone() };
             convert(datum, &wanted.default).unwrap_or_else(|why| {
                 let mut pairs = String::new();
@@ -148,14 +148,14 @@ impl Rules {
             }
         }
 
-        Resolved { fields, tags: all, problems }
+        Resolution { fields, tags: all, problems }
     }
 
     fn places(&self, tags: &TagSet) -> Result<Vec<String>, (String, String)> {
         let view = TagMap(tags);
         let place = |template: &Template| {
             let mut place = String::new();
-            template.render_value(Shown::Map(&view), &mut place).map_err(|error| {
+            template.render_value(TemplateValue::Map(&view), &mut place).map_err(|error| {
                 let mut pairs = String::new();
                 pair(&mut pairs, "order", template.source());
                 (format!("failed to evaluate order template: {error}"), pairs)

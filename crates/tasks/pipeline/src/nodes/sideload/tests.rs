@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[test]
-fn keys_are_paths_without_detours() {
+fn keys_are_normalized_as_paths() {
     for (key, expected) in [
         ("cpu", "cpu"),
         ("a//b/", "a/b"),
@@ -25,7 +25,7 @@ fn keys_are_paths_without_detours() {
 }
 
 #[test]
-fn values_become_what_the_default_is() {
+fn values_are_converted_to_the_type_of_the_default() {
     let number = Datum::Number;
     let text = |text: &str| Datum::Text(text.into());
     let int = Value::Int(0);
@@ -147,7 +147,9 @@ proptest! {
             places.entry(["", "a", "b", "all"][place]).or_default().insert(keys[key].clone(), datum);
         }
         let mut content = Content::default();
-        places.into_iter().for_each(|(place, values)| content.add(place, values, &keys));
+        for (place, values) in places {
+            content.add(place, values, &keys);
+        }
         let (by_hand, errors): (Vec<Point>, Vec<u64>) = points.iter().map(|point| by_hand(point, &content)).unzip();
         let (lines, counted) = logged(SCRIPT, &content, &points, write);
         let expected = logged("stream|from().groupBy('t')|log()", &content, &by_hand, 1).0;

@@ -1,7 +1,7 @@
-//! An isolated member cannot tell a silent group from one that writes to other members. It judges the groups that it has seen
+//! An isolated member cannot distinguish a silent group from one that writes to other members. It judges the groups that it has seen
 //! during the isolation. It also judges those that wrote to it just before, as long as most of them still do.
 
-use super::{Sent, Stats};
+use super::{PointCount, Stats};
 use crate::node::{Cx, Isolation};
 use crate::state::States;
 use model::TagSet;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// is far above any count, and leaves it exact as a float.
 pub(super) const SEEN: i64 = 1 << 52;
 
-impl Sent {
+impl PointCount {
     pub(super) fn count(&self) -> i64 {
         self.emitted & !SEEN
     }
@@ -28,18 +28,21 @@ impl Sent {
 }
 
 /// The groups to report in this count. `None` if the member is isolated and can judge none.
-pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<Sent>) -> Option<Vec<u32>> {
+pub(super) fn judged(stats: &Stats, cx: &Cx<'_>, states: &mut States<PointCount>) -> Option<Vec<u32>> {
     let mut groups = states.used();
     let isolation = stats.isolation.as_deref();
-    let Some((isolation, first)) = isolation.zip(isolation.and_then(|one| one.began_by(cx.identity))) else {
+    let Some((isolation, first)) =
+        isolation.zip(isolation.and_then(|isolation| isolation.began_by(cx.identity)))
+    else {
         // A cluster that was recovered from an isolated member has its marks.
         for &group in &groups {
-            if states.peek(group).is_some_and(Sent::is_seen) {
+            if states.peek(group).is_some_and(PointCount::is_seen) {
                 states.get(group).emitted &= !SEEN;
             }
         }
         return Some(groups);
     };
+
     let local = wrote_before(isolation, stats.interval, cx, &groups);
     let active = local.iter().filter(|group| states.peek(**group).is_some_and(|sent| sent.entry >= first));
     let most_are_active = active.count() * 2 > local.len();

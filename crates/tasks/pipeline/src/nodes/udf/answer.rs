@@ -1,8 +1,8 @@
-//! Answers of agents, as they come back to the node through the log of its shard.
+//! Responses of agents, as they come back to the node through the log of its shard.
 
 use serde::{Deserialize, Serialize};
 
-/// A piece of an answer. A large answer comes in several entries of the log.
+/// A piece of a response. A large response comes in several entries of the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Part {
     /// Further output of the agent: [`super::data::Data`], one after another.
@@ -28,9 +28,9 @@ pub enum End {
 /// The reaction to the failure of an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Failure {
-    /// Nobody listens at the agent's socket. Somebody will.
+    /// Nothing listens on the agent's socket yet.
     Away,
-    /// Another agent may do better.
+    /// Restarting the agent may help.
     Temporary,
     Final,
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
-/// Bytes after which a piece of input ends. Answers for small pieces come sooner.
+/// Bytes after which a piece of input ends. Responses for small pieces come sooner.
 const PIECE_BYTES: usize = 32 << 10;
 
 /// Encoded input for an agent: points, or whole batches.
@@ -55,10 +55,10 @@ pub fn encode(cx: &Cx<'_>, input: &Message) -> Vec<Input> {
     match input {
         Message::None => {}
         Message::Stream(run) => {
-            let mut groups: BTreeMap<u32, Grouped> = BTreeMap::new();
+            let mut groups: BTreeMap<u32, AgentGroup> = BTreeMap::new();
             for (row, &group) in run.groups.iter().enumerate() {
-                let Grouped { id, dimensions, by_name } =
-                    groups.entry(group).or_insert_with(|| Grouped::new(&cx.group(group)));
+                let AgentGroup { id, dimensions, by_name } =
+                    groups.entry(group).or_insert_with(|| AgentGroup::new(&cx.group(group)));
                 let origin = run.rows.origins.get(row);
                 pieces.push(&Data::Point(Point {
                     name: origin.name.clone(),
@@ -73,7 +73,7 @@ pub fn encode(cx: &Cx<'_>, input: &Message) -> Vec<Input> {
         }
         Message::Batches(batches) => {
             for batch in batches {
-                let Grouped { id, by_name, .. } = Grouped::new(&cx.group(batch.group));
+                let AgentGroup { id, by_name, .. } = AgentGroup::new(&cx.group(batch.group));
                 let name = batch.origin.name.clone();
                 let tags = batch.tags.clone();
                 let begun = name.clone();
@@ -96,15 +96,15 @@ pub fn encode(cx: &Cx<'_>, input: &Message) -> Vec<Input> {
 }
 
 /// A group as agents see it.
-struct Grouped {
+struct AgentGroup {
     id: Name,
     dimensions: Vec<Name>,
     by_name: bool,
 }
 
-impl Grouped {
-    fn new(group: &Group) -> Grouped {
-        Grouped {
+impl AgentGroup {
+    fn new(group: &Group) -> AgentGroup {
+        AgentGroup {
             id: group.id().into(),
             dimensions: group.tags.iter().map(|(key, _)| key.into()).collect(),
             by_name: group.name.is_some(),
@@ -145,10 +145,12 @@ pub fn decode(cx: &mut Cx<'_>, output: &[u8]) -> Result<Message, String> {
         }
     }
 
-    Ok(match (batches.is_empty(), points.is_empty() || is_in_batch) {
-        (false, _) => Message::Batches(batches),
-        (true, false) => Message::Stream(run(cx, points)),
-        (true, true) => Message::None,
+    Ok(if !batches.is_empty() {
+        Message::Batches(batches)
+    } else if points.is_empty() || is_in_batch {
+        Message::None
+    } else {
+        Message::Stream(run(cx, points))
     })
 }
 

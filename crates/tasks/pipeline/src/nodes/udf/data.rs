@@ -1,4 +1,4 @@
-//! Input and output of agents of user-defined functions, as plain values. The crate `udf` brings them to the agents.
+//! Input and output of agents of user-defined functions, as plain values. The crate `udf` sends them to the agents.
 
 use crate::edge::EdgeKind;
 use model::{Kind, Name, TagSet, Time, Value};
@@ -14,7 +14,7 @@ pub struct Info {
     pub options: BTreeMap<String, Vec<Kind>>,
 }
 
-/// The functions that scripts can use, by name. The error of a configured one says why its agent cannot be asked.
+/// The functions that scripts can use, by name. The error of a configured one explains why its agent is unavailable.
 pub type Functions = BTreeMap<String, Result<Info, String>>;
 
 /// The configuration with which an agent is started.

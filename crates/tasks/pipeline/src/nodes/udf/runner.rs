@@ -1,4 +1,4 @@
-//! The node at work: its input on the way to the agent, and the answers.
+//! The UDF operator: queues input for the agent, and processes its responses.
 
 use super::answer::{End, Failure, Part};
 use super::convert::{self, Input};
@@ -35,12 +35,12 @@ pub struct Runner {
 pub struct Session {
     /// Index and sequence of the call that started the agent. `None` if there is no agent.
     agent: Option<(u64, u32)>,
-    /// The state of the agent after all input that it has answered for. Empty if it has none.
+    /// The state of the agent after all input that it has acknowledged. Empty if it has none.
     snapshot: Arc<ByteBuf>,
-    /// Input that the agent has not answered for.
+    /// Input that the agent has not acknowledged.
     waiting: VecDeque<Input>,
     waiting_bytes: usize,
-    /// Parts of an answer that is not complete.
+    /// Parts of a response that is not complete.
     #[serde(with = "serde_bytes")]
     output: Vec<u8>,
     #[serde(with = "serde_bytes")]
@@ -107,14 +107,17 @@ impl Node for Runner {
         Vec::new()
     }
 
-    fn answer(&self, cx: &mut Cx<'_>, states: &mut States<Session>, answer: &Answer) -> Vec<Flow> {
+    fn on_response(&self, cx: &mut Cx<'_>, states: &mut States<Session>, response: &Answer) -> Vec<Flow> {
         let session = states.get(0);
-        if session.agent != Some(answer.call) {
+        if session.agent != Some(response.call) {
             return Vec::new();
         }
 
-        let part = Part::decode(&answer.bytes).unwrap_or_else(|why| {
-            Part::only(End::Failed(Failure::Final, format!("the answer of the agent cannot be read: {why}")))
+        let part = Part::decode(&response.bytes).unwrap_or_else(|why| {
+            Part::only(End::Failed(
+                Failure::Final,
+                format!("the response of the agent cannot be read: {why}"),
+            ))
         });
         cx.expect_bytes(part.output.len() + part.snapshot.len());
         session.output.extend(part.output);
@@ -123,7 +126,7 @@ impl Node for Runner {
         match part.end {
             End::More => Vec::new(),
             End::Taken(count) => {
-                let output = session.take_answer(count);
+                let output = session.complete_response(count);
                 let output = convert::decode(cx, &output).unwrap_or_else(|why| {
                     cx.error(1, || format!("the output of the agent cannot be read: {why}"));
                     Message::None
@@ -162,8 +165,8 @@ impl Node for Runner {
 }
 
 impl Session {
-    /// Takes a complete answer for so many points and ends of batches. Returns the output.
-    fn take_answer(&mut self, mut count: u64) -> Vec<u8> {
+    /// Takes a complete response for so many points and ends of batches. Returns the output.
+    fn complete_response(&mut self, mut count: u64) -> Vec<u8> {
         self.snapshot = Arc::new(std::mem::take(&mut self.next_snapshot).into());
         if count > 0 {
             self.failures = 0;
@@ -177,7 +180,7 @@ impl Session {
 }
 
 impl Runner {
-    /// Has an agent started that goes on where the last complete answer ends.
+    /// Starts an agent that resumes where the last complete response ends.
     fn start(&self, cx: &mut Cx<'_>, session: &mut Session) {
         session.output.clear();
         session.next_snapshot.clear();

@@ -1,11 +1,11 @@
 //! The union of batches.
 
-use super::queues::{Let, What};
-use super::{Arrived, Edge, Rules};
+use super::queues::{ItemKind, ReleasedItem};
+use super::{Edge, InputTimes, Rules};
 use crate::edge::{Batch, Message};
 use crate::group::Group;
-use crate::merge::kept::Kept;
-use crate::merge::limit::give_back;
+use crate::merge::limit::shrink_if_oversized;
+use crate::merge::queue::RowQueue;
 use crate::node::Cx;
 use model::{Name, Origin, SeriesTable, TagSet, Time};
 use serde::{Deserialize, Serialize};
@@ -17,34 +17,34 @@ pub struct Batches;
 
 /// The batches of one parent that wait.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Waiting {
-    batches: VecDeque<Held>,
+pub struct BatchQueue {
+    batches: VecDeque<QueuedBatch>,
     /// Points in them.
     points: usize,
 }
 
-impl Waiting {
-    fn put(&mut self, held: Held) {
+impl BatchQueue {
+    fn put(&mut self, held: QueuedBatch) {
         self.points += held.rows.len();
         self.batches.push_back(held);
     }
 
-    fn take(&mut self) -> Option<Held> {
+    fn take(&mut self) -> Option<QueuedBatch> {
         let held = self.batches.pop_front()?;
         self.points = self.points.saturating_sub(held.rows.len());
-        give_back(&mut self.batches);
+        shrink_if_oversized(&mut self.batches);
         Some(held)
     }
 }
 
 /// A batch that waits.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Held {
+pub struct QueuedBatch {
     group: Group,
     origin: (Name, Name, Name),
     tags: TagSet,
     time: Time,
-    rows: Kept,
+    rows: RowQueue,
 }
 
 fn as_batches(message: &Message) -> &[Batch] {
@@ -55,11 +55,11 @@ fn as_batches(message: &Message) -> &[Batch] {
 }
 
 impl Edge for Batches {
-    type Kept = Waiting;
+    type Backlog = BatchQueue;
 
-    fn arrived(message: &Message) -> Arrived<'_> {
+    fn arrived(message: &Message) -> InputTimes<'_> {
         let batches = as_batches(message);
-        Arrived {
+        InputTimes {
             times: Cow::Owned(batches.iter().map(|batch| batch.time).collect()),
             ordinals: Cow::Owned(batches.iter().map(|batch| batch.ordinal).collect()),
         }
@@ -68,16 +68,16 @@ impl Edge for Batches {
     fn send(
         cx: &mut Cx<'_>,
         rules: &Rules,
-        kept: &mut [Waiting],
+        kept: &mut [BatchQueue],
         inputs: &mut [Message],
-        lets: &[Let],
+        released: &[ReleasedItem],
         ordinals: &[u32],
     ) -> Message {
-        let mut out = Vec::with_capacity(lets.len());
-        for (Let { source, what }, &ordinal) in lets.iter().zip(ordinals) {
+        let mut out = Vec::with_capacity(released.len());
+        for (ReleasedItem { source, what }, &ordinal) in released.iter().zip(ordinals) {
             let source = *source as usize;
             let sent = match what {
-                What::New(at) => as_batches(&inputs[source]).get(*at as usize).cloned().map(|batch| {
+                ItemKind::New(at) => as_batches(&inputs[source]).get(*at as usize).cloned().map(|batch| {
                     let space = rules.space(cx, source);
                     Batch { group: rules.group(cx, space, batch.group), ..batch }
                 }),
@@ -99,28 +99,28 @@ impl Edge for Batches {
         if out.is_empty() { Message::None } else { Message::Batches(out) }
     }
 
-    fn release_series(kept: &mut Waiting, series: &SeriesTable) {
+    fn release_series(kept: &mut BatchQueue, series: &SeriesTable) {
         for held in kept.batches.iter_mut() {
             held.rows.release_series(series);
         }
     }
 
-    fn inside(kept: &Waiting) -> usize {
+    fn inside(kept: &BatchQueue) -> usize {
         kept.points
     }
 
-    fn weight(kept: &Waiting, at: usize) -> usize {
+    fn weight(kept: &BatchQueue, at: usize) -> usize {
         1 + kept.batches.get(at).map_or(0, |held| held.rows.len())
     }
 
-    fn keep(cx: &Cx<'_>, space: usize, kept: &mut Waiting, input: &Message, rows: &[u32]) {
+    fn keep(cx: &Cx<'_>, space: usize, kept: &mut BatchQueue, input: &Message, rows: &[u32]) {
         for batch in rows.iter().filter_map(|&at| as_batches(input).get(at as usize)) {
-            let mut rows = Kept::default();
+            let mut rows = RowQueue::default();
             let all: Vec<u32> = (0..batch.rows.len() as u32).collect();
             rows.append(&batch.rows, &all, cx.series);
 
             let Origin { db, rp, name } = &*batch.origin;
-            kept.put(Held {
+            kept.put(QueuedBatch {
                 group: cx.spaces[space].get(batch.group),
                 origin: (db.clone(), rp.clone(), name.clone()),
                 tags: batch.tags.clone(),

@@ -1,4 +1,4 @@
-//! Decides when the data of a union's parents is sent on.
+//! Decides when the data of a union's parents is emitted.
 //!
 //! Each parent has a queue. Its low watermark is the time at the front of the queue or, if the queue is
 //! empty, the last such time. Everything up to the least low watermark is released, parent by parent, and
@@ -10,7 +10,7 @@
 //! wait for it until it sends something again.
 
 use crate::group::Group;
-use crate::merge::limit::give_back;
+use crate::merge::limit::shrink_if_oversized;
 use model::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -30,24 +30,24 @@ struct Queue {
 #[derive(Debug, Serialize, Deserialize)]
 struct Item {
     time: Time,
-    what: What,
+    what: ItemKind,
 }
 
 /// An item of a queue.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub enum What {
+pub enum ItemKind {
     /// The parent's next point or batch from earlier entries.
     Kept,
-    Over(Box<Over>),
+    Over(Box<QueuedMark>),
     /// A point or batch of the current entry, by its index. This variant must come last, because serde gives
-    /// a skipped variant no number of its own.
+    /// a skipped variant no number.
     #[serde(skip)]
     New(u32),
 }
 
 /// A mark that waits.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub struct Over {
+pub struct QueuedMark {
     /// The group in the output's grouping.
     pub group: Group,
     /// Time of a barrier. `None` is the end of the group.
@@ -56,20 +56,17 @@ pub struct Over {
 
 /// An item that is released.
 #[derive(Debug, PartialEq)]
-pub struct Let {
+pub struct ReleasedItem {
     /// Index of the parent.
     pub source: u32,
-    pub what: What,
+    pub what: ItemKind,
 }
 
 impl Queue {
     /// Removes items from the front, up to the first that is later than `mark`.
     #[inline]
     fn items_to(&mut self, mark: Time) -> impl Iterator<Item = Item> {
-        std::iter::from_fn(move || {
-            let due = self.items.front().is_some_and(|item| item.time <= mark);
-            due.then(|| self.items.pop_front()).flatten()
-        })
+        std::iter::from_fn(move || self.items.pop_front_if(|item| item.time <= mark))
     }
 }
 
@@ -82,12 +79,12 @@ impl Queues {
     /// Records which parents have sent something with an entry, and which are idle because they have sent
     /// nothing for `timeout` nanoseconds; 0 is forever. Returns true if one has become idle, so that
     /// something may be released.
-    pub fn update_idle(&mut self, now: Time, timeout: i64, came: impl Fn(usize) -> bool) -> bool {
+    pub fn update_idle(&mut self, now: Time, timeout: i64, has_input: impl Fn(usize) -> bool) -> bool {
         // Parents that all send once a minute are not idle in between.
-        let waits = self.len() > 0;
+        let has_backlog = self.len() > 0;
         let mut any = false;
         for (source, queue) in self.0.iter_mut().enumerate() {
-            if came(source) || queue.heard.is_none() || (!waits && !queue.idle) {
+            if has_input(source) || queue.heard.is_none() || (!has_backlog && !queue.idle) {
                 queue.heard = Some(now);
                 queue.idle = false;
             } else if !queue.idle && timeout > 0 && queue.heard.is_some_and(|at| at <= now - timeout) {
@@ -110,33 +107,33 @@ impl Queues {
     /// Adds an item to the queue of its parent. Returns true if it is at the front. Only then can it move a
     /// low watermark, so that something may be released.
     #[inline]
-    pub fn push(&mut self, source: usize, time: Time, what: What) -> bool {
+    pub fn push(&mut self, source: usize, time: Time, what: ItemKind) -> bool {
         let items = &mut self.0[source].items;
         items.push_back(Item { time, what });
         items.len() == 1
     }
 
-    /// Adds a mark that has no time of its own. It goes after everything that waits of the parent.
-    pub fn push_behind(&mut self, source: usize, over: Over, out: &mut Vec<Let>) {
-        let what = What::Over(Box::new(over));
+    /// Adds a mark that has no timestamp, at the end of the parent's queue.
+    pub fn push_behind(&mut self, source: usize, over: QueuedMark, out: &mut Vec<ReleasedItem>) {
+        let what = ItemKind::Over(Box::new(over));
         match self.0[source].items.back().map(|last| last.time) {
             Some(time) => {
                 self.push(source, time, what);
             }
-            None => out.push(Let { source: source as u32, what }),
+            None => out.push(ReleasedItem { source: source as u32, what }),
         }
     }
 
     /// Moves everything that can be released to `out`. With `drain` that is everything, because no more data
     /// comes.
     #[inline]
-    pub fn release(&mut self, drain: bool, out: &mut Vec<Let>) {
+    pub fn release(&mut self, drain: bool, out: &mut Vec<ReleasedItem>) {
         while let Some(mark) = self.mark(drain) {
             let before = out.len();
             // As in Kapacitor, the node on which `union` is called comes after those in the parentheses.
             for source in (1..self.0.len()).chain([0]) {
                 let due = self.0[source].items_to(mark);
-                out.extend(due.map(|item| Let { source: source as u32, what: item.what }));
+                out.extend(due.map(|item| ReleasedItem { source: source as u32, what: item.what }));
             }
             if out.len() == before {
                 return;
@@ -171,7 +168,7 @@ impl Queues {
         &mut self,
         mut excess: usize,
         weight: impl Fn(usize, usize) -> usize,
-        out: &mut Vec<Let>,
+        out: &mut Vec<ReleasedItem>,
     ) -> usize {
         let mut gone = vec![0; self.0.len()];
         while excess > 0
@@ -179,10 +176,10 @@ impl Queues {
         {
             for source in (1..self.0.len()).chain([0]) {
                 for item in self.0[source].items_to(mark) {
-                    let kept = item.what == What::Kept;
+                    let kept = item.what == ItemKind::Kept;
                     excess = excess.saturating_sub(if kept { weight(source, gone[source]) } else { 1 });
                     gone[source] += usize::from(kept);
-                    out.push(Let { source: source as u32, what: item.what });
+                    out.push(ReleasedItem { source: source as u32, what: item.what });
                 }
             }
         }
@@ -192,18 +189,18 @@ impl Queues {
     /// Returns the indices of the current entry's points or batches that still wait, in order. From now on
     /// they are kept items.
     pub fn settle(&mut self, source: usize) -> Vec<u32> {
-        give_back(&mut self.0[source].items);
+        shrink_if_oversized(&mut self.0[source].items);
         let mut left = Vec::new();
 
         // New items come after all kept ones.
         for item in self.0[source].items.iter_mut().rev() {
             match item.what {
-                What::New(at) => {
+                ItemKind::New(at) => {
                     left.push(at);
-                    item.what = What::Kept;
+                    item.what = ItemKind::Kept;
                 }
-                What::Kept => break,
-                What::Over(_) => {}
+                ItemKind::Kept => break,
+                ItemKind::Over(_) => {}
             }
         }
 

@@ -1,12 +1,12 @@
 //! The union of points. While an entry is fed, a point is represented by the number of its row. The output is
 //! gathered column by column from the entry's runs and from the points that were kept.
 
-use super::queues::{Let, What};
-use super::{Arrived, Edge, Rules};
+use super::queues::{ItemKind, ReleasedItem};
+use super::{Edge, InputTimes, Rules};
 use crate::edge::{Message, Run};
 use crate::group::Group;
-use crate::merge::kept::{Kept, own_tags};
-use crate::merge::limit::give_back;
+use crate::merge::limit::shrink_if_oversized;
+use crate::merge::queue::{RowQueue, own_tags};
 use crate::merge::{Pick, gather};
 use crate::node::Cx;
 use model::{Rows, SeriesTable};
@@ -20,7 +20,7 @@ pub struct Stream;
 /// The points of one parent that wait.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Points {
-    rows: Kept,
+    rows: RowQueue,
     /// The parent's group of each point. The number of a group may belong to another one by the time the
     /// point is sent.
     #[serde(with = "crate::repeated")]
@@ -35,10 +35,10 @@ fn as_run(message: &Message) -> Option<&Run> {
 }
 
 impl Edge for Stream {
-    type Kept = Points;
+    type Backlog = Points;
 
-    fn arrived(message: &Message) -> Arrived<'_> {
-        as_run(message).map_or_else(Arrived::default, |run| Arrived {
+    fn arrived(message: &Message) -> InputTimes<'_> {
+        as_run(message).map_or_else(InputTimes::default, |run| InputTimes {
             times: Cow::Borrowed(&run.rows.times),
             ordinals: Cow::Borrowed(&run.rows.ordinals),
         })
@@ -49,14 +49,14 @@ impl Edge for Stream {
         rules: &Rules,
         kept: &mut [Points],
         inputs: &mut [Message],
-        lets: &[Let],
+        released: &[ReleasedItem],
         ordinals: &[u32],
     ) -> Message {
-        if lets.is_empty() {
+        if released.is_empty() {
             return Message::None;
         }
 
-        let (picks, groups) = picked(cx, rules, kept, inputs, lets);
+        let (picks, groups) = picked(cx, rules, kept, inputs, released);
         let none = Rows::empty(rules.origin(&Arc::new(model::Origin {
             db: "".into(),
             rp: "".into(),
@@ -75,9 +75,9 @@ impl Edge for Stream {
 
         for (source, kept) in kept.iter_mut().enumerate() {
             let gone = picks.iter().filter(|pick| pick.part as usize == source).count();
-            kept.rows.give(gone);
+            kept.rows.remove_front(gone);
             kept.groups.drain(..gone);
-            give_back(&mut kept.groups);
+            shrink_if_oversized(&mut kept.groups);
         }
 
         let groups_end = groups.iter().max().map_or(0, |max| max + 1);
@@ -110,16 +110,16 @@ fn picked(
     rules: &Rules,
     kept: &[Points],
     inputs: &[Message],
-    lets: &[Let],
+    released: &[ReleasedItem],
 ) -> (Vec<Pick>, Vec<u32>) {
     let runs: Vec<Option<&Run>> = inputs.iter().map(as_run).collect();
     let spaces: Vec<usize> = (0..runs.len()).map(|source| rules.space(cx, source)).collect();
     let mut taken = vec![0; kept.len()];
-    let mut picks = Vec::with_capacity(lets.len());
-    let mut groups = Vec::with_capacity(lets.len());
-    for Let { source, what } in lets {
+    let mut picks = Vec::with_capacity(released.len());
+    let mut groups = Vec::with_capacity(released.len());
+    for ReleasedItem { source, what } in released {
         let at = *source as usize;
-        if let (What::New(row), Some(run)) = (what, runs[at]) {
+        if let (ItemKind::New(row), Some(run)) = (what, runs[at]) {
             picks.push(Pick { part: (kept.len() + at) as u32, row: *row });
             groups.push(rules.group(cx, spaces[at], run.groups[*row as usize]));
         } else {

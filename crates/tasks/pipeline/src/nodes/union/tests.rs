@@ -2,7 +2,7 @@
 
 use super::Union;
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput};
 use crate::group::{Group, GroupBy};
 use crate::merge::limit::Limit;
 use crate::node::{Definition, Turn};
@@ -23,9 +23,9 @@ struct Setup {
 #[derive(Clone, Debug)]
 enum Step {
     /// A point or a batch.
-    Point(Written),
-    /// A mark from a parent of [`Written::parents`] for the group of the point.
-    Mark(usize, Written, Option<Time>),
+    Point(TestInput),
+    /// A mark from a parent of [`TestInput::parents`] for the group of the point.
+    Mark(usize, TestInput, Option<Time>),
     /// The clock moves.
     Tick,
 }
@@ -41,23 +41,23 @@ struct Model<'a> {
     setup: &'a Setup,
     queues: Vec<VecDeque<(Time, Item)>>,
     lows: Vec<Option<Time>>,
-    put_off: Vec<Sent>,
+    put_off: Vec<Emission>,
     /// Output since it was last taken.
-    sent: Vec<Sent>,
+    sent: Vec<Emission>,
 }
 
 impl Model<'_> {
-    fn group(&self, parent: usize, written: &Written) -> String {
+    fn group(&self, parent: usize, written: &TestInput) -> String {
         let by = &self.setup.parents[parent];
         let tags = if by.all { written.tags() } else { written.tags().project(&by.tags) };
         Group { tags, name: by.by_name.then(|| self.name(written).into()) }.id()
     }
 
-    fn name(&self, written: &Written) -> String {
+    fn name(&self, written: &TestInput) -> String {
         if self.setup.rename.is_empty() { written.name() } else { self.setup.rename.clone() }
     }
 
-    fn data(&self, parent: usize, written: &Written) -> Out {
+    fn data(&self, parent: usize, written: &TestInput) -> Out {
         let by = &self.setup.parents[parent];
         let of_group = if by.all { written.tags() } else { written.tags().project(&by.tags) };
         let batch = self.setup.edge == EdgeKind::Batch;
@@ -132,9 +132,9 @@ impl Model<'_> {
                     let Some((_, item)) = queue.pop_front() else { break };
                     emitted = true;
                     self.sent.push(match item {
-                        Item::Data(out) => Sent::Data(out),
-                        Item::Barrier(group, time) => Sent::Barrier(group, time),
-                        Item::Delete(group) => Sent::Delete(group),
+                        Item::Data(out) => Emission::Data(out),
+                        Item::Barrier(group, time) => Emission::Barrier(group, time),
+                        Item::Delete(group) => Emission::Delete(group),
                     });
                 }
             }
@@ -145,13 +145,14 @@ impl Model<'_> {
         }
     }
 
-    /// Returns the data that points released. Marks wait for a walk, and a group that continues is not over.
+    /// Returns the data that points released. Marks wait for a walk, and a group that continues is not deleted.
     fn fed(&mut self) -> Vec<Out> {
         let mut outs = Vec::new();
         for sent in std::mem::take(&mut self.sent) {
             match sent {
-                Sent::Data(out) => {
-                    self.put_off.retain(|mark| !matches!(mark, Sent::Delete(group) if *group == out.group));
+                Emission::Data(out) => {
+                    self.put_off
+                        .retain(|mark| !matches!(mark, Emission::Delete(group) if *group == out.group));
                     outs.push(out);
                 }
                 mark => self.put_off.push(mark),
@@ -160,7 +161,7 @@ impl Model<'_> {
         outs
     }
 
-    fn walked(&mut self) -> Vec<Sent> {
+    fn walked(&mut self) -> Vec<Emission> {
         let mut all = std::mem::take(&mut self.put_off);
         all.append(&mut self.sent);
         all
@@ -179,7 +180,7 @@ fn check(setup: &Setup, steps: &[Step], cuts: &[bool], saves: &[bool]) {
         sent: Vec::new(),
     };
 
-    let mut entry: Vec<Written> = Vec::new();
+    let mut entry: Vec<TestInput> = Vec::new();
     let mut expected: Vec<Out> = Vec::new();
     for (at, step) in steps.iter().enumerate() {
         if saves[at % saves.len()] {
@@ -224,7 +225,7 @@ fn check(setup: &Setup, steps: &[Step], cuts: &[bool], saves: &[bool]) {
                         let time = *time;
                         model.queues[parent].push_back((time, Item::Delete(group)));
                     }
-                    (None, None) => model.sent.push(Sent::Delete(group)),
+                    (None, None) => model.sent.push(Emission::Delete(group)),
                 }
 
                 assert_eq!(fixture.mark(parent, written, *barrier), model.walked());
@@ -277,7 +278,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
             let time = (at as i64 / 3 + off) * SECOND;
             let parents: u8 = if parents == 7 { 3 } else { 1_u8 << (parents % 3) };
             let rows = rows.into_iter().map(|(at, fields)| (time - at * SECOND, fields)).collect();
-            let written = Written { parents, h, c, time, fields, at: at as i64, rows };
+            let written = TestInput { parents, h, c, time, fields, at: at as i64, rows };
             match kind {
                 0 => Step::Mark(usize::from(parents), written, Some(time)),
                 1 => Step::Mark(usize::from(parents), written, None),
@@ -319,9 +320,9 @@ fn all_groups_of_a_task_meet_in_one_place() {
     assert!(Union::default().spans_groups(EdgeKind::Batch));
 }
 
-fn point(parents: u8, second: i64) -> Written {
+fn point(parents: u8, second: i64) -> TestInput {
     let time = second * SECOND;
-    Written { parents, h: 0, c: 0, time, fields: 1, at: second, rows: vec![(time, 1), (time, 1)] }
+    TestInput { parents, h: 0, c: 0, time, fields: 1, at: second, rows: vec![(time, 1), (time, 1)] }
 }
 
 fn of_two(limit: usize, edge: EdgeKind) -> Fixture {
@@ -334,21 +335,22 @@ fn seconds(outs: &[Out]) -> Vec<i64> {
 }
 
 #[test]
-fn of_too_many_points_the_oldest_go_on_and_none_is_lost() {
+fn overflow_emits_the_oldest_points_and_loses_none() {
     let mut fixture = of_two(32, EdgeKind::Stream);
-    let entry = |seconds: std::ops::Range<i64>| -> Vec<Written> { seconds.map(|at| point(1, at)).collect() };
+    let entry =
+        |seconds: std::ops::Range<i64>| -> Vec<TestInput> { seconds.map(|at| point(1, at)).collect() };
     assert_eq!(fixture.feed(&entry(0..20)), []);
     assert_eq!(fixture.feed(&entry(20..40)), []);
     assert_eq!(fixture.take_logs(), [""; 0]);
 
     fixture.save_and_load();
-    // When more than the limit waits, the excess and a sixteenth of the limit are sent on.
+    // When more than the limit waits, the excess and a sixteenth of the limit are emitted.
     assert_eq!(seconds(&fixture.feed(&entry(40..41))), (0..10).collect::<Vec<_>>());
 
-    let told = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
-    assert_eq!(fixture.take_logs(), [told]);
+    let message = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
+    assert_eq!(fixture.take_logs(), [message]);
 
-    // The parent sends again. Its late points are sent on, and the rest is in order again.
+    // The parent sends again. Its late points are emitted, and the rest is in order again.
     assert_eq!(seconds(&fixture.feed(&[point(2, 5), point(2, 12)])), [5, 10, 11, 12, 12]);
     assert_eq!(fixture.turn(Turn::Finish).len(), 28);
     assert_eq!(fixture.errors(), 0);
@@ -360,7 +362,7 @@ fn marks_and_the_points_of_batches_count() {
     for second in 1..5 {
         assert_eq!(fixture.mark(0, &point(1, 0), Some(second * SECOND)), []);
     }
-    assert_eq!(fixture.mark(0, &point(1, 0), Some(5 * SECOND)), [Sent::Barrier(String::new(), SECOND)]);
+    assert_eq!(fixture.mark(0, &point(1, 0), Some(5 * SECOND)), [Emission::Barrier(String::new(), SECOND)]);
     // Marks are not points, so nothing is logged.
     assert_eq!(fixture.take_logs(), [""; 0]);
 

@@ -5,8 +5,8 @@
 //! The buffer keeps points in the order of arrival. They are sorted when a batch is made.
 
 use super::ahead::WindowsAhead;
-use super::{Held, Window, marks};
-use crate::buffer::Wanted;
+use super::{Window, WindowState, marks};
+use crate::buffer::Projection;
 use crate::edge::{Batch, Flow, Mark, Message};
 use crate::node::{Cx, Node};
 use crate::nodes::log::rfc3339;
@@ -17,12 +17,12 @@ use std::sync::Arc;
 
 pub struct ByLateTime {
     pub window: Window,
-    pub wanted: Wanted,
+    pub wanted: Projection,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Waiting {
-    held: Held,
+pub struct LateWindowState {
+    held: WindowState,
     /// Time of the newest point, or that of a barrier plus the lateness.
     newest: Time,
     phase: Phase,
@@ -44,36 +44,36 @@ enum Phase {
 }
 
 impl Node for ByLateTime {
-    type State = Waiting;
+    type State = LateWindowState;
 
-    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<Waiting>, inputs: &mut [Message]) -> Message {
+    fn feed(&self, cx: &mut Cx<'_>, states: &mut States<LateWindowState>, inputs: &mut [Message]) -> Message {
         let Message::Stream(run) = &inputs[0] else { return Message::None };
         let mut batches = Vec::new();
         let mut late = 0;
         let mut newest = Time::MIN;
         let mut ahead = WindowsAhead::new(cx.now, &self.window);
         for (row, &group) in run.groups.iter().enumerate() {
-            let waiting = states.get(group);
+            let state = states.get(group);
             let time = run.rows.times[row];
-            if waiting.phase != Phase::New && ahead.resets(time, self.certain(waiting)) {
-                waiting.held.buffer.drop_from(|buffered| ahead.is_ahead(buffered, time));
-                waiting.phase = Phase::New;
+            if state.phase != Phase::New && ahead.resets(time, self.watermark(state)) {
+                state.held.buffer.drop_from(|buffered| ahead.is_ahead(buffered, time));
+                state.phase = Phase::New;
             }
 
-            if waiting.phase == Phase::New {
-                waiting.held.started(run.rows.origins.get(row));
-                waiting.newest = time;
-                waiting.phase = Phase::First { next: time };
-            } else if time < self.certain(waiting) {
+            if state.phase == Phase::New {
+                state.held.started(run.rows.origins.get(row));
+                state.newest = time;
+                state.phase = Phase::First { next: time };
+            } else if time < self.watermark(state) {
                 late += 1;
-                newest = newest.max(waiting.newest);
+                newest = newest.max(state.newest);
                 continue;
             }
 
-            waiting.held.buffer.push(&run.rows, row, cx.series, &self.wanted);
-            waiting.meet(time);
-            let certain = self.certain(waiting);
-            self.advance(cx, waiting, group, run.rows.ordinals[row], certain, &mut batches);
+            state.held.buffer.push(&run.rows, row, cx.series, &self.wanted);
+            state.record_time(time);
+            let watermark = self.watermark(state);
+            self.advance(cx, state, group, run.rows.ordinals[row], watermark, &mut batches);
         }
 
         if let Some((windows, why)) = ahead.reset_error() {
@@ -81,11 +81,15 @@ impl Node for ByLateTime {
         }
 
         if late > 0 {
-            let ahead = newest > cx.now;
-            cx.error(late, || if ahead { format!(
-                    "late point dropped: an earlier one of its group is ahead of the server's clock, at {}",
-                    rfc3339(newest)
-                ) } else { "late point dropped: older than the window's lateness allows".into() });
+            let message = if newest > cx.now {
+                let at = rfc3339(newest);
+                format!(
+                    "late point dropped: an earlier one of its group is ahead of the server's clock, at {at}"
+                )
+            } else {
+                "late point dropped: older than the window's lateness allows".into()
+            };
+            cx.error(late, || message);
         }
 
         if batches.is_empty() { Message::None } else { Message::Batches(batches) }
@@ -94,11 +98,11 @@ impl Node for ByLateTime {
     fn mark(
         &self,
         cx: &mut Cx<'_>,
-        states: &mut States<Waiting>,
+        states: &mut States<LateWindowState>,
         _input: usize,
         marks: Vec<Mark>,
     ) -> Vec<Flow> {
-        marks::each(self, cx, states, marks, |cx, states, group, time| {
+        marks::apply(self, cx, states, marks, |cx, states, group, time| {
             let mut batches = Vec::new();
             self.barrier(cx, states.get(group), group, time, &mut batches);
             batches
@@ -108,35 +112,35 @@ impl Node for ByLateTime {
 
 impl ByLateTime {
     /// Returns the low watermark. Older points are dropped.
-    fn certain(&self, waiting: &Waiting) -> Time {
-        waiting.newest.saturating_sub(self.window.lateness)
+    fn watermark(&self, state: &LateWindowState) -> Time {
+        state.newest.saturating_sub(self.window.lateness)
     }
 
-    /// Takes all steps that are possible with the low watermark `certain`.
+    /// Takes all steps that are possible with the low watermark `watermark`.
     fn advance(
         &self,
         cx: &Cx<'_>,
-        waiting: &mut Waiting,
+        state: &mut LateWindowState,
         group: u32,
         ordinal: u32,
-        certain: Time,
+        watermark: Time,
         batches: &mut Vec<Batch>,
     ) {
         loop {
-            match waiting.phase {
-                Phase::First { next } if next <= certain => {
-                    waiting.phase = after(next, self.window.first_emit(next));
+            match state.phase {
+                Phase::First { next } if next <= watermark => {
+                    state.phase = after(next, self.window.first_emit(next));
                 }
-                Phase::Next { next, .. } if next <= certain => {
-                    waiting.phase = after(next, self.window.next_emit(next));
+                Phase::Next { next, .. } if next <= watermark => {
+                    state.phase = after(next, self.window.next_emit(next));
                 }
-                Phase::Batch { due } if due <= certain => {
-                    let (batch, next) = self.batch(cx, waiting, group, ordinal, due);
+                Phase::Batch { due } if due <= watermark => {
+                    let (batch, next) = self.batch(cx, state, group, ordinal, due);
                     batches.push(batch);
                     if due == Time::MAX {
                         return;
                     }
-                    waiting.phase = Phase::Next { from: due, next };
+                    state.phase = Phase::Next { from: due, next };
                 }
                 _ => return,
             }
@@ -148,14 +152,14 @@ impl ByLateTime {
     fn batch(
         &self,
         cx: &Cx<'_>,
-        waiting: &mut Waiting,
+        state: &mut LateWindowState,
         group: u32,
         ordinal: u32,
         due: Time,
     ) -> (Batch, Time) {
         let oldest = due.saturating_sub(self.window.period);
-        waiting.held.buffer.drop_until(|time| time >= oldest);
-        let mut batch = waiting.held.batch(cx, group, ordinal, due);
+        state.held.buffer.drop_until(|time| time >= oldest);
+        let mut batch = state.held.batch(cx, group, ordinal, due);
         let times = Arc::clone(&batch.rows.times);
         let mut rows: Vec<u32> =
             (0..times.len() as u32).filter(|&row| (oldest..due).contains(&times[row as usize])).collect();
@@ -166,32 +170,39 @@ impl ByLateTime {
         (batch, next.unwrap_or(Time::MAX))
     }
 
-    fn barrier(&self, cx: &Cx<'_>, waiting: &mut Waiting, group: u32, time: Time, batches: &mut Vec<Batch>) {
+    fn barrier(
+        &self,
+        cx: &Cx<'_>,
+        state: &mut LateWindowState,
+        group: u32,
+        time: Time,
+        batches: &mut Vec<Batch>,
+    ) {
         let newest = time.saturating_add(self.window.lateness);
-        if waiting.phase == Phase::New {
-            waiting.held.started(&marks::origin());
-            waiting.newest = newest;
+        if state.phase == Phase::New {
+            state.held.started(&marks::origin());
+            state.newest = newest;
         }
 
-        waiting.newest = waiting.newest.max(newest);
-        self.advance(cx, waiting, group, 0, time, batches);
+        state.newest = state.newest.max(newest);
+        self.advance(cx, state, group, 0, time, batches);
 
         // A barrier has the effect of a point with its time.
-        match waiting.phase {
+        match state.phase {
             Phase::New | Phase::First { .. } => {
-                waiting.phase = after(time, self.window.first_emit(time));
+                state.phase = after(time, self.window.first_emit(time));
             }
             Phase::Next { from, .. } if from <= time => {
-                waiting.phase = after(time, self.window.next_emit(time));
+                state.phase = after(time, self.window.next_emit(time));
             }
             _ => {}
         }
     }
 }
 
-impl Waiting {
+impl LateWindowState {
     /// Takes the time of an accepted point into account.
-    fn meet(&mut self, time: Time) {
+    fn record_time(&mut self, time: Time) {
         self.newest = self.newest.max(time);
         match &mut self.phase {
             Phase::First { next } => *next = time.min(*next),

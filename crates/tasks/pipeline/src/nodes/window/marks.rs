@@ -14,7 +14,7 @@ pub fn origin() -> Origin {
 
 /// Handles marks. `barrier` returns the batches that a barrier triggers. The batches of a group are sent
 /// before the mark that ends it.
-pub fn each<N: Node>(
+pub fn apply<N: Node>(
     node: &N,
     cx: &mut Cx<'_>,
     states: &mut States<N::State>,
@@ -22,7 +22,7 @@ pub fn each<N: Node>(
     mut barrier: impl FnMut(&mut Cx<'_>, &mut States<N::State>, u32, Time) -> Vec<Batch>,
 ) -> Vec<Flow> {
     let mut batches = Vec::new();
-    let mut over = Vec::new();
+    let mut deletions = Vec::new();
     for mark in marks {
         match mark {
             Mark::Barrier { group, time } => {
@@ -31,7 +31,7 @@ pub fn each<N: Node>(
             }
             Mark::Delete { .. } => {
                 node.forget_marked(cx, states, &[mark]);
-                over.push(mark);
+                deletions.push(mark);
             }
         }
     }
@@ -40,8 +40,8 @@ pub fn each<N: Node>(
     if !batches.is_empty() {
         flows.push(Flow::Data(Message::Batches(batches)));
     }
-    if !over.is_empty() {
-        flows.push(Flow::Marks(over));
+    if !deletions.is_empty() {
+        flows.push(Flow::Marks(deletions));
     }
     flows
 }

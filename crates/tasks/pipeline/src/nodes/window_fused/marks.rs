@@ -1,15 +1,15 @@
 //! Barriers in a fused pair. The window's node passes them through. The function's node handles them as the
 //! window would, and emits what the function would make of the batches.
 
-use super::{Completed, Fused, HandThrough, Held};
+use super::{CompletedWindows, FusedState, FusedWindow, PassThrough};
 use crate::edge::{Flow, Mark};
 use crate::node::{Cx, Node};
 use crate::nodes::window::marks::origin;
 use crate::state::States;
 
 /// Handles marks for the window, which only counts its groups.
-pub fn hand_through(
-    node: &HandThrough,
+pub fn pass_through(
+    node: &PassThrough,
     cx: &mut Cx<'_>,
     states: &mut States<()>,
     marks: Vec<Mark>,
@@ -23,11 +23,16 @@ pub fn hand_through(
     vec![Flow::Marks(marks)]
 }
 
-impl Fused {
+impl FusedWindow {
     /// Handles marks for the function. The points of a group are sent before the mark that ends it.
-    pub fn take_marks(&self, cx: &mut Cx<'_>, states: &mut States<Held>, marks: Vec<Mark>) -> Vec<Flow> {
-        let mut done = Completed::default();
-        let mut over = Vec::new();
+    pub fn take_marks(
+        &self,
+        cx: &mut Cx<'_>,
+        states: &mut States<FusedState>,
+        marks: Vec<Mark>,
+    ) -> Vec<Flow> {
+        let mut done = CompletedWindows::default();
+        let mut deletions = Vec::new();
         for mark in marks {
             match mark {
                 Mark::Barrier { group, time } => {
@@ -39,13 +44,13 @@ impl Fused {
                         self.complete(cx, held, group, 0, time, &mut done);
                     }
                 }
-                Mark::Delete { group } => over.push((group, mark)),
+                Mark::Delete { group } => deletions.push((group, mark)),
             }
         }
 
         self.count(cx, &mut done);
         // Not earlier, because `count` adds the groups of completed windows to the groups seen.
-        for (_, mark) in &over {
+        for (_, mark) in &deletions {
             self.forget_marked(cx, states, std::slice::from_ref(mark));
         }
 
@@ -54,8 +59,8 @@ impl Fused {
         if points.count() > 0 {
             flows.push(points.into());
         }
-        if !over.is_empty() {
-            flows.push(Flow::Marks(over.into_iter().map(|(_, mark)| mark).collect()));
+        if !deletions.is_empty() {
+            flows.push(Flow::Marks(deletions.into_iter().map(|(_, mark)| mark).collect()));
         }
         flows
     }

@@ -4,7 +4,7 @@
 use crate::Task;
 use crate::fixture::task;
 use crate::fusion::Half;
-use crate::nodes::influxql::tests::fixture::{Layout, Seen, observe, points};
+use crate::nodes::influxql::tests::fixture::{Layout, Observation, observe, points};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ fn halves(task: &Task) -> Vec<Option<Half>> {
 
 /// Reduces the errors to the number of points they cover. An entry may come in several pieces, and each piece
 /// reports only the first of its errors.
-fn of_the_pair(seen: Seen) -> Seen {
+fn of_the_pair(seen: Observation) -> Observation {
     let mut errors: BTreeMap<String, u64> = BTreeMap::new();
     for (node, _, points) in seen.errors {
         *errors.entry(node).or_default() += points;
     }
-    Seen {
+    Observation {
         lines: seen.lines.into_iter().filter(|(node, _)| node == "log4").collect(),
         errors: errors.into_iter().map(|(node, points)| (node, String::new(), points)).collect(),
         counters: seen.counters[2..4].to_vec(),
@@ -68,10 +68,10 @@ proptest! {
 
 #[test]
 fn only_tumbling_windows_over_one_plain_function_are_fused() {
-    let of = |chain: &str| halves(&task(&format!("stream|from().measurement('m')|{chain}")));
+    let halves_of = |chain: &str| halves(&task(&format!("stream|from().measurement('m')|{chain}")));
     let whole = [Some(Half::Window), Some(Half::Function)];
-    assert_eq!(of("window().period(10s).every(10s)|count('v')"), whole);
-    assert_eq!(of("window().period(10s).every(10s).align()|mean('v').as('x')|max('x')"), whole);
+    assert_eq!(halves_of("window().period(10s).every(10s)|count('v')"), whole);
+    assert_eq!(halves_of("window().period(10s).every(10s).align()|mean('v').as('x')|max('x')"), whole);
 
     for chain in [
         "window().period(10s).every(5s)|mean('v')",
@@ -80,6 +80,6 @@ fn only_tumbling_windows_over_one_plain_function_are_fused() {
         "window().period(10s).every(10s)|max('v')",
         "window().period(10s).every(10s)|spread('v')",
     ] {
-        assert_eq!(of(chain), [None, None], "{chain}");
+        assert_eq!(halves_of(chain), [None, None], "{chain}");
     }
 }

@@ -104,7 +104,7 @@ impl Fixture {
 }
 
 #[test]
-fn a_group_ends_with_its_time_and_starts_afresh() {
+fn a_group_expires_and_starts_from_scratch() {
     let mut fixture = Fixture::new(SCRIPT, Lifetimes::default());
     fixture.tick(START);
     fixture.write(START, &[1, 2]);
@@ -120,7 +120,7 @@ fn a_group_ends_with_its_time_and_starts_afresh() {
 }
 
 #[test]
-fn when_memory_is_short_the_longest_idle_groups_go() {
+fn when_memory_is_short_the_longest_idle_groups_are_evicted() {
     const PLAIN: &str = "stream|from().groupBy('h')|stateCount(lambda: TRUE)|groupBy('h', 'r')\
         |stateCount(lambda: TRUE).as('fine')|httpOut('o')";
 
@@ -156,12 +156,13 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     /// A host that was silent for its lifetime and one step counts from one again. One that was
-    /// silent for less than its lifetime goes on. Between the two, both are right.
+    /// silent for less than its lifetime continues. Between the two, both are right.
     #[test]
-    fn hosts_count_as_the_plain_rule_says(
+    fn host_counts_match_the_model(
         steps in prop::collection::vec((1i64..40, prop::collection::vec(0u32..12, 0..6), any::<bool>()), 1..60),
     ) {
-        let (mut fixture, mut now) = (Fixture::new(SCRIPT, Lifetimes::default()), START);
+        let mut fixture = Fixture::new(SCRIPT, Lifetimes::default());
+        let mut now = START;
         let mut model: BTreeMap<u32, (Time, i64)> = BTreeMap::new();
         for (seconds, hosts, reload) in steps {
             now += seconds * SECOND;

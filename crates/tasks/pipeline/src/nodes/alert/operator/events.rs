@@ -1,9 +1,9 @@
 //! The events of an alert.
 
-use super::{About, Audience, FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, Turn};
+use super::{Audience, EventData, FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, Transition};
 use crate::node::Cx;
 use crate::nodes::alert::memory::Memory;
-use crate::nodes::alert::templates::{Happening, Subject};
+use crate::nodes::alert::templates::{EventValues, Subject};
 use crate::state::States;
 use model::{Event, EventState, Inhibitor, Level, Name, Purpose, TagSet, Value};
 
@@ -14,45 +14,45 @@ impl Operator {
         &self,
         cx: &mut Cx<'_>,
         states: &mut States<Memory>,
-        turn: &Turn,
-        about: About<'_>,
+        transition: &Transition,
+        event_data: EventData<'_>,
         context: &mut FeedContext<'_>,
     ) -> bool {
-        let group: Name = cx.group(about.group).id().into();
-        let inhibits = match turn.audience {
+        let group: Name = cx.group(event_data.group).id().into();
+        let inhibits = match transition.audience {
             Audience::TopicsWhileFlapping => {
-                states.get(about.group).legacy(&group).open = false;
+                states.get(event_data.group).legacy(&group).open = false;
                 None
             }
-            _ => self.note(cx, states, about.group, &group, turn.level),
+            _ => self.update_legacy(cx, states, event_data.group, &group, transition.level),
         };
 
-        if turn.audience != Audience::All && self.topics.is_empty() {
-            self.tell_inhibitors(cx, &group, inhibits);
+        if transition.audience != Audience::All && self.topics.is_empty() {
+            self.send_inhibitors(cx, &group, inhibits);
             return false;
         }
 
-        let subject = Subject { name: about.name, task: cx.task, group: &group, tags: about.tags };
-        let level = turn.level;
-        let time = turn.time;
-        let duration = turn.duration;
-        let happening = Happening { fields: &about.fields, level, time, duration, zone: &cx.env.zone };
+        let subject = Subject { name: event_data.name, task: cx.task, group: &group, tags: event_data.tags };
+        let level = transition.level;
+        let time = transition.time;
+        let duration = transition.duration;
+        let values = EventValues { fields: &event_data.fields, level, time, duration, zone: &cx.env.zone };
         let rendered = self.templates.id(subject, &mut context.scratch).and_then(|id| {
-            let (message, details) = self.templates.texts(&id, subject, happening, &mut context.scratch)?;
+            let (message, details) =
+                self.templates.message_and_details(&id, subject, values, &mut context.scratch)?;
             Ok((id, message, details))
         });
-
         let (id, message, details) = match rendered {
-            Ok(texts) => texts,
+            Ok(rendered) => rendered,
             Err(error) => {
                 cx.error(1, || format!("failed to make an alert event: {error}"));
-                self.tell_inhibitors(cx, &group, inhibits);
+                self.send_inhibitors(cx, &group, inhibits);
                 return false;
             }
         };
-        let annotations = self.templates.annotations(&id, subject, happening);
 
-        let mut fields = about.fields;
+        let annotations = self.templates.annotations(&id, subject, values);
+        let mut fields = event_data.fields;
         for annotation in annotations {
             match annotation {
                 Ok(annotation) => annotate(&mut fields, annotation),
@@ -63,24 +63,24 @@ impl Operator {
             }
         }
 
-        let told = turn.audience == Audience::All;
-        if told {
+        let notifies_handlers = transition.audience == Audience::All;
+        if notifies_handlers {
             cx.stats.count(TRIGGERED, 1);
-            cx.stats.count(OKS_TRIGGERED + turn.level as usize, 1);
+            cx.stats.count(OKS_TRIGGERED + transition.level as usize, 1);
         }
 
         let state = EventState { id, message, details, time, duration, level };
         let event = Event {
             identity: cx.next_identity(),
-            previous_level: turn.before,
+            previous_level: transition.before,
             fields,
-            data: vec![about.data],
-            purpose: if told { Purpose::Alert } else { Purpose::Recover },
+            data: vec![event_data.data],
+            purpose: if notifies_handlers { Purpose::Alert } else { Purpose::Recover },
             inhibits,
-            ..self.event((cx.task, cx.name), (about.name, about.tags), group, state)
+            ..self.event((cx.task, cx.name), (event_data.name, event_data.tags), group, state)
         };
         cx.effects.events.push(event);
-        told
+        notifies_handlers
     }
 
     /// An event without an identity, values or a change of the level.
@@ -112,7 +112,7 @@ impl Operator {
     }
 
     /// Sends an event that is no alert, but updates the topics or the inhibited alerts.
-    pub(super) fn tell(
+    pub(super) fn send_notice(
         &self,
         cx: &mut Cx<'_>,
         purpose: Purpose,
@@ -155,9 +155,9 @@ impl Operator {
     }
 
     /// Sends what a group inhibits from now on, if that has changed.
-    pub(super) fn tell_inhibitors(&self, cx: &mut Cx<'_>, group: &Name, inhibits: Option<Vec<Inhibitor>>) {
+    pub(super) fn send_inhibitors(&self, cx: &mut Cx<'_>, group: &Name, inhibits: Option<Vec<Inhibitor>>) {
         if inhibits.is_some() {
-            self.tell(cx, Purpose::Inhibit, group, String::new(), inhibits);
+            self.send_notice(cx, Purpose::Inhibit, group, String::new(), inhibits);
         }
     }
 }

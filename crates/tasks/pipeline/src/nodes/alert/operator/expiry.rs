@@ -1,4 +1,4 @@
-//! Recoveries without a point: those of groups whose TTL is over (`.resolveOnExpiry()`), and that of a deadman's placeholder.
+//! Recoveries without a point: those of groups whose TTL has expired (`.resolveOnExpiry()`), and that of a deadman's placeholder.
 
 use super::{FeedContext, OKS_TRIGGERED, Operator, TRIGGERED, level_of};
 use crate::edge::Run;
@@ -14,16 +14,16 @@ use std::collections::BTreeSet;
 
 impl Operator {
     pub(super) fn resolve_expired(&self, cx: &mut Cx<'_>, states: &mut States<Memory>, groups: &[u32]) {
-        let expire = |&group: &u32| {
-            let subject = states.peek(group)?.subject()?.clone();
-            self.end(cx, states, group, subject, GROUP_EXPIRED)
-        };
-        let mut recoveries: Vec<Event> = groups.iter().filter_map(expire).collect();
+        let mut recoveries: Vec<Event> = Vec::new();
+        for &group in groups {
+            let Some(subject) = states.peek(group).and_then(Memory::subject).cloned() else { continue };
+            recoveries.extend(self.end(cx, states, group, subject, GROUP_EXPIRED));
+        }
         if recoveries.is_empty() {
             return;
         }
 
-        // The numbers of groups depend on other tasks.
+        // Sorted by group ID for a deterministic order: the numbers of groups depend on other tasks.
         recoveries.sort_by(|a, b| a.group.cmp(&b.group));
 
         // Groups that share an ID send one recovery, when the last of them ends.
@@ -34,7 +34,7 @@ impl Operator {
             if skipped.insert(event.state.id.clone()) {
                 send(cx, event);
             } else {
-                self.tell_inhibitors(cx, &event.group, event.inhibits);
+                self.send_inhibitors(cx, &event.group, event.inhibits);
             }
         }
     }
@@ -112,6 +112,7 @@ impl Operator {
         let space = &mut cx.spaces[cx.space_in];
         let group = if is_remembered { Some(space.intern(placeholder)) } else { space.find(&placeholder) };
         let Some(group) = group.filter(|group| !run.groups.contains(group)) else { return };
+
         let is_settled = states.peek(group).is_some_and(|memory| memory.looked_up) || !is_remembered;
         if (level_of(states, group) != Level::Ok || !is_settled)
             && let Some(event) = self.end(cx, states, group, (name, tags), "points have arrived")
@@ -153,12 +154,12 @@ impl Operator {
         self.reset(cx, states, group, &subject.0, &subject.1, &mut context);
         let memory = states.get(group);
         let id = self.firing_id(cx, group, memory, &subject)?;
+
         let (name, tags) = subject;
         let previous_level = std::mem::replace(&mut memory.level, Level::Ok);
         let time = memory.last().map_or(cx.now, |last| last.max(cx.now));
         let message = format!("{id} is OK, resolved: {reason}");
         let details = String::new();
-
         let duration = memory.duration(time);
         let state = EventState { id, message, details, time, duration, level: Level::Ok };
         let event = self.event((cx.task, cx.name), (&name, &tags), cx.group(group).id().into(), state);
@@ -168,7 +169,7 @@ impl Operator {
             previous_level,
             data: vec![Row { name, tags, columns: Vec::new(), values: Vec::new() }],
             purpose: if self.no_recoveries { Purpose::Recover } else { Purpose::Alert },
-            inhibits: self.note(cx, states, group, &event.group, Level::Ok),
+            inhibits: self.update_legacy(cx, states, group, &event.group, Level::Ok),
             ..event
         })
     }

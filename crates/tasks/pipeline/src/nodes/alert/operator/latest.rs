@@ -4,8 +4,8 @@ use super::Operator;
 use super::events::annotate;
 use crate::node::{Cx, LatestRequest};
 use crate::nodes::alert::memory::Memory;
-use crate::nodes::alert::suppressed::Observed;
-use crate::nodes::alert::templates::{Happening, Subject};
+use crate::nodes::alert::suppressed::Observation;
+use crate::nodes::alert::templates::{EventValues, Subject};
 use model::{Event, EventState, Name, Purpose};
 
 impl Operator {
@@ -15,7 +15,7 @@ impl Operator {
         cx: &mut Cx<'_>,
         memory: &mut Memory,
         group: u32,
-        point: Observed<'_>,
+        point: Observation<'_>,
     ) {
         let is_isolated =
             self.isolation.as_ref().is_some_and(|isolation| isolation.began_by(cx.identity).is_some());
@@ -26,7 +26,7 @@ impl Operator {
         let group: Name = cx.group(group).id().into();
         let subject = Subject { name: point.name, task: cx.task, group: &group, tags: point.tags };
         if let Ok(id) = self.templates.id(subject, &mut String::new()) {
-            self.tell(cx, Purpose::Restore, &group, id, None);
+            self.send_notice(cx, Purpose::Restore, &group, id, None);
         }
     }
 
@@ -40,21 +40,23 @@ impl Operator {
         let point = memory.suppressed.as_ref()?;
         let group = || request.groups.get(group).id();
         let subject = Subject { name: &point.name, task: request.task, group: "", tags: &point.tags };
+
         let scratch = &mut String::new();
         let id =
             point.id.get_or_init(|| self.templates.id(Subject { group: &group(), ..subject }, scratch).ok());
         let id = request.ids.get(id.as_ref()?)?.clone();
+
         let group = group();
         let subject = Subject { group: &group, ..subject };
 
         let level = memory.level;
         let time = point.time;
         let duration = memory.duration(point.time);
-        let happening = Happening { fields: &point.fields, level, time, duration, zone: request.zone };
-        let (message, details) = self.templates.texts(&id, subject, happening, scratch).ok()?;
+        let values = EventValues { fields: &point.fields, level, time, duration, zone: request.zone };
+        let (message, details) = self.templates.message_and_details(&id, subject, values, scratch).ok()?;
 
         let mut fields = point.fields.clone();
-        for annotation in self.templates.annotations(&id, subject, happening).into_iter().flatten() {
+        for annotation in self.templates.annotations(&id, subject, values).into_iter().flatten() {
             annotate(&mut fields, annotation);
         }
 

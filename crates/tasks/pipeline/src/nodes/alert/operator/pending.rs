@@ -25,7 +25,7 @@ impl Operator {
         arrival != Arrival::Late
     }
 
-    /// Counts the points or batches that were not accepted. They say nothing about the node's health.
+    /// Counts the points or batches that were not accepted. They do not affect the node's health.
     pub(super) fn count_late(cx: &mut Cx<'_>, late: u64) {
         if late > 0 {
             let message =
@@ -37,13 +37,10 @@ impl Operator {
     /// The row of a group in the list of pending alerts.
     pub(super) fn pending_row(&self, memory: &Memory) -> Option<Row> {
         // Clocks that outlive an edit may be complete, while the level is not restored until the next point.
-        let is_complete = |since: Time| {
-            !memory.looked_up
-                && memory
-                    .timeline
-                    .newest()
-                    .is_some_and(|newest| newest.saturating_sub(since) >= self.delays.pending)
+        let has_elapsed = |since: Time| {
+            memory.timeline.newest().is_some_and(|newest| newest.saturating_sub(since) >= self.delays.pending)
         };
+        let is_complete = |since: Time| !memory.looked_up && has_elapsed(since);
         memory.clocks()?.pending(memory.level, is_complete)
     }
 
@@ -74,9 +71,8 @@ impl Operator {
             }
         }
 
-        if (!has_delays || reached.max(level) == Level::Ok)
-            && states.peek(group).is_some_and(|one| one.clocks().is_some())
-        {
+        let needs_clocks = has_delays && reached.max(level) != Level::Ok;
+        if !needs_clocks && states.peek(group).is_some_and(|memory| memory.clocks().is_some()) {
             states.get(group).drop_clocks();
         }
         level

@@ -13,7 +13,7 @@ use std::sync::Arc;
 const FOREVER: i64 = 1 << 52;
 
 /// A point or a batch, and the level that the conditions give it.
-pub(super) struct Evaluated<'a> {
+pub(super) struct EvaluatedLevel<'a> {
     pub level: Level,
     pub time: Time,
     /// `None` for a batch.
@@ -28,12 +28,13 @@ impl Operator {
         cx: &mut Cx<'_>,
         states: &mut States<Memory>,
         group: u32,
-        evaluated: Evaluated<'_>,
+        evaluated: EvaluatedLevel<'_>,
     ) -> Level {
-        let is_warming_up = states.peek(group).is_some_and(|memory| memory.warm_up.is_some());
-        let Some(mut warm_up) = is_warming_up.then(|| states.get(group).warm_up.take()).flatten() else {
+        // Checked first, because `get` marks the state as changed.
+        if states.peek(group).is_none_or(|memory| memory.warm_up.is_none()) {
             return evaluated.level;
-        };
+        }
+        let Some(mut warm_up) = states.get(group).warm_up.take() else { return evaluated.level };
 
         if !warm_up.is_filling(evaluated.time, &self.lookback) {
             let longest = evaluated.point.and_then(|(rows, row)| self.with_endless_states(rows, row));

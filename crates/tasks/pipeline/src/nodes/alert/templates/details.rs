@@ -12,15 +12,15 @@ use template::number::{format_int, format_time_rfc3339nano};
 /// Appends the output of `{{ json . }}` for an event, without the newline.
 pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> Encoded {
     let subject = &info.id_info.subject;
-    let happening = &info.happening;
+    let values = &info.values;
     out.push_str("{&#34;Name&#34;:");
     put_string(out, subject.name);
     out.push_str(",&#34;TaskName&#34;:");
     put_string(out, subject.task);
     out.push_str(",&#34;Group&#34;:");
     put_string(out, subject.shown_group());
-    out.push_str(",&#34;Tags&#34;:{");
 
+    out.push_str(",&#34;Tags&#34;:{");
     for (at, (key, value)) in subject.tags.iter().enumerate() {
         put_key(out, at, key);
         put_string(out, value);
@@ -30,9 +30,9 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
     out.push_str(&info.id_info.server.in_html);
     out.push_str(",&#34;ID&#34;:");
     put_string(out, info.id);
-    out.push_str(",&#34;Fields&#34;:{");
 
-    for (at, (name, value)) in happening.fields.iter().enumerate() {
+    out.push_str(",&#34;Fields&#34;:{");
+    for (at, (name, value)) in values.fields.iter().enumerate() {
         put_key(out, at, name);
         if let Err(impossible) = put_value(out, value) {
             return Encoded::Impossible(impossible);
@@ -40,11 +40,11 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
     }
 
     out.push_str("},&#34;Level&#34;:");
-    put_string(out, happening.level.name());
+    put_string(out, values.level.name());
     out.push_str(",&#34;Time&#34;:");
-    put_time(out, happening.time);
+    put_time(out, values.time);
     out.push_str(",&#34;Duration&#34;:");
-    format_int(out, happening.duration);
+    format_int(out, values.duration);
     out.push_str(",&#34;Message&#34;:");
     put_string(out, message);
     out.push('}');
@@ -54,11 +54,11 @@ pub(super) fn put(out: &mut String, info: &MessageInfo<'_>, message: &str) -> En
 /// Returns the part of the output that describes the server.
 pub(super) fn server(server: &Server) -> String {
     let mut out = String::new();
-    let texts =
+    let fields =
         [("Hostname", &server.hostname), ("ClusterID", &server.cluster_id), ("ServerID", &server.server_id)];
     out.push('{');
 
-    for (at, (key, text)) in texts.into_iter().enumerate() {
+    for (at, (key, text)) in fields.into_iter().enumerate() {
         put_key(&mut out, at, key);
         put_string(&mut out, text);
     }

@@ -23,7 +23,7 @@ pub enum Layout {
 }
 
 #[derive(Debug, Default, PartialEq)]
-pub struct Seen {
+pub struct Observation {
     /// Node and line for everything that log nodes wrote.
     pub lines: Vec<(String, String)>,
     /// Errors: node, first reason in an entry, number of points.
@@ -65,8 +65,8 @@ fn entry(points: &[Point], mut time: i64, with_series: bool, layout: Layout) -> 
     (Entry { clock: 0, first_series: 0, new_series, runs: vec![run], named: Vec::new() }, time)
 }
 
-/// Feeds the points to a task. An entry begins with each point that says so.
-pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
+/// Feeds the points to a task. An entry begins with each point whose last element is true.
+pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Observation {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::from(&[][..]), Restored::default());
     let mut effects = Effects::default();
@@ -81,7 +81,7 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Seen {
     }
 
     assert_eq!(shard.failures().count(), 0);
-    let mut seen = Seen::default();
+    let mut seen = Observation::default();
     for log in effects.logs {
         let node = log.node.to_string();
         match log.level {

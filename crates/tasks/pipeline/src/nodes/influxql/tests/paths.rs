@@ -5,7 +5,7 @@ use crate::fixture::task;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// All methods of this folder, of a field `v`.
+/// All methods of this directory, of a field `v`.
 const METHODS: [&str; 22] = [
     "count('v')",
     "distinct('v')",
@@ -63,8 +63,8 @@ fn script() -> impl Strategy<Value = String> {
 }
 
 /// The same points, each or none of them starting an entry.
-fn cut(points: &[Point], each: bool) -> Vec<Point> {
-    points.iter().map(|(step, group, value, _)| (*step, *group, value.clone(), each)).collect()
+fn cut(points: &[Point], starts_entry: bool) -> Vec<Point> {
+    points.iter().map(|(step, group, value, _)| (*step, *group, value.clone(), starts_entry)).collect()
 }
 
 proptest! {
@@ -73,8 +73,8 @@ proptest! {
     #[test]
     fn entries_of_any_size_give_the_same(script in script(), points in points()) {
         let seen = observe(&task(&script), &points, Layout::Typed);
-        for each in [false, true] {
-            let other = observe(&task(&script), &cut(&points, each), Layout::Typed);
+        for starts_entry in [false, true] {
+            let other = observe(&task(&script), &cut(&points, starts_entry), Layout::Typed);
             prop_assert_eq!(&seen.lines, &other.lines);
             prop_assert_eq!(&seen.counters, &other.counters);
         }

@@ -2,7 +2,7 @@
 
 use super::{SECOND, by, entries, fixture, plain, point, setups, values, written};
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Fixture, Out, Sent, Written};
+use crate::fixture::node::{Emission, Fixture, Out, TestInput};
 use crate::merge::limit::Limit;
 use crate::node::Turn;
 use crate::nodes::join::{Fill, Join};
@@ -23,7 +23,7 @@ fn feed(fixture: &mut Fixture, parents: u8, seconds: std::ops::Range<i64>) -> Ve
 }
 
 #[test]
-fn of_too_many_points_the_oldest_go_on_alone_if_something_fills_in() {
+fn overflow_emits_the_oldest_points_with_fill() {
     let mut fixture = fixture(&plain(Join { fill: null(), limit: Limit(32), ..Join::default() }));
     assert_eq!(feed(&mut fixture, 1, 0..20), []);
     assert_eq!(feed(&mut fixture, 1, 20..40), []);
@@ -34,8 +34,8 @@ fn of_too_many_points_the_oldest_go_on_alone_if_something_fills_in() {
     assert_eq!(seconds(&out), (0..10).collect::<Vec<_>>());
     assert_eq!(out[0].rows[0].1.values().collect::<Vec<_>>(), [&Value::Int(0), &Value::Null]);
 
-    let told = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
-    assert_eq!(fixture.take_logs(), [told]);
+    let message = "too many points wait for a parent that is silent: the oldest are sent on sent=10 limit=32";
+    assert_eq!(fixture.take_logs(), [message]);
     assert_eq!(fixture.errors(), 0);
 
     // The parent sends again, and its points meet those that still wait.
@@ -44,31 +44,31 @@ fn of_too_many_points_the_oldest_go_on_alone_if_something_fills_in() {
 }
 
 #[test]
-fn of_too_many_points_the_oldest_are_dropped_and_counted_if_nothing_fills_in() {
+fn overflow_drops_and_counts_the_oldest_points_without_fill() {
     let mut fixture = fixture(&plain(Join { limit: Limit(32), ..Join::default() }));
     assert_eq!(feed(&mut fixture, 1, 0..40), []);
     fixture.save_and_load();
     assert_eq!(feed(&mut fixture, 1, 40..41), []);
-    let told = "too many points wait for a parent that is silent";
+    let message = "too many points wait for a parent that is silent";
     let why = "err=\"the oldest of more than 32 are dropped\" points=10";
-    assert_eq!(fixture.take_logs(), [format!("{told} {why}")]);
+    assert_eq!(fixture.take_logs(), [format!("{message} {why}")]);
     assert_eq!(fixture.errors(), 10);
     assert_eq!(seconds(&feed(&mut fixture, 2, 8..13)), [10, 11, 12]);
 }
 
 #[test]
-fn what_waits_is_that_of_all_groups() {
+fn the_backlog_limit_covers_all_groups() {
     let join = Join { fill: null(), limit: Limit(3), ..Join::default() };
     let mut setup = plain(join);
     setup.parents = vec![by(&["h"]); 2];
 
     let mut fixture = fixture(&setup);
-    let of = |h: u8, second: i64| Written { h, ..point(1, second, second) };
-    assert_eq!(fixture.feed(&[of(0, 4), of(1, 2)]), []);
-    assert_eq!(fixture.feed(&[of(2, 2), of(3, 3)]), []);
+    let host_point = |h: u8, second: i64| TestInput { h, ..point(1, second, second) };
+    assert_eq!(fixture.feed(&[host_point(0, 4), host_point(1, 2)]), []);
+    assert_eq!(fixture.feed(&[host_point(2, 2), host_point(3, 3)]), []);
 
-    // All points of one time are given up, whatever the numbers of their groups.
-    let out = fixture.feed(&[of(1, 9)]);
+    // All points of one time are flushed, whatever the numbers of their groups.
+    let out = fixture.feed(&[host_point(1, 9)]);
     assert_eq!(out.iter().map(|out| &*out.group).collect::<Vec<_>>(), ["h=h1", "h=h2"]);
 }
 
@@ -76,7 +76,7 @@ fn what_waits_is_that_of_all_groups() {
 fn the_end_of_a_group_does_not_end_the_count() {
     let mut fixture = fixture(&plain(Join { fill: null(), limit: Limit(3), ..Join::default() }));
     assert_eq!(feed(&mut fixture, 1, 0..3), []);
-    assert_eq!(super::mark(&mut fixture, 0, None), [Sent::Delete(String::new())]);
+    assert_eq!(super::mark(&mut fixture, 0, None), [Emission::Delete(String::new())]);
     assert_eq!(feed(&mut fixture, 1, 3..7), []);
     assert_eq!(seconds(&feed(&mut fixture, 1, 7..8)), [3]);
 }
@@ -87,7 +87,7 @@ fn points_that_wait_for_others_of_their_on_group_count() {
     let mut setup = plain(Join { on, fill: null(), limit: Limit(4), ..Join::default() });
     setup.parents = vec![by(&["c", "h"]), by(&["h"])];
 
-    // Specific points are sent on alone.
+    // Specific points are emitted alone.
     let mut specific = fixture(&setup);
     assert_eq!(feed(&mut specific, 1, 0..6), []);
 
@@ -107,7 +107,7 @@ fn the_points_of_batches_count() {
     let mut setup = plain(Join { fill: null(), limit: Limit(5), ..Join::default() });
     setup.edge = EdgeKind::Batch;
     let mut fixture = fixture(&setup);
-    let batch = |second: i64| Written {
+    let batch = |second: i64| TestInput {
         rows: vec![(second * SECOND, 1), (second * SECOND + 1, 1)],
         ..point(1, second, second)
     };
@@ -120,7 +120,9 @@ fn the_points_of_batches_count() {
 fn found(outs: &[Out]) -> BTreeMap<i64, usize> {
     let mut found = BTreeMap::new();
     for (name, value) in outs.iter().flat_map(|out| &out.rows).flat_map(|(_, values)| values) {
-        if let (true, Value::Int(at)) = (name.ends_with(".v"), value) {
+        if name.ends_with(".v")
+            && let Value::Int(at) = value
+        {
             *found.entry(*at).or_default() += 1;
         }
     }
@@ -143,11 +145,11 @@ proptest! {
         setup.join.names = ["a", "b", "c"][..setup.parents.len()].iter().map(|&name| name.into()).collect();
         // Each point has the field that identifies it, once for each parent that it reaches.
         let sources = setup.parents.len();
-        let written: Vec<Written> = written
+        let written: Vec<TestInput> = written
             .into_iter()
-            .map(|one| Written { fields: one.fields | 1, ..one })
+            .map(|input| TestInput { fields: input.fields | 1, ..input })
             .collect();
-        let reached = |one: &Written| (0..sources).filter(|&parent| one.reaches(parent)).count();
+        let reached = |input: &TestInput| (0..sources).filter(|&parent| input.reaches(parent)).count();
         let mut fixture = fixture(&setup);
         let mut outs: Vec<Out> = Vec::new();
         let mut came = 0;
@@ -162,12 +164,12 @@ proptest! {
             came += entry.iter().map(reached).sum::<usize>();
         }
         for sent in fixture.turn(Turn::Finish) {
-            if let Sent::Data(out) = sent {
+            if let Emission::Data(out) = sent {
                 outs.push(out);
             }
         }
         let expected: BTreeMap<i64, usize> =
-            written.iter().map(|one| (one.at, reached(one))).filter(|(_, count)| *count > 0).collect();
+            written.iter().map(|input| (input.at, reached(input))).filter(|(_, count)| *count > 0).collect();
         prop_assert_eq!(found(&outs), expected);
         prop_assert_eq!(fixture.errors(), 0);
     }

@@ -4,7 +4,7 @@
 use super::{Fill, Setup};
 use crate::dimensions::go_round;
 use crate::edge::EdgeKind;
-use crate::fixture::node::{Out, Values, Written};
+use crate::fixture::node::{Out, TestInput, Values};
 use crate::group::{Group, GroupBy};
 use model::{Name, TagSet, Time, Value};
 use std::collections::BTreeMap;
@@ -15,19 +15,19 @@ struct Arrival {
     source: usize,
     group: Group,
     time: Time,
-    written: Written,
+    written: TestInput,
 }
 
 type Set = Vec<Option<Arrival>>;
 
 #[derive(Default)]
-struct OfGroup {
+struct GroupState {
     sets: BTreeMap<Time, Vec<Set>>,
     heads: Vec<Option<Time>>,
 }
 
 #[derive(Default)]
-struct OfOn {
+struct OnState {
     marks: BTreeMap<usize, Time>,
     general: Vec<Arrival>,
     specific: Vec<Arrival>,
@@ -35,18 +35,18 @@ struct OfOn {
 
 struct Model<'a> {
     setup: &'a Setup,
-    groups: BTreeMap<String, OfGroup>,
-    on: BTreeMap<String, OfOn>,
+    groups: BTreeMap<String, GroupState>,
+    on: BTreeMap<String, OnState>,
     emitted: Vec<(Group, Time, Set)>,
 }
 
-pub fn run(setup: &Setup, written: &[Written]) -> Vec<Out> {
+pub fn run(setup: &Setup, written: &[TestInput]) -> Vec<Out> {
     let mut model = Model { setup, groups: BTreeMap::new(), on: BTreeMap::new(), emitted: Vec::new() };
-    for one in written {
+    for input in written {
         for (source, by) in setup.parents.iter().enumerate() {
-            if one.reaches(source) {
-                let time = go_round(one.time, setup.join.tolerance);
-                model.message(Arrival { source, group: group(by, one), time, written: one.clone() });
+            if input.reaches(source) {
+                let time = go_round(input.time, setup.join.tolerance);
+                model.message(Arrival { source, group: group(by, input), time, written: input.clone() });
             }
         }
     }
@@ -55,7 +55,7 @@ pub fn run(setup: &Setup, written: &[Written]) -> Vec<Out> {
     emitted.iter().filter_map(|(group, time, set)| model.out(group, *time, set)).collect()
 }
 
-fn group(by: &GroupBy, written: &Written) -> Group {
+fn group(by: &GroupBy, written: &TestInput) -> Group {
     let tags = if by.all { written.tags() } else { written.tags().project(&by.tags) };
     Group { tags, name: by.by_name.then(|| Name::from(written.name())) }
 }
@@ -72,14 +72,14 @@ impl Model<'_> {
     fn match_on(&mut self, new: Arrival) {
         let on = &self.setup.join.on;
         let key = Group { tags: new.group.tags.project(on), name: new.group.name.clone() }.id();
-        let mut of = self.on.remove(&key).unwrap_or_default();
-        of.marks.insert(new.source, new.time);
+        let mut state = self.on.remove(&key).unwrap_or_default();
+        state.marks.insert(new.source, new.time);
 
-        let all_reported = of.marks.len() == self.setup.parents.len();
-        let low = of.marks.values().min().copied().filter(|_| all_reported);
+        let all_reported = state.marks.len() == self.setup.parents.len();
+        let low = state.marks.values().min().copied().filter(|_| all_reported);
         if let Some(low) = low {
-            while of.specific.first().is_some_and(|waits| waits.time < low) {
-                let alone = of.specific.remove(0);
+            while state.specific.first().is_some_and(|waits| waits.time < low) {
+                let alone = state.specific.remove(0);
                 self.collect(alone);
             }
         }
@@ -87,8 +87,8 @@ impl Model<'_> {
         if new.group.tags.len() > on.len() {
             let mut matched = false;
             let mut i = 0;
-            while i < of.general.len() {
-                let general = of.general[i].clone();
+            while i < state.general.len() {
+                let general = state.general[i].clone();
                 if general.time == new.time {
                     self.collect(new.clone());
                     self.collect(Arrival { group: new.group.clone(), ..general.clone() });
@@ -102,38 +102,38 @@ impl Model<'_> {
             }
 
             if all_reported {
-                of.general.drain(..i);
+                state.general.drain(..i);
             }
 
             if !matched {
                 if low.is_some_and(|low| new.time < low) {
                     self.collect(new);
                 } else {
-                    of.specific.push(new);
+                    state.specific.push(new);
                 }
             }
         } else {
-            of.general.push(new.clone());
-            while of.specific.first().is_some_and(|waits| waits.time == new.time) {
-                let specific = of.specific.remove(0);
+            state.general.push(new.clone());
+            while state.specific.first().is_some_and(|waits| waits.time == new.time) {
+                let specific = state.specific.remove(0);
                 let group = specific.group.clone();
                 self.collect(specific);
                 self.collect(Arrival { group, ..new.clone() });
             }
         }
-        self.on.insert(key, of);
+        self.on.insert(key, state);
     }
 
     fn collect(&mut self, new: Arrival) {
         let sources = self.setup.parents.len();
-        let of = self.groups.entry(new.group.id()).or_default();
-        of.heads.resize(sources, None);
+        let state = self.groups.entry(new.group.id()).or_default();
+        state.heads.resize(sources, None);
 
         let source = new.source;
         let time = new.time;
         let group = new.group.clone();
 
-        let sets = of.sets.entry(time).or_default();
+        let sets = state.sets.entry(time).or_default();
         match sets.iter_mut().find(|set| set[source].is_none()) {
             Some(set) => set[source] = Some(new),
             None => {
@@ -143,17 +143,17 @@ impl Model<'_> {
             }
         }
 
-        of.heads[source] = Some(time);
+        state.heads[source] = Some(time);
         loop {
-            let Some(oldest) = of.sets.keys().next().copied() else { return };
-            let only_ready = of.heads.iter().any(|head| head.is_none_or(|head| head <= oldest));
-            let mut sets = of.sets.remove(&oldest).unwrap_or_default();
+            let Some(oldest) = state.sets.keys().next().copied() else { return };
+            let only_ready = state.heads.iter().any(|head| head.is_none_or(|head| head <= oldest));
+            let mut sets = state.sets.remove(&oldest).unwrap_or_default();
             while sets.first().is_some_and(|set| !only_ready || set.iter().all(Option::is_some)) {
                 self.emitted.push((group.clone(), oldest, sets.remove(0)));
             }
 
             if !sets.is_empty() {
-                of.sets.insert(oldest, sets);
+                state.sets.insert(oldest, sets);
             }
             if only_ready {
                 return;
@@ -190,8 +190,16 @@ impl Model<'_> {
             let mut put =
                 |name: &str, value: Value| fields.insert(format!("{prefix}{}{name}", join.delimiter), value);
             match (point, &join.fill) {
-                (Some(point), _) => point.iter().for_each(|(name, value)| drop(put(name, value.clone()))),
-                (None, Fill::With(fill)) => names.iter().for_each(|name| drop(put(name, fill.clone()))),
+                (Some(point), _) => {
+                    for (name, value) in point {
+                        put(name, value.clone());
+                    }
+                }
+                (None, Fill::With(fill)) => {
+                    for name in names {
+                        put(name, fill.clone());
+                    }
+                }
                 (None, _) => return None,
             }
         }

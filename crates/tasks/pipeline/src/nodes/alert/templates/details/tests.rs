@@ -1,16 +1,16 @@
 //! Checks that the fast path writes the same details as the template.
 
 use crate::node::Server;
-use crate::nodes::alert::templates::{DetailsInfo, Happening, Subject, Templates};
+use crate::nodes::alert::templates::{DetailsInfo, EventValues, Subject, Templates};
 use model::{Level, Name, TagSet, Value};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use template::{Encoded, Object, Slot, Template};
 
 /// The data without the fast path, so that it is looked up by its shape.
-struct Walked<'a>(&'a DetailsInfo<'a>);
+struct SlowPath<'a>(&'a DetailsInfo<'a>);
 
-impl Object for Walked<'_> {
+impl Object for SlowPath<'_> {
     fn type_name(&self) -> &str {
         self.0.type_name()
     }
@@ -74,7 +74,7 @@ fn server() -> impl Strategy<Value = Server> {
 
 proptest! {
     #[test]
-    fn written_at_once_or_walked(
+    fn the_fast_path_matches_the_template(
         server in server(),
         [name, task, group, id, message] in [text(), text(), text(), text(), text()],
         tags in prop::collection::btree_map(text(), text(), 0..4),
@@ -93,15 +93,15 @@ proptest! {
             BTreeMap::into_iter(fields).map(|(name, value)| (name.into(), value)).collect();
         let subject = Subject { name: &name, task: &task, group: &group, tags: &tags };
         let zone = template::TimeZone::UTC;
-        let happening = Happening { fields: &fields, level, time, duration, zone: &zone };
-        let info = DetailsInfo { info: templates.message_info(&id, subject, happening), message: &message };
-        let at_once = render(&templates.details, &info);
-        prop_assert_eq!(&at_once, &render(&templates.details, &Walked(&info)));
+        let values = EventValues { fields: &fields, level, time, duration, zone: &zone };
+        let info = DetailsInfo { info: templates.message_info(&id, subject, values), message: &message };
+        let fast = render(&templates.details, &info);
+        prop_assert_eq!(&fast, &render(&templates.details, &SlowPath(&info)));
 
         // The fast path was taken, unless JSON cannot represent the data.
         let mut short = String::new();
         let impossible = fields.iter().any(|(_, value)| matches!(value, Value::Float(v) if !v.is_finite()));
         prop_assert_eq!(info.json_in_html(&mut short) == Encoded::Written, !impossible);
-        prop_assert!(impossible || at_once.trim_end_matches('\n').ends_with(&short));
+        prop_assert!(impossible || fast.trim_end_matches('\n').ends_with(&short));
     }
 }
