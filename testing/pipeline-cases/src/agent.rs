@@ -1,4 +1,4 @@
-//! Agents of user-defined functions as the cases write them: requests as lines, answers as JSON.
+//! Agents of user-defined functions as the cases write them: requests as lines, responses as JSON.
 
 use model::{Kind, Name, TagSet, Time, Value};
 use pipeline::edge::EdgeKind;
@@ -26,11 +26,11 @@ pub fn functions() -> Functions {
     ])
 }
 
-/// An answer of an agent.
+/// A response of an agent.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Answered {
-    /// Points and ends of batches that the agent has taken since the last answer.
+struct ResponseBody {
+    /// Points and ends of batches that the agent has taken since the last response.
     #[serde(default)]
     taken: u64,
     #[serde(default)]
@@ -39,14 +39,14 @@ struct Answered {
     batches: Vec<Batch>,
     #[serde(default)]
     snapshot: String,
-    /// Another answer follows.
+    /// Another response follows.
     #[serde(default)]
     partial: bool,
     /// There is no agent any more.
     #[serde(default)]
     gone: bool,
     failed: Option<String>,
-    /// Another agent may do better than the one that failed.
+    /// The failure is temporary, so the agent is restarted.
     #[serde(default)]
     again: bool,
 }
@@ -118,15 +118,15 @@ fn line(data: &Data) -> String {
     }
 }
 
-/// The answer that a case gives, and whether it is the last one.
-pub fn answer(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
-    let answered: Answered = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+/// The response that a case gives, and whether it is the last one.
+pub fn encode_response(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
+    let response: ResponseBody = serde_json::from_slice(body).map_err(|error| error.to_string())?;
     let mut output = Vec::new();
-    for point in answered.points {
+    for point in response.points {
         Data::Point(of_point(point)).encode(&mut output);
     }
 
-    for Batch { name, tags, time, points } in answered.batches {
+    for Batch { name, tags, time, points } in response.batches {
         let group = Name::default();
         let tags = TagSet::new(tags);
         let by_name = false;
@@ -140,15 +140,15 @@ pub fn answer(body: &[u8]) -> Result<(bool, Vec<u8>), String> {
         Data::End(data::End { name, group, time, tags, by_name }).encode(&mut output);
     }
 
-    let end = match answered.failed {
-        Some(why) if answered.again => End::Failed(Failure::Temporary, why),
+    let end = match response.failed {
+        Some(why) if response.again => End::Failed(Failure::Temporary, why),
         Some(why) => End::Failed(Failure::Final, why),
-        None if answered.gone => End::Gone,
-        None if answered.partial => End::More,
-        None => End::Taken(answered.taken),
+        None if response.gone => End::Gone,
+        None if response.partial => End::More,
+        None => End::Taken(response.taken),
     };
     let last = matches!(end, End::Gone | End::Failed(..));
-    Ok((last, Part { output, snapshot: answered.snapshot.into_bytes(), end }.encode()))
+    Ok((last, Part { output, snapshot: response.snapshot.into_bytes(), end }.encode()))
 }
 
 fn of_point(point: Point) -> data::Point {

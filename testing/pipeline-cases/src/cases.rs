@@ -16,7 +16,7 @@
 //!
 //! A missing block means that there is nothing of its kind.
 
-use crate::observed::Observed;
+use crate::observed::Observation;
 use std::fmt::Write;
 
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub struct Block {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {why}")]
-pub struct Malformed {
+pub struct FormatError {
     /// Counted from 1.
     pub line: usize,
     pub why: String,
@@ -62,7 +62,7 @@ const KINDS: [&str; 9] = ["tick", "input", "events", "log", "calls", "writes", "
 const GIVEN: [&str; 2] = ["tick", "input"];
 
 impl CaseFile {
-    pub fn parse(text: &str) -> Result<CaseFile, Malformed> {
+    pub fn parse(text: &str) -> Result<CaseFile, FormatError> {
         let lines: Vec<String> = text.lines().map(str::to_owned).collect();
         let mut cases: Vec<Case> = Vec::new();
         let mut at = 0;
@@ -98,7 +98,7 @@ impl CaseFile {
 
     /// The text of the file with the observed results as its expectations. `observed` has an entry
     /// for each case. `None` leaves a case as it is.
-    pub fn rewritten(&self, observed: &[Option<Observed>]) -> String {
+    pub fn rewritten(&self, observed: &[Option<Observation>]) -> String {
         let mut lines: Vec<String> = self.lines.clone();
         for (case, observed) in self.cases.iter().zip(observed).rev() {
             if let Some(observed) = observed {
@@ -111,11 +111,11 @@ impl CaseFile {
     }
 }
 
-fn malformed(at: usize, why: impl Into<String>) -> Malformed {
-    Malformed { line: at + 1, why: why.into() }
+fn malformed(at: usize, why: impl Into<String>) -> FormatError {
+    FormatError { line: at + 1, why: why.into() }
 }
 
-fn check_kind(block: &Block) -> Result<(), Malformed> {
+fn check_kind(block: &Block) -> Result<(), FormatError> {
     let known = match block.kind.split_once(' ') {
         Some(("output", name)) => !name.trim().is_empty(),
         Some(_) => false,
@@ -175,7 +175,7 @@ fn fenced(kind: &str, text: &str) -> Vec<String> {
 }
 
 /// The expectations that a run fulfils, as pairs of kind and text.
-pub fn expectations(observed: &Observed) -> Vec<(String, String)> {
+pub fn expectations(observed: &Observation) -> Vec<(String, String)> {
     let mut blocks = Vec::new();
     if let Some(error) = &observed.error {
         blocks.push(("error".to_owned(), error.clone()));

@@ -2,15 +2,15 @@
 
 use crate::cases::{Case, CaseFile, expectations};
 use crate::diff::diff;
-use crate::observed::Observed;
+use crate::observed::Observation;
 use crate::run::{Outcome, WAYS, run};
 use std::fmt::Write;
 use std::path::Path;
 
 #[derive(Clone, Debug, Default)]
-pub struct Checked {
+pub struct FileReport {
     pub cases: usize,
-    /// One text for each case that failed.
+    /// One report for each case that failed.
     pub failures: Vec<String>,
     /// The file was rewritten.
     pub updated: bool,
@@ -18,9 +18,9 @@ pub struct Checked {
 
 /// Checks a file. With `update`, the results of the plain way become the expectations. Other ways
 /// that differ from it still fail.
-pub fn check_file(path: &Path, update: bool) -> std::io::Result<Checked> {
+pub fn check_file(path: &Path, update: bool) -> std::io::Result<FileReport> {
     let text = std::fs::read_to_string(path)?;
-    let mut checked = Checked::default();
+    let mut checked = FileReport::default();
     let file = match CaseFile::parse(&text) {
         Ok(file) => file,
         Err(malformed) => {
@@ -50,7 +50,7 @@ pub fn check_file(path: &Path, update: bool) -> std::io::Result<Checked> {
 
 /// Runs a case in all ways. Returns the result of the plain way and a text with the differences, which is
 /// empty if there are none. With `stated`, the result is also compared with the expectations of the case.
-pub fn check_case(case: &Case, stated: bool) -> (Option<Observed>, String) {
+pub fn check_case(case: &Case, stated: bool) -> (Option<Observation>, String) {
     let Outcome { plain, others } = match run(case.script(), case.input()) {
         Ok(outcome) => outcome,
         Err((way, error)) => return (None, format!("  {}: {error}\n", way.name)),
@@ -71,7 +71,7 @@ pub fn check_case(case: &Case, stated: bool) -> (Option<Observed>, String) {
     (Some(plain), wrong)
 }
 
-/// Drops the texts of those errors whose text the case leaves out.
+/// Drops the message of each error for which the case gives only a count.
 fn lenient(seen: Vec<(String, String)>, expected: &[(String, String)]) -> Vec<(String, String)> {
     let stated = expected.iter().find(|(kind, _)| kind == "errors");
     let Some((_, stated)) = stated else { return seen };
@@ -88,9 +88,10 @@ fn lenient(seen: Vec<(String, String)>, expected: &[(String, String)]) -> Vec<(S
 }
 
 /// The observed blocks, and the message counts, which cases do not state.
-fn with_traffic(observed: &Observed) -> Vec<(String, String)> {
+fn with_traffic(observed: &Observation) -> Vec<(String, String)> {
     let mut blocks = expectations(observed);
-    let line = |(node, came, went): &(String, u64, u64)| format!("{node}: {came} in, {went} out");
+    let line =
+        |(node, collected, emitted): &(String, u64, u64)| format!("{node}: {collected} in, {emitted} out");
     let traffic: Vec<String> = observed.traffic.iter().map(line).collect();
     blocks.push(("messages".into(), traffic.join("\n")));
     blocks

@@ -1,4 +1,4 @@
-//! A diff of two texts for people.
+//! A readable line-by-line diff of two strings.
 
 /// Marks lines that only `expected` has with `-`, lines that only `got` has with `+` and common ones with a
 /// space. Under a pair of lines that replace each other, a caret shows the first character that differs.
@@ -13,7 +13,8 @@ pub fn diff(expected: &str, got: &str) -> String {
     while l < left.len() || r < right.len() {
         if l < left.len() && r < right.len() && left[l] == right[r] {
             push(&mut out, ' ', left[l]);
-            (l, r) = (l + 1, r + 1);
+            l += 1;
+            r += 1;
             continue;
         }
 
@@ -99,7 +100,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn both_texts_can_be_read_from_it(left in "([abc]\n){0,6}", right in "([abc]\n){0,6}") {
+        fn both_inputs_can_be_recovered_from_the_diff(left in "([abc]\n){0,6}", right in "([abc]\n){0,6}") {
             let shown = diff(&left, &right);
             let side = |mark: char| -> String {
                 let lines = shown.lines().filter(|line| !line.ends_with('^'));

@@ -1,4 +1,4 @@
-//! InfluxDB as the cases write it: requests as lines, answers as JSON.
+//! InfluxDB as the cases write it: requests as lines, responses as JSON.
 
 use flate2::read::GzDecoder;
 use model::{Column, Name, TagSet, Value};
@@ -9,16 +9,16 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::Read;
 
-/// An answer to a query, in the form of InfluxDB's but with one result.
+/// A response to a query, in the form of InfluxDB's but with one result.
 #[derive(Deserialize)]
-struct Answered {
+struct ResponseBody {
     #[serde(default)]
     series: Vec<Table>,
     error: Option<String>,
-    /// Another answer goes on with the last series.
+    /// Another response continues the last series.
     #[serde(default)]
     partial: bool,
-    /// It goes on with the last series of the answer before.
+    /// It continues the last series of the response before.
     #[serde(default)]
     continues: bool,
 }
@@ -49,12 +49,12 @@ pub fn lines(cluster: &str, what: &Influx) -> Vec<String> {
     }
 }
 
-/// The answer that a case gives, and whether it is the last part.
-pub fn answer(what: &Influx, status: u16, body: &[u8]) -> Result<(bool, Vec<u8>), String> {
+/// The response that a case gives, and whether it is the last part.
+pub fn encode_response(what: &Influx, status: u16, body: &[u8]) -> Result<(bool, Vec<u8>), String> {
     match what {
         Influx::Select { .. } | Influx::Flux { .. } => {
-            let answered: Answered = serde_json::from_slice(body).map_err(|error| error.to_string())?;
-            let part = part(answered);
+            let response: ResponseBody = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+            let part = part(response);
             Ok((part.end != End::More, part.encode()))
         }
         Influx::Write { .. } | Influx::CreateDatabase { .. } | Influx::Dropped { .. } => {
@@ -64,18 +64,18 @@ pub fn answer(what: &Influx, status: u16, body: &[u8]) -> Result<(bool, Vec<u8>)
     }
 }
 
-fn part(answered: Answered) -> Part {
-    let mut series: Vec<Series> = answered.series.into_iter().map(of_table).collect();
+fn part(response: ResponseBody) -> Part {
+    let mut series: Vec<Series> = response.series.into_iter().map(of_table).collect();
     if let Some(first) = series.first_mut() {
-        first.continues = answered.continues;
+        first.continues = response.continues;
     }
 
-    let end = match answered.error {
+    let end = match response.error {
         Some(why) => End::Failed(why),
-        None if answered.partial => End::More,
+        None if response.partial => End::More,
         None => End::Done,
     };
-    Part { first: !answered.continues, series, end }
+    Part { first: !response.continues, series, end }
 }
 
 fn of_table(table: Table) -> Series {
@@ -95,7 +95,7 @@ fn of_table(table: Table) -> Series {
         fields.push((Name::from(name.as_str()), column));
     }
 
-    fields.sort_by(|(one, _), (other, _)| one.cmp(other));
+    fields.sort_by(|(a, _), (b, _)| a.cmp(b));
     Series { continues: false, name: table.name, tags: TagSet::new(table.tags), times, fields }
 }
 

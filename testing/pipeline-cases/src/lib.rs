@@ -18,7 +18,7 @@ pub mod steps;
 pub mod store;
 
 pub use cases::{Case, CaseFile};
-pub use check::{Checked, check_file};
-pub use observed::Observed;
+pub use check::{FileReport, check_file};
+pub use observed::Observation;
 pub use run::{WAYS, Way};
 pub use server::Server;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// Two runs of the same case must give the same.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Observed {
+pub struct Observation {
     /// The error that kept the task from being defined or started. Everything else is empty then.
     pub error: Option<String>,
     /// The HTTP endpoints and what they show after all input, in the order of the script. If the
@@ -32,7 +32,7 @@ pub struct Observed {
     pub moments: Vec<Moment>,
 }
 
-/// Ranges in the lists of [`Observed`] for what happened at the same time. Shards have no order
+/// Ranges in the lists of [`Observation`] for what happened at the same time. Shards have no order
 /// among each other there.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Moment {
@@ -58,15 +58,15 @@ impl NodeErrors {
     }
 }
 
-impl Observed {
-    pub fn refused(why: String) -> Observed {
-        Observed { error: Some(why), ..Observed::default() }
+impl Observation {
+    pub fn refused(why: String) -> Observation {
+        Observation { error: Some(why), ..Observation::default() }
     }
 
     /// Removes what depends on how the input was cut into writes. A node takes a whole write before
     /// its children see any of it, so the lines of several nodes interleave differently. It reports
     /// only one of the errors of a write, which need not be that of the first line.
-    pub fn without_order_between_nodes(mut self) -> Observed {
+    pub fn without_order_between_nodes(mut self) -> Observation {
         for lines in [&mut self.logs, &mut self.calls, &mut self.writes] {
             lines.sort_by(|a, b| node_of(a).cmp(node_of(b)));
         }
@@ -83,7 +83,7 @@ impl Observed {
     }
 
     /// Sorts the results of each moment, because the order among shards may differ.
-    pub fn without_order_in_moments(mut self) -> Observed {
+    pub fn without_order_in_moments(mut self) -> Observation {
         for moment in std::mem::take(&mut self.moments) {
             self.events[moment.events].sort();
             self.logs[moment.logs].sort();
@@ -93,7 +93,7 @@ impl Observed {
         self
     }
 
-    pub fn without_moments(mut self) -> Observed {
+    pub fn without_moments(mut self) -> Observation {
         self.moments.clear();
         self
     }
@@ -131,13 +131,13 @@ mod tests {
     #[test]
     fn only_moments_lose_their_order() {
         let lines = |text: &str| text.chars().map(String::from).collect::<Vec<_>>();
-        let observed = Observed {
+        let observed = Observation {
             logs: lines("bacb"),
             events: lines("ba"),
             moments: vec![Moment { logs: 1..4, ..Moment::default() }],
-            ..Observed::default()
+            ..Observation::default()
         };
-        let other = Observed { logs: lines("bbca"), ..observed.clone() };
+        let other = Observation { logs: lines("bbca"), ..observed.clone() };
 
         let plain = observed.clone().without_order_in_moments();
         assert_eq!(plain, other.without_order_in_moments());

@@ -1,7 +1,7 @@
 //! The ways of running a case. A script must give the same results however a server cuts its input,
 //! spreads it over shards or is interrupted.
 
-use crate::observed::Observed;
+use crate::observed::Observation;
 use crate::server::{Error, Server};
 use crate::steps::{Step, steps};
 
@@ -52,10 +52,10 @@ const STRAIGHT: Way = Way {
 
 impl Way {
     /// Runs a script over an input (see [`crate::steps`]). A script that is refused is a result too.
-    pub fn run(self, script: &str, input: &str) -> Result<Observed, Error> {
+    pub fn run(self, script: &str, input: &str) -> Result<Observation, Error> {
         let mut server = match Server::start_local(script, self.shards, self.locality) {
             Ok(server) => server,
-            Err(why) => return Ok(Observed::refused(why)),
+            Err(why) => return Ok(Observation::refused(why)),
         };
 
         for step in steps(input, self.whole)? {
@@ -63,7 +63,7 @@ impl Way {
             match step {
                 Step::Lines(lines) => server.write(lines.as_bytes())?,
                 Step::Tick(after) => server.tick(after)?,
-                Step::Answer { node, status, body } => server.answer(node, status, body.as_bytes())?,
+                Step::Response { node, status, body } => server.respond(node, status, body.as_bytes())?,
                 Step::Source { node, json } => server.source(node, json)?,
                 Step::Reload(script) => server.edit(script)?,
                 Step::Stop => server.stop()?,
@@ -91,7 +91,7 @@ impl Way {
     }
 
     /// The part of a result that must be equal to that of the plain way.
-    pub fn comparable(self, observed: &Observed) -> Observed {
+    pub fn comparable(self, observed: &Observation) -> Observation {
         let observed = observed.clone();
         if self.whole {
             observed.without_order_between_nodes()
@@ -106,9 +106,9 @@ impl Way {
 #[derive(Clone, Debug)]
 pub struct Outcome {
     /// The result of the plain way.
-    pub plain: Observed,
+    pub plain: Observation,
     /// The ways with another result, and that result.
-    pub others: Vec<(Way, Observed)>,
+    pub others: Vec<(Way, Observation)>,
 }
 
 /// Runs a script in all ways. An error comes with the way in which it happened.

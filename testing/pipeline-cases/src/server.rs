@@ -1,7 +1,7 @@
 //! A small server that observes one task in any number of shards, without log, threads or clock. It routes
 //! and numbers series as the engine does, and passes entries through the codec, as the log would.
 
-use crate::observed::{Moment, NodeErrors, Observed, endpoint_json};
+use crate::observed::{Moment, NodeErrors, Observation, endpoint_json};
 use crate::routes::{DBRP, Routes};
 use crate::store::Store;
 use crate::{agent, influx};
@@ -35,7 +35,7 @@ pub const TASK: &str = "T";
 /// Maximum number of ticks in one move of the clock.
 const TICKS_MAX: usize = 100_000;
 
-/// The texts are for authors of cases and nodes.
+/// The messages are for authors of cases and nodes.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("write {write} is refused: {why}")]
@@ -45,11 +45,11 @@ pub enum Error {
         why: String,
     },
     #[error(transparent)]
-    Directive(#[from] crate::steps::Misread),
-    #[error("no call of {node} waits for an answer")]
+    Directive(#[from] crate::steps::DirectiveError),
+    #[error("no call of {node} waits for a response")]
     NoCall { node: String },
-    #[error("the answer to {node} cannot be read: {why}")]
-    Answer { node: String, why: String },
+    #[error("the response to {node} cannot be read: {why}")]
+    Response { node: String, why: String },
     #[error("the source of {node} cannot be read: {why}")]
     Source { node: String, why: String },
     #[error("an edited script is refused: {0}")]
@@ -64,7 +64,7 @@ pub enum Error {
     /// A bug of a node.
     #[error("the task failed in entry {entry}: {why}")]
     Failed {
-        /// Counted from 1. Writes, ticks and answers count.
+        /// Counted from 1. Writes, ticks and responses count.
         entry: u64,
         why: String,
     },
@@ -72,14 +72,14 @@ pub enum Error {
 
 /// Compiles a script as the server does, with all alert handlers and some user-defined functions.
 pub fn compile(script: &str) -> Result<Compiled, String> {
-    let told = |diagnostic: tick::Diagnostic| diagnostic.one_line(script);
-    let program = tick::parse(script).map_err(told)?;
+    let describe = |diagnostic: tick::Diagnostic| diagnostic.one_line(script);
+    let program = tick::parse(script).map_err(describe)?;
     let deadman = deadman::Settings::default();
     let handlers = handler::inline_kinds();
-    let task_type = tick::task_type(&program).map_err(told)?;
+    let task_type = tick::task_type(&program).map_err(describe)?;
     let vars = BTreeMap::new();
     let functions = agent::functions();
-    compile_with(&program, task_type, &vars, Mode::Task, &deadman, &handlers, &functions).map_err(told)
+    compile_with(&program, task_type, &vars, Mode::Task, &deadman, &handlers, &functions).map_err(describe)
 }
 
 /// Builds the task of a script. The error is the text that a user would see.
@@ -133,7 +133,7 @@ fn endpoints() -> BTreeMap<String, Endpoint> {
 pub struct Server {
     script: String,
     task: Arc<Task>,
-    shards: Vec<OneShard>,
+    shards: Vec<ShardSlot>,
     routes: Routes,
     index: SeriesIndex,
     builder: Builder,
@@ -144,12 +144,12 @@ pub struct Server {
     /// Ordinal of the next point. Counts on from write to write, as if they were one.
     ordinal: u32,
     topics: Alerting,
-    seen: Seen,
+    seen: Results,
     memory: Option<Limit>,
 }
 
 /// A shard, the decoder of its entries and its checkpoint.
-struct OneShard {
+struct ShardSlot {
     shard: Shard,
     decoder: Decoder,
     store: Store,
@@ -157,15 +157,15 @@ struct OneShard {
 
 /// The results so far.
 #[derive(Default)]
-struct Seen {
+struct Results {
     events: Vec<String>,
     logs: Vec<String>,
     calls: Vec<String>,
     writes: Vec<String>,
     moments: Vec<Moment>,
     kept: Vec<String>,
-    /// Calls that wait for an answer, in order.
-    unanswered: Vec<Call>,
+    /// Calls that wait for a response, in order.
+    pending_calls: Vec<Call>,
     /// The bodies of the endpoints when the task ended.
     last_shown: Option<Vec<(String, String)>>,
     first_errors: HashMap<Name, String>,
@@ -191,15 +191,15 @@ impl Server {
     }
 
     fn start_task(script: &str, task: Arc<Task>, shards: u32, memory: Option<Limit>) -> Server {
-        let one = |number| {
+        let start_shard = |number| {
             let mut shard = empty(number, shards).with_memory(memory);
             shard.start(task.clone(), script.as_bytes().into(), Restored::default());
-            OneShard { shard, decoder: Decoder::new(), store: Store::default() }
+            ShardSlot { shard, decoder: Decoder::new(), store: Store::default() }
         };
 
         Server {
             script: script.to_owned(),
-            shards: (0..shards).map(one).collect(),
+            shards: (0..shards).map(start_shard).collect(),
             routes: Routes::new(task.clone(), shards),
             index: SeriesIndex::default(),
             builder: Builder::new(),
@@ -208,7 +208,7 @@ impl Server {
             clock: CLOCK,
             ordinal: 0,
             topics: Alerting::default(),
-            seen: Seen { before: vec![[0; 3]; task.names.len()], ..Seen::default() },
+            seen: Results { before: vec![[0; 3]; task.names.len()], ..Results::default() },
             task,
             memory,
         }
@@ -250,10 +250,10 @@ impl Server {
 
         let mut bytes = Vec::new();
         codec::encode(&Entry { clock, first_series, new_series, runs, named: Vec::new() }, &mut bytes);
-        let one = &mut self.shards[at];
-        let entry = one.decoder.decode(&bytes, one.shard.series().len())?;
+        let slot = &mut self.shards[at];
+        let entry = slot.decoder.decode(&bytes, slot.shard.series().len())?;
         let mut effects = Effects::default();
-        one.shard.apply(self.entry, entry, &mut effects);
+        slot.shard.apply(self.entry, entry, &mut effects);
         self.take(at, effects)
     }
 
@@ -261,8 +261,8 @@ impl Server {
     pub fn free_series(&mut self) {
         self.index.clear();
         self.routes.directories.fill_with(Default::default);
-        for one in self.shards.iter_mut() {
-            one.shard.free_series();
+        for slot in self.shards.iter_mut() {
+            slot.shard.free_series();
         }
     }
 
@@ -277,7 +277,7 @@ impl Server {
 
     fn run_due(&mut self, to: Time) -> Result<(), Error> {
         for _ in 0..TICKS_MAX {
-            let due = self.shards.iter().map(|one| one.shard.due()).min().unwrap_or(Time::MAX);
+            let due = self.shards.iter().map(|slot| slot.shard.due()).min().unwrap_or(Time::MAX);
             if due > to {
                 return Ok(());
             }
@@ -301,31 +301,33 @@ impl Server {
         self.moment(|shard, entry, effects| shard.finish(entry, clock, TASK, effects))
     }
 
-    /// Answers the oldest unanswered call of a node.
-    pub fn answer(&mut self, node: &str, status: u16, body: &[u8]) -> Result<(), Error> {
+    /// Responds to the oldest pending call of a node.
+    pub fn respond(&mut self, node: &str, status: u16, body: &[u8]) -> Result<(), Error> {
         self.run_due(self.clock)?;
-        let call = self.seen.unanswered.iter().position(|call| *call.node == *node);
+        let call = self.seen.pending_calls.iter().position(|call| *call.node == *node);
         let call = call.ok_or_else(|| Error::NoCall { node: node.to_owned() })?;
-        let asked = &self.seen.unanswered[call];
-        let unreadable = |why| Error::Answer { node: node.to_owned(), why };
+        let pending = &self.seen.pending_calls[call];
+        let unreadable = |why| Error::Response { node: node.to_owned(), why };
 
-        let (last, bytes) = match &asked.request {
+        let (last, bytes) = match &pending.request {
             Request::Post { .. } => (true, answer_bytes(status, body)),
-            Request::Influx { what, .. } => influx::answer(what, status, body).map_err(unreadable)?,
-            Request::Agent { .. } => agent::answer(body).map_err(unreadable)?,
+            Request::Influx { what, .. } => {
+                influx::encode_response(what, status, body).map_err(unreadable)?
+            }
+            Request::Agent { .. } => agent::encode_response(body).map_err(unreadable)?,
             Request::Scale { .. } => {
                 let text = String::from_utf8_lossy(body).into_owned();
                 (true, autoscale::answer_bytes(&text.parse().map_err(|_| text)))
             }
         };
-        let call = if last { self.seen.unanswered.remove(call) } else { asked.clone() };
+        let call = if last { self.seen.pending_calls.remove(call) } else { pending.clone() };
         let id = (call.identity.index, call.identity.sequence);
-        let answer = Answer { task: call.task, node: call.node, call: id, last, bytes };
+        let response = Answer { task: call.task, node: call.node, call: id, last, bytes };
 
         self.entry += 1;
         let at = call.identity.shard as usize;
         let mut effects = Effects::default();
-        self.shards[at].shard.answer(self.entry, self.clock, &answer, &mut effects);
+        self.shards[at].shard.answer(self.entry, self.clock, &response, &mut effects);
         self.take(at, effects)
     }
 
@@ -338,9 +340,9 @@ impl Server {
         let content = Content::of_places(json.as_bytes(), &sideload.keys).map_err(wrong)?;
         let task = TASK.into();
         let node = sideload.node.clone();
-        let answer = Answer { task, node, call: (0, 0), last: true, bytes: content.encode() };
+        let response = Answer { task, node, call: (0, 0), last: true, bytes: content.encode() };
         let clock = self.clock;
-        self.moment(|shard, entry, effects| shard.answer(entry, clock, &answer, effects))
+        self.moment(|shard, entry, effects| shard.answer(entry, clock, &response, effects))
     }
 
     /// Runs something in every shard at the same time.
@@ -391,7 +393,7 @@ impl Server {
         for call in effects.calls {
             self.seen.calls.extend(call_lines(&call));
             if call.answered {
-                self.seen.unanswered.push(call);
+                self.seen.pending_calls.push(call);
             }
         }
 
@@ -422,8 +424,8 @@ impl Server {
 
     /// Stops the task and starts it with empty state.
     pub fn start_again(&mut self) {
-        for one in &mut self.shards {
-            one.shard.start(self.task.clone(), self.script.as_bytes().into(), Restored::default());
+        for slot in &mut self.shards {
+            slot.shard.start(self.task.clone(), self.script.as_bytes().into(), Restored::default());
         }
     }
 
@@ -487,17 +489,17 @@ impl Server {
     /// Moves the state to another number of shards, unless a call is unanswered or the case counts on one shard's buffer.
     pub fn reshard(&mut self, count: u32) -> Result<(), Error> {
         self.run_due(self.clock)?;
-        if !self.seen.unanswered.is_empty() || self.script.contains(".buffer(") {
+        if !self.seen.pending_calls.is_empty() || self.script.contains(".buffer(") {
             return Ok(());
         }
 
         let mut moved: Vec<Shard> = (0..count).map(|number| empty(number, count)).collect();
-        for one in self.shards.drain(..) {
-            assert!(one.shard.move_into(&mut moved, self.clock).is_empty(), "all shards have the same run");
+        for slot in self.shards.drain(..) {
+            assert!(slot.shard.move_into(&mut moved, self.clock).is_empty(), "all shards have the same run");
         }
 
-        let one = |shard| OneShard { shard, decoder: Decoder::new(), store: Store::default() };
-        self.shards.extend(moved.into_iter().map(one));
+        let with_store = |shard| ShardSlot { shard, decoder: Decoder::new(), store: Store::default() };
+        self.shards.extend(moved.into_iter().map(with_store));
         self.routes.directories.resize_with(count as usize, Default::default);
         self.free_series();
         self.restart()
@@ -509,7 +511,7 @@ impl Server {
 
     /// Builds the task again, and continues from a checkpoint.
     pub fn restart(&mut self) -> Result<(), Error> {
-        self.seen.before = figures(&self.task, &self.seen.before);
+        self.seen.before = node_counts(&self.task, &self.seen.before);
         self.task = build_successor(&self.task, &self.script, self.shards()).expect("it was built before");
         self.routes.task = self.task.clone();
         self.save_and_load()
@@ -518,9 +520,9 @@ impl Server {
     /// Saves every shard and replaces it by a new one that loads the checkpoint.
     pub fn save_and_load(&mut self) -> Result<(), Error> {
         let count = self.shards();
-        for (number, one) in self.shards.iter_mut().enumerate() {
-            one.shard.save(&mut one.store);
-            one.shard = empty(number as u32, count).with_memory(self.memory);
+        for (number, slot) in self.shards.iter_mut().enumerate() {
+            slot.shard.save(&mut slot.store);
+            slot.shard = empty(number as u32, count).with_memory(self.memory);
             let mut again = |saved: &SavedTask| {
                 if let Some(neighbor) = self.routes.neighbors.get(&saved.id) {
                     return Some(neighbor.clone());
@@ -532,15 +534,15 @@ impl Server {
                 );
                 Some(self.task.clone())
             };
-            one.shard.load(&one.store, &mut again)?;
+            slot.shard.load(&slot.store, &mut again)?;
         }
         Ok(())
     }
 
     /// The results so far.
-    pub fn observe(&self) -> Observed {
-        let figures = figures(&self.task, &self.seen.before);
-        let named = || self.task.names.iter().zip(&figures);
+    pub fn observe(&self) -> Observation {
+        let counts = node_counts(&self.task, &self.seen.before);
+        let named = || self.task.names.iter().zip(&counts);
         let failing =
             named().filter(|(_, [errors, ..])| *errors > 0).map(|(name, [errors, ..])| NodeErrors {
                 node: name.to_string(),
@@ -548,7 +550,7 @@ impl Server {
                 first: self.seen.first_errors.get(name).cloned().unwrap_or_default(),
             });
 
-        Observed {
+        Observation {
             error: None,
             outputs: self.seen.last_shown.clone().unwrap_or_else(|| self.endpoints()),
             events: self.seen.events.clone(),
@@ -557,7 +559,9 @@ impl Server {
             writes: self.seen.writes.clone(),
             kept: self.seen.kept.clone(),
             errors: failing.collect(),
-            traffic: named().map(|(name, [_, came, went])| (name.to_string(), *came, *went)).collect(),
+            traffic: named()
+                .map(|(name, [_, collected, emitted])| (name.to_string(), *collected, *emitted))
+                .collect(),
             alert_nodes: self.task.alerts.len(),
             moments: self.seen.moments.clone(),
         }
@@ -569,7 +573,7 @@ impl Server {
     }
 
     fn endpoint(&self, node: usize) -> String {
-        let shown = self.shards.iter().filter_map(|one| one.shard.show(TASK, node));
+        let shown = self.shards.iter().filter_map(|slot| slot.shard.show(TASK, node));
         let mut shown: Vec<Shown> = shown.flatten().collect();
         // Groups that ticks made in one moment have no order among shards.
         shown.sort_by_cached_key(|shown| (shown.since, endpoint_json(std::slice::from_ref(&shown.row))));
@@ -582,13 +586,13 @@ fn empty(number: u32, shards: u32) -> Shard {
     Shard::new(number, shards, TimeZone::UTC, None)
 }
 
-impl Seen {
+impl Results {
     fn lens(&self) -> [usize; 4] {
         [self.events.len(), self.logs.len(), self.calls.len(), self.writes.len()]
     }
 }
 
-/// A call as lines: node, method, URL, headers, body, or what InfluxDB is asked.
+/// A call as lines: node, method, URL, headers, body, or the request to InfluxDB.
 fn call_lines(call: &Call) -> Vec<String> {
     let named = |lines: Vec<String>| lines.into_iter().map(|line| format!("{} {line}", call.node)).collect();
     let (url, headers, basic, body) = match &call.request {
@@ -644,7 +648,7 @@ fn event_json(topics: &mut Alerting, event: &Event, now: Time) -> Option<String>
     Some(String::from_utf8(alert_types::event_json(event, previous)).expect("the JSON writer writes text"))
 }
 
-fn figures(task: &Task, before: &[[u64; 3]]) -> Vec<[u64; 3]> {
+fn node_counts(task: &Task, before: &[[u64; 3]]) -> Vec<[u64; 3]> {
     let of_node = |(node, before): (usize, &[u64; 3])| {
         let stats = task.stats(node);
         let now = [stats.errors.load(Relaxed), stats.collected.get(), stats.emitted.get()];

@@ -4,9 +4,9 @@
 //! | Line | Effect |
 //! |---|---|
 //! | `# tick 10s` | the wall clock moves to that long after the start; what is due on the way runs |
-//! | `# answer NODE STATUS [BODY]` | answers the oldest unanswered call of a node |
+//! | `# answer NODE STATUS [BODY]` | responds to the oldest unanswered call of a node |
 //! | `# source NODE JSON` | the source of a sideload node holds this from now on |
-//! | `# reload SCRIPT` | the task goes on with that script |
+//! | `# reload SCRIPT` | the task continues with that script |
 //! | `# stop` | the task ends; nothing can follow |
 
 use model::Time;
@@ -17,7 +17,7 @@ pub enum Step<'a> {
     Lines(String),
     /// Moves the clock to this many nanoseconds after the start.
     Tick(Time),
-    Answer {
+    Response {
         node: &'a str,
         status: u16,
         body: &'a str,
@@ -35,18 +35,18 @@ pub enum Step<'a> {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{line:?} is no directive: {why}")]
-pub struct Misread {
+pub struct DirectiveError {
     pub line: String,
     pub why: &'static str,
 }
 
 /// The steps of an input. With `whole`, lines between two directives are one write; otherwise each
 /// line is one.
-pub fn steps(input: &str, whole: bool) -> Result<Vec<Step<'_>>, Misread> {
+pub fn steps(input: &str, whole: bool) -> Result<Vec<Step<'_>>, DirectiveError> {
     let mut steps: Vec<Step<'_>> = Vec::new();
     for line in input.lines() {
         if steps.last() == Some(&Step::Stop) && !line.trim().is_empty() {
-            return Err(Misread { line: line.to_owned(), why: "nothing can follow \"# stop\"" });
+            return Err(DirectiveError { line: line.to_owned(), why: "nothing can follow \"# stop\"" });
         }
 
         match directive(line)? {
@@ -63,8 +63,8 @@ pub fn steps(input: &str, whole: bool) -> Result<Vec<Step<'_>>, Misread> {
     Ok(steps)
 }
 
-fn directive(line: &str) -> Result<Option<Step<'_>>, Misread> {
-    let misread = |why| Misread { line: line.to_owned(), why };
+fn directive(line: &str) -> Result<Option<Step<'_>>, DirectiveError> {
+    let misread = |why| DirectiveError { line: line.to_owned(), why };
     let Some(text) = line.strip_prefix("# ") else { return Ok(None) };
     let (name, rest) = text.split_once(' ').unwrap_or((text, ""));
     match name {
@@ -76,7 +76,7 @@ fn directive(line: &str) -> Result<Option<Step<'_>>, Misread> {
             let (node, rest) = rest.split_once(' ').ok_or_else(|| misread("name a node and a status"))?;
             let (status, body) = rest.split_once(' ').unwrap_or((rest, ""));
             let status = status.parse().map_err(|_| misread("the status is a number"))?;
-            Ok(Some(Step::Answer { node, status, body }))
+            Ok(Some(Step::Response { node, status, body }))
         }
         "source" => {
             let (node, json) = rest.split_once(' ').ok_or_else(|| misread("name a node and its values"))?;
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn directives_cut_the_input() {
         let input = "a v=1 1\n# a comment\nb v=1 2\n# tick 1500ms\nc v=1 3\n# answer http_post2 404 not here\n# reload stream|from()\n# stop";
-        let answer = Step::Answer { node: "http_post2", status: 404, body: "not here" };
+        let response = Step::Response { node: "http_post2", status: 404, body: "not here" };
         let tick = Step::Tick(1_500_000_000);
         assert_eq!(
             steps(input, true).expect("well formed"),
@@ -123,7 +123,7 @@ mod tests {
                 lines("a v=1 1\n# a comment\nb v=1 2"),
                 tick.clone(),
                 lines("c v=1 3"),
-                answer.clone(),
+                response.clone(),
                 Step::Reload("stream|from()"),
                 Step::Stop
             ]
@@ -137,7 +137,7 @@ mod tests {
                 lines("b v=1 2"),
                 tick,
                 lines("c v=1 3"),
-                answer,
+                response,
                 Step::Reload("stream|from()"),
                 Step::Stop
             ]
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn misread_directives_say_why() {
+    fn invalid_directives_report_the_reason() {
         for (input, why) in [
             ("# tick soon", "duration"),
             ("# tick 10", "duration"),

@@ -28,10 +28,10 @@ impl Sink for Store {
 }
 
 impl Source for Store {
-    fn scan(&self, prefix: &[u8], each: Each<'_>) -> Result<(), Error> {
+    fn scan(&self, prefix: &[u8], visit: Each<'_>) -> Result<(), Error> {
         let from = self.0.range(prefix.to_vec()..);
         for (key, value) in from.take_while(|(key, _)| key.starts_with(prefix)) {
-            each(key, value)?;
+            visit(key, value)?;
         }
         Ok(())
     }
@@ -49,11 +49,11 @@ mod tests {
         }
 
         let mut seen = Vec::new();
-        let mut each = |key: &[u8], value: &[u8]| {
+        let mut visit = |key: &[u8], value: &[u8]| {
             seen.push((key.to_vec(), value.to_vec()));
             Ok(())
         };
-        store.scan(b"b", &mut each).expect("no value is refused");
+        store.scan(b"b", &mut visit).expect("no value is refused");
         assert_eq!(seen, [(b"b1".to_vec(), b"B1".to_vec()), (b"b2".to_vec(), b"B2".to_vec())]);
 
         store.delete_prefix(b"b".to_vec());

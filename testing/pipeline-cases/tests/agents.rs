@@ -3,11 +3,13 @@
 use pipeline_cases::Server;
 
 #[test]
-fn what_waits_for_an_agent_is_limited() {
+fn the_input_queue_of_an_agent_is_bounded() {
     let mut server = Server::start("stream|from()@mirror()", 1).expect("a valid script");
     let text = "x".repeat(1 << 20);
     let mut write = |at: i64| server.write(format!("m s=\"{text}\" {at}\n").as_bytes()).expect("it is taken");
-    (0..40).for_each(&mut write);
+    for number in 0..40 {
+        write(number);
+    }
 
     let errors = server.observe().errors;
     assert_eq!((errors.len(), errors[0].count), (1, 9));
@@ -17,8 +19,8 @@ fn what_waits_for_an_agent_is_limited() {
         errors[0].first
     );
 
-    // An answer makes room.
-    server.answer("mirror2", 200, br#"{"taken":31}"#).expect("it is read");
+    // A response frees capacity in the queue.
+    server.respond("mirror2", 200, br#"{"taken":31}"#).expect("it is read");
     server.write(b"m v=1 41\n").expect("it is taken");
     assert_eq!(server.observe().errors[0].count, 9);
 }

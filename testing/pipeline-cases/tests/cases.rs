@@ -1,10 +1,10 @@
-//! Runs the case files of the pipeline's nodes, each a test of its own:
+//! Runs the case files of the pipeline's nodes, each as a separate test:
 //! `cargo test -p farad-pipeline-cases --test cases [NAME...]`.
 //!
-//! `UPDATE=1` rewrites the expectations; `CASES=DIR` takes the files of another folder.
+//! `UPDATE=1` rewrites the expectations; `CASES=DIR` takes the files of another directory.
 #![allow(clippy::print_stdout)] // It is the output of the test.
 
-use pipeline_cases::{Checked, check_file};
+use pipeline_cases::{FileReport, check_file};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -46,9 +46,10 @@ fn main() -> ExitCode {
 
 fn files() -> Vec<PathBuf> {
     let own = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/tasks/pipeline/cases");
-    let folder = std::env::var_os("CASES").map_or_else(own, PathBuf::from);
-    let entries = std::fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
-    let paths = entries.map(|entry| entry.expect("the folder can be read").path());
+    let directory = std::env::var_os("CASES").map_or_else(own, PathBuf::from);
+    let entries =
+        std::fs::read_dir(&directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
+    let paths = entries.map(|entry| entry.expect("the directory can be read").path());
     let mut files: Vec<PathBuf> =
         paths.filter(|path| path.extension().is_some_and(|ext| ext == "md")).collect();
     files.sort();
@@ -64,16 +65,16 @@ fn matches(file: &Path, wanted: &[String]) -> bool {
 }
 
 /// Checks all files, several at a time.
-fn check_all(files: &[PathBuf], update: bool) -> Vec<Checked> {
+fn check_all(files: &[PathBuf], update: bool) -> Vec<FileReport> {
     let next = AtomicUsize::new(0);
     let work = || {
         let mut done = Vec::new();
         while let at = next.fetch_add(1, Relaxed)
             && let Some(file) = files.get(at)
         {
-            let checked = check_file(file, update).unwrap_or_else(|error| Checked {
+            let checked = check_file(file, update).unwrap_or_else(|error| FileReport {
                 failures: vec![format!("{}: {error}", file.display())],
-                ..Checked::default()
+                ..FileReport::default()
             });
             done.push((at, checked));
         }
@@ -81,7 +82,7 @@ fn check_all(files: &[PathBuf], update: bool) -> Vec<Checked> {
     };
 
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let mut checked: Vec<(usize, Checked)> = std::thread::scope(|scope| {
+    let mut checked: Vec<(usize, FileReport)> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
         threads.into_iter().flat_map(|thread| thread.join().expect("checking does not panic")).collect()
     });

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use pipeline_cases::steps::{Step, steps};
-use pipeline_cases::{Observed, Server};
+use pipeline_cases::{Observation, Server};
 use serde_json::Value;
 use std::process::Command;
 
@@ -102,7 +102,7 @@ fn row(line: &str) -> Option<String> {
 }
 
 /// The points, and below each what came out. If the script does nothing that can be seen, it is what its last node
-/// sends on.
+/// emits.
 fn example(script: &str, points: &str) -> String {
     let shown = run(script, points);
     if shown.contains("=> ") { shown } else { run(&format!("{script}|log()"), points) }
@@ -115,12 +115,12 @@ fn run(script: &str, points: &str) -> String {
     let script = &script.replace(theirs, ours);
     let mut server = Server::start(script, 1).unwrap_or_else(|why| panic!("{why}\n{script}"));
     let mut shown = String::new();
-    let mut seen = Observed::default();
+    let mut seen = Observation::default();
 
     for line in points.lines() {
         shown = shown + line + "\n";
         take(&mut server, line).unwrap_or_else(|why| panic!("{why}: {line}\n{script}"));
-        let now = answered(&mut server, seen.calls.len());
+        let now = respond_to_scaling(&mut server, seen.calls.len());
         for new in news(&seen, &now) {
             shown = shown + "=> " + &new + "\n";
         }
@@ -142,14 +142,14 @@ fn take(server: &mut Server, line: &str) -> Result<(), pipeline_cases::server::E
     }
 }
 
-/// What has happened. Whoever is asked for a number of replicas has two, and gets those that a node wants.
-fn answered(server: &mut Server, from: usize) -> Observed {
+/// Responds to autoscaling calls, and returns the results so far. Every resource has two replicas and accepts any change.
+fn respond_to_scaling(server: &mut Server, from: usize) -> Observation {
     let mut at = from;
     while let Some(call) = server.observe().calls.get(at) {
         let words: Vec<&str> = call.split(' ').collect();
         match words[1] {
-            "count" => server.answer(words[0], 200, b"2").expect("it waits"),
-            "scale" => server.answer(words[0], 200, words[5].as_bytes()).expect("it waits"),
+            "count" => server.respond(words[0], 200, b"2").expect("it waits"),
+            "scale" => server.respond(words[0], 200, words[5].as_bytes()).expect("it waits"),
             _ => (),
         }
         at += 1;
@@ -158,7 +158,7 @@ fn answered(server: &mut Server, from: usize) -> Observed {
 }
 
 /// What `now` has and `before` has not, as a reader sees it.
-fn news(before: &Observed, now: &Observed) -> Vec<String> {
+fn news(before: &Observation, now: &Observation) -> Vec<String> {
     let without_node = |line: &String| line.split_once(' ').expect("a node").1.to_owned();
     let calls =
         now.calls[before.calls.len()..].iter().map(without_node).filter(|call| !call.starts_with("count "));

@@ -13,10 +13,10 @@ thread_local! {
     static PEAK: Cell<i64> = const { Cell::new(0) };
 }
 
-struct Counting;
+struct CountingAllocator;
 
 // SAFETY: every call goes to the system's allocator unchanged.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         TAKEN.set(TAKEN.get() + layout.size() as i64);
         PEAK.set(PEAK.get().max(TAKEN.get()));
@@ -32,7 +32,7 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const MIB: i64 = 1 << 20;
 
@@ -59,7 +59,7 @@ fn lines(count: usize, line: impl Fn(usize) -> String) -> String {
     lines
 }
 
-/// Points that the last node has sent on.
+/// Points that the last node has emitted.
 fn sent(server: &Server) -> u64 {
     server.observe().traffic.last().expect("a node").2
 }
@@ -68,7 +68,7 @@ fn sent(server: &Server) -> u64 {
 fn a_field_for_each_line_costs_no_more_than_the_lines() {
     let write = lines(30_000, |at| format!("m f{at}=1"));
     let (peak, server) = run("stream|from().measurement('m')|httpOut('o')", 64, &[write]);
-    assert_eq!(sent(&server.expect("the task goes on")), 30_000);
+    assert_eq!(sent(&server.expect("the task keeps running")), 30_000);
     assert!(peak < 150, "{peak} MiB");
 }
 
@@ -77,18 +77,18 @@ fn a_window_keeps_nearly_empty_columns_for_nearly_nothing() {
     let write = lines(10_000, |at| format!("m f{at}=1"));
     let script = "stream|from().measurement('m')|window().periodCount(10000).everyCount(5000)|httpOut('o')";
     let (peak, server) = run(script, 64, &[write]);
-    assert_eq!(sent(&server.expect("the task goes on")), 2);
+    assert_eq!(sent(&server.expect("the task keeps running")), 2);
     assert!(peak < 100, "{peak} MiB");
 }
 
-/// Four million points in 4000 batches, which take 100 MB when they stand in memory at once.
+/// Four million points in 4000 batches, which take 100 MB if all are in memory together.
 #[test]
-fn batches_go_on_before_the_next_are_made() {
+fn batches_are_processed_before_the_next_are_made() {
     let writes = vec![lines(2000, |at| format!("m v={at}")); 2];
     let script = "stream|from().measurement('m')|window().periodCount(2000).everyCount(1)\
                   |eval(lambda: \"v\" * 2.0).as('w')|sum('w')|httpOut('o')";
     let (peak, server) = run(script, 64, &writes);
-    assert_eq!(sent(&server.expect("the task goes on")), 4000);
+    assert_eq!(sent(&server.expect("the task keeps running")), 4000);
     assert!(peak < 40, "{peak} MiB");
 }
 
@@ -106,7 +106,7 @@ fn a_task_that_multiplies_its_points_fails_alone_and_with_a_reason() {
 
 /// Each would make half a gigabyte of 100 kB. The memory is looked at while a node makes its data.
 #[test]
-fn a_node_that_makes_much_of_little_does_not_end_before_the_task_fails() {
+fn an_amplifying_node_is_stopped_at_the_memory_limit() {
     let write = lines(5000, |at| format!("m,h=h{at} v=1"));
     let long = "x".repeat(100_000);
     let text = format!("strReplace(string(\"v\") + '{}', 'a', '{}', -1)", "a".repeat(100), "b".repeat(1000));
@@ -133,7 +133,7 @@ fn a_node_that_makes_much_of_little_does_not_end_before_the_task_fails() {
 }
 
 #[test]
-fn what_a_task_remembers_counts() {
+fn task_state_counts_against_the_limit() {
     let write =
         |round: usize| lines(50_000, |at| format!("m,h=h{} v=\"{}\"", at % 9, "x".repeat(100 + round)));
     let script = "stream|from().measurement('m')|window().period(10000d).every(10000d)|httpOut('o')";
@@ -144,7 +144,7 @@ fn what_a_task_remembers_counts() {
 }
 
 #[test]
-fn what_a_task_remembers_of_each_of_many_groups_counts() {
+fn the_state_of_many_groups_counts_against_the_limit() {
     let write = |round: usize| lines(20_000, |at| format!("m,h=h{round}x{at} v=1"));
     let script = "stream|from().groupBy('h')|window().period(10000d).every(10000d)|httpOut('o')";
     let (peak, failed) = run(script, 64, &(0..20).map(write).collect::<Vec<_>>());
@@ -156,7 +156,7 @@ fn what_a_task_remembers_of_each_of_many_groups_counts() {
 
 /// Log lines have left the task but still count for it, so its states are measured now and then.
 #[test]
-fn what_waiting_points_share_counts_once() {
+fn memory_shared_by_buffered_points_counts_once() {
     let tag = "x".repeat(1000);
     let script = format!(
         "stream|from().measurement('m')|default().tag('t','{tag}')|log()\
@@ -173,12 +173,12 @@ fn windows_that_close_together_are_copied_one_after_another() {
     let writes = vec![lines(16_000, |at| format!("m,h=h{} v=\"{text}\"", at % 20)); 10];
     let script = "stream|from().groupBy('h')|barrier().idle(1d)|window().period(2d).every(12h)|count('v')|httpOut('o')";
     let (_, server) = run(script, 64, &writes);
-    let mut server = server.expect("the windows have room");
+    let mut server = server.expect("the windows are within the limit");
     server.tick(86_400_000_000_000).expect("so have their batches");
     assert_eq!(sent(&server), 20);
 }
 
-/// Some hundred points are cut into pieces when they come together.
+/// A few hundred points are cut into pieces when they come together.
 #[test]
 fn pieces_change_no_result() {
     let input = lines(600, |at| format!("m,h=h{} v={}", at % 3, at % 7));

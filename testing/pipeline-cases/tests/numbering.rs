@@ -3,9 +3,9 @@
 
 use pipeline::graph::{DotView, Figures};
 
-struct NoFigures;
+struct NoStats;
 
-impl Figures for NoFigures {
+impl Figures for NoStats {
     fn throughput(&self) -> String {
         "0.00 points/s".into()
     }
@@ -34,7 +34,7 @@ fn graphs_are_kapacitors() {
         let graph = pipeline_cases::server::compile(&script)
             .unwrap_or_else(|error| panic!("{script}: {error}"))
             .graph;
-        let got = walk(&graph.running_dot("T", &NoFigures, DotView::Attributes));
+        let got = walk(&graph.running_dot("T", &NoStats, DotView::Attributes));
         if got != expected {
             wrong.push(format!("{script}\n- {expected}\n+ {got}"));
         }

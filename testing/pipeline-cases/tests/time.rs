@@ -188,8 +188,8 @@ fn of_group<'a>(logs: &'a [String], group: &str) -> Vec<&'a String> {
 
 fn config() -> ProptestConfig {
     let given = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let asked = std::env::var_os("PROPTEST_CASES").is_some();
-    ProptestConfig { cases: if asked { given.cases } else { 128 }, ..given }
+    let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
+    ProptestConfig { cases: if is_overridden { given.cases } else { 128 }, ..given }
 }
 
 proptest! {
@@ -211,7 +211,7 @@ proptest! {
             }
         }
         let mut got = batches(&logs(&script, &input(&acts)));
-        // Timers of several groups that expire at once have no defined order.
+        // Timers of several groups that expire simultaneously have no defined order.
         got.sort_by(|a, b| a.0.cmp(&b.0));
         model.sent.sort_by(|a, b| a.0.cmp(&b.0));
         prop_assert_eq!(got, model.sent, "{}", input(&acts));

@@ -175,8 +175,8 @@ fn text(lines: &[Line]) -> String {
 /// Takes half a minute, unless `PROPTEST_CASES` asks for more cases: every script is compiled for every line.
 fn config() -> ProptestConfig {
     let given = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
-    let asked = std::env::var_os("PROPTEST_CASES").is_some();
-    ProptestConfig { cases: if asked { given.cases } else { 12 }, ..given }
+    let is_overridden = std::env::var_os("PROPTEST_CASES").is_some();
+    ProptestConfig { cases: if is_overridden { given.cases } else { 12 }, ..given }
 }
 
 /// Describes the differences.

@@ -1,4 +1,4 @@
-//! The reader of case files, on small files of its own.
+//! Tests the parser of case files on small examples.
 
 use super::*;
 use crate::observed::NodeErrors;
@@ -28,11 +28,11 @@ why
 ```
 ";
 
-fn observed() -> Observed {
-    Observed {
+fn observed() -> Observation {
+    Observation {
         outputs: vec![("o".into(), "{}".into()), ("p".into(), "[]".into())],
         errors: vec![NodeErrors { node: "where2".into(), count: 3, first: "no".into() }],
-        ..Observed::default()
+        ..Observation::default()
     }
 }
 
@@ -52,7 +52,7 @@ fn rewriting_touches_only_expectations() {
     let expected = FILE
         .replace("old\n```\n", "{}\n```\n```output p\n[]\n```\n```errors\nwhere2: 3 no\n```\n")
         .replace("```error\nwhy\n```\n", "");
-    assert_eq!(file.rewritten(&[Some(observed()), Some(Observed::default())]), expected);
+    assert_eq!(file.rewritten(&[Some(observed()), Some(Observation::default())]), expected);
     assert_eq!(file.rewritten(&[None, None]), FILE);
 }
 
@@ -65,7 +65,7 @@ fn what_is_rewritten_reads_as_it_was_observed() {
 }
 
 #[test]
-fn malformed_files_say_where() {
+fn malformed_files_report_the_line() {
     for (text, line, why) in [
         ("```tick\n```\n", 1, "before the first heading"),
         ("## a\n\n```tick\n", 3, "no end"),

@@ -7,7 +7,7 @@
 mod scripts;
 
 use pipeline_cases::server::Error;
-use pipeline_cases::{Observed, Server};
+use pipeline_cases::{Observation, Server};
 use scripts::{Script, pick};
 use std::fmt::Write;
 use std::ops::Range;
@@ -74,7 +74,7 @@ impl Scenario {
         }
     }
 
-    fn run_together(&self, observed: usize) -> Result<Observed, Error> {
+    fn run_together(&self, observed: usize) -> Result<Observation, Error> {
         let mut server = Server::start_local(&self.scripts[observed], self.shards, self.locality)
             .map_err(Error::Script)?;
         for (task, script) in self.scripts.iter().enumerate().filter(|(task, _)| *task != observed) {
@@ -98,7 +98,7 @@ impl Scenario {
         Ok(server.observe())
     }
 
-    fn run_alone(&self, observed: usize) -> Result<Observed, Error> {
+    fn run_alone(&self, observed: usize) -> Result<Observation, Error> {
         let mut server = Server::start(&self.scripts[observed], 1).map_err(Error::Script)?;
         for step in &self.steps {
             match step {
@@ -141,8 +141,8 @@ fn draw_lines(chance: &Chance, time: &mut i64) -> String {
 }
 
 /// The results as lines, with only the promised order: of the events of each alert ID, and of the points of each group.
-fn comparable(observed: Observed) -> Vec<String> {
-    let Observed { mut events, mut logs, outputs, kept, errors, traffic, .. } = observed;
+fn comparable(observed: Observation) -> Vec<String> {
+    let Observation { mut events, mut logs, outputs, kept, errors, traffic, .. } = observed;
     events.sort_by_cached_key(|event| {
         serde_json::from_str::<serde_json::Value>(event).expect("JSON")["id"].to_string()
     });
