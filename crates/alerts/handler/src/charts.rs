@@ -1,4 +1,4 @@
-//! Charts for notifications. A chart is optional: whenever it could cost a notification time, there is none.
+//! Charts for notifications. A chart is optional, and is omitted whenever it could delay a notification.
 
 use crate::Retry;
 use crate::deliver::{span, wall_clock};
@@ -42,7 +42,7 @@ impl ChartSource {
 
     /// `None` unless `chart-handlers` lists the kind.
     pub(crate) fn for_kind(&self, kind: &str, config: &Config) -> Option<Charts> {
-        let is_listed = config.farad.chart_handlers.iter().any(|one| one.eq_ignore_ascii_case(kind));
+        let is_listed = config.farad.chart_handlers.iter().any(|listed| listed.eq_ignore_ascii_case(kind));
         is_listed.then(|| Charts { source: self.clone(), timeout: config.farad.chart_timeout })
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the file that defines a topic handler, and finds what is valid in a definition but does not do what it says.
+//! Reads the file that defines a topic handler, and warns about definitions that are valid but misleading.
 
 use crate::{KINDS, OptionDef, OptionKind, Secrets};
 use alert_types::{HandlerSpec, Matcher};
@@ -59,20 +59,20 @@ pub fn resolve_secrets(file: &mut Document, secrets: Secrets<'_>) -> Result<bool
 
 const REFERENCE: &str = "{env: NAME} or {file: PATH}";
 
-/// Sets a member of `parent`. A mapping of references, such as headers, is merged with the members that are written out.
+/// Sets a key of `parent`. A mapping of references, such as headers, is merged with the literal entries.
 fn resolve(parent: &mut Value, name: &str, reference: &Value, secrets: Secrets<'_>) -> Result<(), String> {
-    let members = reference.as_object().filter(|members| !members.is_empty());
-    let members = members.ok_or_else(|| format!("write {REFERENCE}"))?;
+    let entries = reference.as_object().filter(|entries| !entries.is_empty());
+    let entries = entries.ok_or_else(|| format!("write {REFERENCE}"))?;
     if !parent.is_null() && !parent.is_object() {
         return Err("it cannot be merged with the options".to_owned());
     }
 
     let place = &mut parent[name];
-    let value = match members.iter().next().filter(|_| members.len() == 1) {
+    let value = match entries.iter().next().filter(|_| entries.len() == 1) {
         Some((source, Value::String(name))) if source == "env" => secrets.environment(name)?,
         Some((source, Value::String(path))) if source == "file" => secrets.file(path)?,
         _ => {
-            return members.iter().try_for_each(|(name, reference)| resolve(place, name, reference, secrets));
+            return entries.iter().try_for_each(|(name, reference)| resolve(place, name, reference, secrets));
         }
     };
 
@@ -94,7 +94,7 @@ pub fn spec(file: &Document) -> Result<(&str, HandlerSpec), String> {
         text => Ok(text),
     };
 
-    let options = match member(&file.values, "options") {
+    let options = match field(&file.values, "options") {
         Value::Null => Map::new(),
         Value::Object(options) => options.clone(),
         _ => return Err("options must be a mapping of keys to values".to_owned()),
@@ -103,7 +103,7 @@ pub fn spec(file: &Document) -> Result<(&str, HandlerSpec), String> {
     let kind = required("kind")?;
     let topic = required("topic")?;
     let id = required("id")?;
-    let matching = match member(&file.values, "match") {
+    let matching = match field(&file.values, "match") {
         Value::Null => String::new(),
         Value::String(matching) => matching.clone(),
         _ => return Err("match must be a string: put the expression in quotes".to_owned()),
@@ -158,7 +158,7 @@ fn has_template(value: &Value) -> bool {
     match value {
         Value::String(text) => looks_like_template(text),
         Value::Array(items) => items.iter().any(has_template),
-        Value::Object(members) => members.values().any(has_template),
+        Value::Object(entries) => entries.values().any(has_template),
         _ => false,
     }
 }
@@ -178,12 +178,12 @@ fn find(declared: &'static [OptionDef], name: &str) -> Option<&'static OptionDef
     declared.iter().find(|option| option.is_named(name))
 }
 
-fn member<'d>(definition: &'d Map<String, Value>, name: &str) -> &'d Value {
+fn field<'d>(definition: &'d Map<String, Value>, name: &str) -> &'d Value {
     definition.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or(&Value::Null, |(_, value)| value)
 }
 
 fn text<'d>(definition: &'d Map<String, Value>, name: &str) -> &'d str {
-    member(definition, name).as_str().unwrap_or_default()
+    field(definition, name).as_str().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_be_misread_is_reported() {
+    fn misleading_definitions_get_a_warning() {
         for (rest, expected) in [
             ("kind: slack\noptions:\n  channel: #db\n", "write '#db' in quotes"),
             (

@@ -1,7 +1,16 @@
-//! The deliverer has a lane for each handler of each topic, so that a slow or dead receiver fills
-//! only its own lane. Deliveries of one event id keep their order in a lane (no OK before its
-//! CRITICAL). Failed ones are tried again with growing waits. Each result is reported, and the
-//! owner of the outbox must read the reports.
+//! Sends and retries deliveries. Each handler of each topic has a lane, so a slow or dead receiver blocks only its own
+//! deliveries. Within a lane, the deliveries of one alert ID keep their order: no OK overtakes its CRITICAL.
+//!
+//! 1. [`Deliverer::submit`] adds a delivery to its lane (`lane.rs`).
+//! 2. The lane's task (`runner.rs`) asks the queue for the next step (`queue.rs`).
+//! 3. `failover.rs` makes the attempt, on this member or on another one (`remote.rs`).
+//! 4. The queue removes the delivery or schedules a retry with backoff. Either way it emits a [`DeliveryReport`].
+//!
+//! # Idempotency keys
+//!
+//! The key is not stored. Each attempt derives it with [`Delivery::key`], which ignores the number of attempts and the
+//! sending member. A retry keeps its key because `Queue::record_failure` leaves the same [`Delivery`] in the queue, and
+//! a failover sends that delivery to the other member.
 
 mod failover;
 mod lane;
@@ -34,17 +43,17 @@ use tokio::task::JoinSet;
 /// Limits of every lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Deliveries that wait in a lane; beyond it the oldest is dropped.
+    /// Maximum queued deliveries in a lane. Beyond it, the oldest is dropped.
     pub entries_max: usize,
-    /// Bytes of the events that wait in a lane; beyond it the oldest is dropped.
+    /// Maximum bytes of the queued events in a lane. Beyond it, the oldest is dropped.
     pub bytes_max: u64,
-    /// A delivery older than this is not tried again.
+    /// A delivery older than this is not retried.
     pub age_max: Duration,
     /// Wait after the first failed attempt.
     pub backoff_min: Duration,
     /// Longest wait between two attempts.
     pub backoff_max: Duration,
-    /// Marks all deliveries as those of a member that is alone.
+    /// Marks all deliveries as sent by an isolated member.
     pub provisional: bool,
 }
 
@@ -63,6 +72,7 @@ impl Default for Settings {
 
 /// The result of a delivery or of an attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Report DeliveryReport"]
 pub enum Report {
     /// Unless it is planned, the deliverer keeps it until [`Deliverer::forget`].
     Delivered { id: DeliveryId },
@@ -77,6 +87,7 @@ pub enum Report {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Drained DrainResult"]
 pub struct Drained {
     /// Deliveries that were not made, because they wait for their next attempt or time ran out.
     pub left: usize,
@@ -85,7 +96,7 @@ pub struct Drained {
 /// Topic and handler id.
 type LaneName = (Name, Name);
 
-/// Carries deliveries out. Cheap to clone; all methods but [`Deliverer::drain`] return at once.
+/// Sends deliveries. Cheap to clone. Only its `async` methods wait for a receiver.
 #[derive(Clone)]
 pub struct Deliverer {
     shared: Arc<Shared>,
@@ -117,24 +128,20 @@ impl Deliverer {
         reports: mpsc::Sender<Report>,
         runtime: Handle,
     ) -> Deliverer {
-        let (lanes, unreported, runners, peers, probes, gate) = Default::default();
-        let closing = AtomicBool::new(false);
-        let handlers = ArcSwap::from_pointee(handlers);
-        Deliverer {
-            shared: Arc::new(Shared {
-                settings,
-                handlers,
-                reports,
-                runtime,
-                lanes,
-                unreported,
-                runners,
-                closing,
-                peers,
-                probes,
-                gate,
-            }),
-        }
+        let shared = Shared {
+            settings,
+            handlers: ArcSwap::from_pointee(handlers),
+            reports,
+            runtime,
+            lanes: Mutex::default(),
+            unreported: Mutex::default(),
+            runners: Mutex::default(),
+            closing: AtomicBool::new(false),
+            peers: OnceLock::new(),
+            probes: failover::Probes::default(),
+            gate: Arc::default(),
+        };
+        Deliverer { shared: Arc::new(shared) }
     }
 
     /// The server's gate, which other side effects share.
@@ -146,8 +153,8 @@ impl Deliverer {
         self.shared.handlers.load().build(spec).map(|_| ())
     }
 
-    /// Names the source of message templates, by task ID and node name. Handlers need them to tell inserted values
-    /// from the author's markup.
+    /// Sets the lookup of message templates, by task ID and node name. Handlers need them to distinguish inserted
+    /// values from the author's markup.
     pub fn set_message_templates(
         &self,
         lookup: impl Fn(&str, &str) -> Option<crate::AlertTemplates> + Send + Sync + 'static,
@@ -155,7 +162,7 @@ impl Deliverer {
         self.shared.handlers.load().services().messages.set(Box::new(lookup));
     }
 
-    /// Names the source of the charts that `chart-handlers` attach. It gets an alert's topic and ID.
+    /// Sets the renderer of the charts that `chart-handlers` attach. It gets an alert's topic and ID.
     pub fn set_chart_source(&self, render: impl Fn(AlertKey) -> Rendering + Send + Sync + 'static) {
         self.shared.handlers.load().services().charts.set(Box::new(render));
     }
@@ -169,7 +176,7 @@ impl Deliverer {
         self.shared.handlers.load().unusable(spec)
     }
 
-    /// Services that are switched on and cannot be used.
+    /// Services that are enabled but cannot be used.
     pub fn broken_services(&self) -> BTreeSet<(Service, Unusable)> {
         self.shared.handlers.load().broken_services()
     }
@@ -219,8 +226,8 @@ impl Deliverer {
         Some(runner::send(&delivery, &*handler, &Retry::default()).await.map_err(|error| error.error))
     }
 
-    /// Takes a delivery. Those of one handler must come in the order of their numbers. One that is queued
-    /// or unreported is ignored. Returns false while draining: the delivery must stay in the outbox.
+    /// Queues a delivery. The deliveries of one handler must be submitted in ID order. One that is already queued or
+    /// unreported is ignored. Returns false while draining: the delivery must stay in the outbox.
     pub fn submit(&self, delivery: Delivery) -> bool {
         let delivery = Delivery { provisional: self.shared.settings.provisional, ..delivery };
         if self.shared.closing.load(Ordering::Acquire) {
@@ -232,17 +239,16 @@ impl Deliverer {
         let new = || Arc::new(Lane::new(&delivery.topic, &delivery.handler, &self.shared.handlers.load()));
         let lane = lanes.entry(name).or_insert_with(new).clone();
 
-        // Under the lock, so that a lane that is being removed does not get what belongs in a new one.
-        let start = lane.push(delivery, &self.shared);
+        // Push under the lock. Otherwise the lane could be retired first, and would no longer be found.
+        let needs_runner = lane.push(delivery, &self.shared);
         drop(lanes);
-        if start {
+        if needs_runner {
             self.run(lane);
         }
         true
     }
 
-    /// Applies a new definition to the deliveries that wait in a handler's lane, too. When a URL is
-    /// corrected, they must go there.
+    /// Applies a new definition to a handler's lane, so that queued deliveries go to a corrected URL too.
     pub fn redefine(&self, topic: &Name, spec: &Arc<HandlerSpec>) {
         let lane = self.shared.lanes.lock().get(&(topic.clone(), spec.id.clone())).cloned();
         if let Some(lane) = lane {
@@ -250,13 +256,13 @@ impl Deliverer {
         }
     }
 
-    /// Fails if these services cannot take the place of those in use.
+    /// Fails if these services cannot replace the current ones.
     pub fn check_services(&self, services: Services) -> Result<(), crate::Error> {
         let before = self.shared.handlers.load();
         before.with(services).check(&before)
     }
 
-    /// Uses other services from now on, also for the deliveries that wait.
+    /// Replaces the services, also for queued deliveries.
     pub fn replace_services(&self, services: Services) {
         let handlers = Arc::new(self.shared.handlers.load().with(services));
         self.shared.handlers.store(handlers.clone());
@@ -265,21 +271,21 @@ impl Deliverer {
         }
     }
 
-    /// Uses another routing tree from now on, also for the deliveries that wait.
+    /// Replaces the routing tree, also for queued deliveries.
     pub fn set_routes(&self, routes: Option<&Arc<routing::Routes>>) {
         let handlers = self.shared.handlers.load();
         let before = handlers.services().routes.swap(routes.cloned());
         if before.as_ref().map(Arc::as_ptr) != routes.map(Arc::as_ptr) {
             let lanes = self.shared.lanes.lock();
             let routed =
-                lanes.iter().filter(|((topic, _), _)| topic.starts_with(alert_types::RECEIVER_PREFIX));
+                lanes.iter().filter(|((topic, _), _)| alert_types::ReceiverKind::of(topic).is_routed());
             for (_, lane) in routed {
                 lane.rebuild(&handlers);
             }
         }
     }
 
-    /// Removes deliveries that others make, or that the outbox has dropped. An attempt under way is not stopped.
+    /// Removes deliveries that another member now owns, or that the outbox has dropped. An attempt in flight continues.
     pub fn cancel<'a>(&self, dropped: impl IntoIterator<Item = (&'a Name, &'a Name, DeliveryId)>) {
         for (topic, handler, id) in dropped {
             if let Some(lane) = self.lane(topic, handler) {
@@ -288,15 +294,17 @@ impl Deliverer {
         }
     }
 
-    /// Takes back a planned delivery. Returns false if it has more attempts than the caller knows of, so that a report follows.
+    /// Withdraws a planned delivery. Returns false if it has an attempt that the caller does not know of; a report then
+    /// follows.
     pub fn withdraw(&self, delivery: &Delivery) -> bool {
         self.lane(&delivery.topic, &delivery.handler.id).is_some_and(|lane| lane.withdraw(delivery))
     }
 
-    /// Removes a delivery that had to make room in the outbox. Counts and logs it, unless that has happened.
+    /// Removes a delivery that the outbox has evicted. Counts and logs it as dropped if it was still queued.
+    #[deprecated = "RENAME give_up evict"]
     pub fn give_up(&self, topic: &Name, handler: &Name, id: DeliveryId, reason: DropReason) {
         if let Some(lane) = self.lane(topic, handler) {
-            lane.give_up(id, reason);
+            lane.evict(id, reason);
         }
     }
 
@@ -311,8 +319,8 @@ impl Deliverer {
             lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
         let retired: Vec<LaneName> =
             of_topic.filter(|(_, lane)| lane.retire()).map(|(name, _)| name.clone()).collect();
-        for name in retired.iter() {
-            drop(lanes.remove(name));
+        for name in &retired {
+            lanes.remove(name);
         }
     }
 
@@ -339,7 +347,7 @@ impl Deliverer {
         ids
     }
 
-    /// Those of [`Self::unreported`] that have one of these numbers.
+    /// The deliveries of [`Self::unreported`] with these IDs.
     pub fn unreported_of(&self, ids: &[DeliveryId]) -> Vec<Delivery> {
         let unreported = self.shared.unreported.lock();
         ids.iter().filter_map(|id| unreported.get(id).cloned()).collect()
@@ -353,7 +361,7 @@ impl Deliverer {
         }
     }
 
-    /// True while an attempt is under way for a delivery that was cancelled.
+    /// True while an attempt is in flight for a cancelled delivery.
     pub fn has_cancelled(&self) -> bool {
         self.shared.lanes.lock().values().any(|lane| lane.has_cancelled())
     }
@@ -363,12 +371,12 @@ impl Deliverer {
         self.shared.lanes.lock().values().map(|lane| lane.stats(now)).collect()
     }
 
-    /// Takes no more deliveries and makes those that are due. Attempts that are still under way
-    /// after `limit` are stopped. Deliveries that are left are still in the outbox.
+    /// Stops accepting deliveries and sends those that are due. Attempts that are still in flight after `limit` are
+    /// aborted. The remaining deliveries stay in the outbox.
     pub async fn drain(&self, limit: Duration) -> Drained {
         self.shared.closing.store(true, Ordering::Release);
         let lanes: Vec<Arc<Lane>> = self.shared.lanes.lock().values().cloned().collect();
-        for lane in lanes.iter() {
+        for lane in &lanes {
             lane.wake();
         }
 

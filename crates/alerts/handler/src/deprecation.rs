@@ -33,7 +33,8 @@ mod tests {
         let mut config = Config::default();
         assert_eq!(warned(&config), [false; 3]);
 
-        (config.opsgenie2.enabled, config.sensu.enabled) = (true, true);
+        config.opsgenie2.enabled = true;
+        config.sensu.enabled = true;
         config.sensu.addr = "sensu.example:3030".into();
         assert_eq!(warned(&config), [true, true, false]);
 

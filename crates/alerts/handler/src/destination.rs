@@ -34,8 +34,8 @@ impl Destinations {
 
     pub(crate) fn pauses(&self) -> Vec<Pause> {
         let now = Instant::now();
-        let pause = |one: &Arc<Destination>| {
-            Some(Pause { destination: one.key, duration: one.paused_until(now)? - now })
+        let pause = |destination: &Arc<Destination>| {
+            Some(Pause { destination: destination.key, duration: destination.paused_until(now)? - now })
         };
         self.0.lock().values().filter_map(pause).collect()
     }
@@ -102,7 +102,8 @@ impl Destination {
 
     /// Starts a pause if the result of an attempt asks for one. Returns it if the receiver has named its duration.
     pub(crate) fn record(&self, result: &Result<(), DeliveryError>, settings: &Settings) -> Option<Pause> {
-        let (mut limit, now) = (self.limit.lock(), Instant::now());
+        let mut limit = self.limit.lock();
+        let now = Instant::now();
         let Err(error) = result else {
             limit.pauses = 0;
             return None;
@@ -118,7 +119,7 @@ impl Destination {
         }
 
         let pause = match error.retry_after {
-            Some(asked) => asked.max(settings.backoff_min),
+            Some(requested) => requested.max(settings.backoff_min),
             None => Backoff::new(settings.backoff_min, settings.backoff_max).jittered(limit.pauses, 0),
         };
         limit.paused_until = limit.paused_until.max(Some(now + pause));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 /// A handler definition that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated = "RENAME Error BuildError"]
 pub enum Error {
     #[error("unsupported action kind {kind:?}{}", hint(.nearest))]
     UnknownKind {
@@ -46,6 +47,7 @@ fn hint(nearest: &Option<String>) -> String {
 
 /// What the deliverer can do about a failure, apart from retrying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[deprecated = "RENAME Cause FailureCause"]
 pub enum Cause {
     Other,
     /// The receiver refused what the notification contains, and may accept a minimal one.
@@ -75,7 +77,7 @@ pub struct DeliveryError {
 }
 
 impl DeliveryError {
-    /// A failure that may pass.
+    /// A transient failure.
     pub fn retryable(what: &'static str, error: impl ToString) -> DeliveryError {
         DeliveryError {
             retryable: true,
@@ -88,7 +90,8 @@ impl DeliveryError {
         }
     }
 
-    /// A failure that stays.
+    /// A failure that a retry would repeat.
+    #[deprecated = "RENAME lasting permanent"]
     pub fn lasting(what: &'static str, error: impl ToString) -> DeliveryError {
         DeliveryError { retryable: false, ..DeliveryError::retryable(what, error) }
     }
@@ -111,8 +114,8 @@ fn suffix(context: &Option<(&'static str, String)>) -> String {
     }
 }
 
-/// The text of an error of the operating system as Go words it, which log watchers know:
-/// `connection refused`, without a number and without a capital.
+/// Formats an OS error as Go does, for tools that watch the log: `connection refused`, in lower case and without a
+/// number.
 pub(crate) fn os_text(error: &std::io::Error) -> String {
     let text = error.to_string();
     let Some(number) = error.raw_os_error() else {

@@ -1,4 +1,13 @@
 //! The list of handler kinds, and how a definition becomes a handler.
+//!
+//! To add a kind, with `ntfy` as an example:
+//!
+//! 1. Declare its [`HandlerKind`] in a new file in `handlers/`, and list that in [`KINDS`].
+//! 2. For an HTTP service, describe the request with `Web`. For another protocol, implement [`ReceiverClient`].
+//! 3. If it has settings, add their section to `tables.rs` and `validate/notifications.rs` of the crate `config`.
+//! 4. Pin its payloads in `tools/upgrade/payloads/`, and regenerate the handler reference (`tests/manual.rs`).
+//!
+//! Queueing, retries and failover need no change. For the routing tree, see [`crate::receivers`].
 
 mod alerta;
 mod alertmanager;
@@ -56,7 +65,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// All kinds. To add one: a file in `handlers/` and a line here.
+/// All kinds, sorted by name.
 pub static KINDS: &[&Kind] = &[
     &inside::AGGREGATE,
     &alerta::KIND,
@@ -96,8 +105,10 @@ pub static KINDS: &[&Kind] = &[
     &zenoss::KIND,
 ];
 
-/// The description of a kind. Everything else follows from it: methods of scripts, checks, tests, the manual.
+/// Describes a kind of handler. Its TICKscript method, option checks, service test and reference page are derived from
+/// this.
 #[derive(Debug)]
+#[deprecated = "RENAME Kind HandlerKind"]
 pub struct Kind {
     /// The name in the definition of a topic handler.
     pub name: &'static str,
@@ -108,29 +119,31 @@ pub struct Kind {
     /// `None` for kinds that only topics can have.
     pub method: Option<Method>,
     pub options: &'static [OptionDef],
-    /// Its table in the configuration, and the name of its test. Empty for kinds that have neither.
+    /// Its section of the configuration, and the name of its service test. Empty for kinds that have neither.
+    #[deprecated = "RENAME table section"]
     pub table: &'static str,
     /// The options of its test.
     pub test: &'static [TestOption],
-    build: fn(&Options<'_>, &Services) -> Built,
+    build: fn(&Options<'_>, &Services) -> BuildResult,
 }
 
-pub type Built = Result<Arc<dyn Handler>, Error>;
+pub type BuildResult = Result<Arc<dyn Handler>, Error>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// An attempt that takes longer has failed.
     pub timeout: Duration,
-    /// Attempts under way at once, when many deliveries wait.
+    /// Maximum concurrent attempts when there is a backlog.
     pub concurrency_max: usize,
     /// `None` for no limit but the age of the delivery.
     pub attempts_max: Option<u32>,
 }
 
-/// An attempt under way. Dropping it stops the attempt.
-pub type Attempt<'a> = Pin<Box<dyn Future<Output = Result<(), DeliveryError>> + Send + 'a>>;
+/// An attempt in flight. Dropping it aborts the attempt.
+pub type AttemptFuture<'a> = Pin<Box<dyn Future<Output = Result<(), DeliveryError>> + Send + 'a>>;
 
-/// What earlier attempts of a delivery imply for the next one. It is not persisted.
+/// What earlier attempts of a delivery imply for the next one. It is not persisted, and does not hold the idempotency
+/// key: each attempt derives that with [`Delivery::key`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Retry {
     /// Why the receiver refused the full notification.
@@ -146,11 +159,14 @@ impl Retry {
     }
 }
 
+/// Sends notifications to one receiver. It is built from a handler's definition or from an integration of the routing
+/// tree.
+#[deprecated = "RENAME Handler ReceiverClient"]
 pub trait Handler: Send + Sync {
     fn limits(&self) -> Limits;
 
-    /// Makes one attempt.
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a>;
+    /// Makes one attempt. If the receiver accepts an idempotency key, send [`Delivery::key`].
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a>;
 
     /// The receiver whose rate limit applies, if it can have one.
     fn destination(&self) -> Option<&Arc<Destination>> {
@@ -165,7 +181,7 @@ pub trait Handler: Send + Sync {
 
 #[derive(Debug, Default)]
 pub struct Services {
-    /// Kinds that are switched off (`-disable-handlers`), and `sideload` if that is.
+    /// The kinds in `-disable-handlers`, which may also list `sideload`.
     pub disabled: BTreeSet<String>,
     pub config: Arc<Config>,
     /// URL of this member's API. Notifications that always have a link use it unless `external-url` is set.
@@ -179,7 +195,7 @@ pub struct Services {
     pub mailer: Mailer,
     pub kafka: kafka::Clusters,
     pub mqtt: mqtt::Brokers,
-    /// The server's own files and folders, which no handler may write to.
+    /// The server's own files and directories, which no handler may write to.
     pub own_paths: Vec<PathBuf>,
     /// The routing tree, which has the settings of its receivers.
     pub routes: Arc<ArcSwapOption<Routes>>,
@@ -193,7 +209,7 @@ impl Services {
     /// Parses the value of `-disable-handlers`, kinds separated by commas. Kinds that only Kapacitor has are fine.
     ///
     /// # Errors
-    /// A kind that looks misspelt. The handlers that it should disable would go on running.
+    /// A kind that looks misspelt. The handlers that it should disable would keep running.
     pub fn parse_disabled(list: &str) -> Result<BTreeSet<String>, String> {
         let known = || KINDS.iter().map(|kind| kind.name).chain(["sideload"]);
         let kinds = list.split(',').map(str::trim).filter(|kind| !kind.is_empty());
@@ -261,7 +277,7 @@ impl Handlers {
         Handlers::new(services)
     }
 
-    /// Fails if a service cannot be used with its new settings, unless it was so `before`.
+    /// Fails if a service that was usable `before` cannot be used with its new settings.
     pub fn check(&self, before: &Handlers) -> Result<(), Error> {
         let config = self.config();
         let old = before.config();
@@ -285,23 +301,20 @@ impl Handlers {
         KINDS.iter().filter(is_ready).filter_map(|kind| Some(kind.method.as_ref()?.name)).collect()
     }
 
-    /// Checks a definition and makes its handler, which has no effect outside. The definition of a disabled
-    /// kind is checked too, because it is stored all the same.
-    pub fn build(&self, spec: &HandlerSpec) -> Built {
+    /// Checks a definition and builds its handler, without side effects. The definition of a disabled kind is checked
+    /// too, because it is still stored.
+    pub fn build(&self, spec: &HandlerSpec) -> BuildResult {
         let kind = find(&spec.kind)?;
         let invalid = |error: alert_types::Error| Error::Invalid(error.to_string());
-        let mut own = spec.options.clone();
+        let mut given = spec.options.clone();
 
-        // These concern the planner.
+        // These options are for the planner, and the kind would reject them as unknown.
         if kind.method.is_some() {
-            own.retain(|name, _| {
-                ![alert_types::REPEAT_INTERVAL, alert_types::CATCH_UP]
-                    .iter()
-                    .any(|own| name.eq_ignore_ascii_case(own))
-            });
+            let planner_options = [alert_types::REPEAT_INTERVAL, alert_types::CATCH_UP];
+            given.retain(|name, _| !planner_options.iter().any(|option| name.eq_ignore_ascii_case(option)));
         }
 
-        let options = Options::check(kind.name, kind.config, kind.options, &own)?;
+        let options = Options::check(kind.name, kind.config, kind.options, &given)?;
         alert_types::Role::of(spec).map_err(invalid)?;
         alert_types::role::repeat_interval(spec).map_err(invalid)?;
         alert_types::catches_up(spec).map_err(invalid)?;
@@ -334,10 +347,10 @@ pub fn inline_kinds() -> Vec<InlineKind> {
 
 /// The handlers that the configuration adds to every alert.
 pub fn global(config: &Config) -> GlobalHandlers {
-    let tables = KINDS.iter().filter(|kind| {
+    let global = KINDS.iter().filter(|kind| {
         settings::is_on(config, kind.table, "enabled") && settings::is_on(config, kind.table, "global")
     });
-    let kinds: Vec<&Kind> = tables.copied().collect();
+    let kinds: Vec<&Kind> = global.copied().collect();
 
     GlobalHandlers {
         state_changes_only: kinds

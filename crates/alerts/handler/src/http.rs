@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Bytes of a response that are kept.
-pub(crate) const ANSWER_BYTES_MAX: usize = 4 << 10;
+pub(crate) const RESPONSE_BYTES_MAX: usize = 4 << 10;
 
 /// A receiver of `post` that the configuration names (`[[httppost]]`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub type Endpoints = BTreeMap<String, Endpoint>;
 pub struct Clients(Arc<Mutex<Vec<(Connection, Client)>>>);
 
 impl Clients {
-    /// The client that checks certificates, or the one that takes any.
+    /// The client that verifies certificates, or the one that accepts any.
     pub fn get(&self, skip_verification: bool) -> Result<Client, Error> {
         self.with(&Tls { insecure_skip_verify: skip_verification, ..Tls::default() }.into())
     }
@@ -49,7 +49,7 @@ impl Clients {
 }
 
 /// The error of a request that got no response. The next attempt may get one.
-pub fn no_answer(error: reqwest::Error) -> DeliveryError {
+pub fn no_response(error: reqwest::Error) -> DeliveryError {
     // An invalid URL stays invalid.
     let retryable = !error.is_builder();
     let cause = cause_of(&error);
@@ -71,7 +71,7 @@ fn without_secrets(error: reqwest::Error) -> String {
     host.map_or(why.clone(), |host| format!("{host}: {why}"))
 }
 
-/// An error with its causes: the outermost alone rarely tells what is wrong.
+/// An error with its causes. The outermost one rarely explains the problem.
 pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
@@ -97,23 +97,23 @@ pub(crate) fn rejected(status: StatusCode, what: &'static str, body: String) -> 
 }
 
 /// 2xx is success.
-pub async fn check(answer: Response, show_body: bool) -> Result<(), DeliveryError> {
-    let status = answer.status();
+pub async fn check(response: Response, show_body: bool) -> Result<(), DeliveryError> {
+    let status = response.status();
     if status.is_success() {
         return Ok(());
     }
 
-    let asked = retry_after(&answer);
+    let wait = retry_after(&response);
     let body = if show_body {
-        String::from_utf8_lossy(&beginning(answer, ANSWER_BYTES_MAX).await).into_owned()
+        String::from_utf8_lossy(&beginning(response, RESPONSE_BYTES_MAX).await).into_owned()
     } else {
         "unknown error, use .captureResponse() to capture the HTTP response".to_owned()
     };
     let error = rejected(status, "POST returned non 2xx status code", body);
-    Err(DeliveryError { retry_after: asked.filter(|_| error.retryable), ..error })
+    Err(DeliveryError { retry_after: wait.filter(|_| error.retryable), ..error })
 }
 
-/// A request that is no delivery of an alert.
+/// A POST that is not a notification.
 #[derive(Clone, Debug)]
 pub struct Post<'a> {
     pub url: &'a str,
@@ -129,13 +129,14 @@ pub struct Post<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Posted PostResponse"]
 pub struct Posted {
     pub status: u16,
     /// The beginning of the body, if it was captured.
     pub body: Vec<u8>,
 }
 
-/// The error says why there was no response.
+/// Fails only if there is no response.
 pub async fn post(clients: &Clients, post: Post<'_>) -> Result<Posted, String> {
     let client = clients.get(false).map_err(|error| error.to_string())?;
     let mut headers = header::HeaderMap::new();
@@ -150,11 +151,11 @@ pub async fn post(clients: &Clients, post: Post<'_>) -> Result<Posted, String> {
         request = request.basic_auth(user, Some(password));
     }
 
-    let answer =
+    let response =
         http_client::send(request.headers(headers).body(post.body)).await.map_err(without_secrets)?;
-    let status = answer.status();
+    let status = response.status();
     let wanted = post.capture && !status.is_success();
-    let body = if wanted { beginning(answer, ANSWER_BYTES_MAX).await } else { Vec::new() };
+    let body = if wanted { beginning(response, RESPONSE_BYTES_MAX).await } else { Vec::new() };
     Ok(Posted { status: status.as_u16(), body })
 }
 

@@ -103,7 +103,7 @@ pub(crate) struct Session<'a> {
 }
 
 /// The recipients that did not get a message, each with the reason.
-pub(crate) type Refused = Vec<(Address, DeliveryError)>;
+pub(crate) type Rejections = Vec<(Address, DeliveryError)>;
 
 impl Session<'_> {
     /// Whether the server can handle the address at all.
@@ -117,7 +117,7 @@ impl Session<'_> {
         from: &Address,
         to: &[Address],
         message: &[u8],
-    ) -> Result<Refused, DeliveryError> {
+    ) -> Result<Rejections, DeliveryError> {
         let refused = self.transaction(from, to, message).await?;
         let surplus = {
             let mut idle = self.pool.idle.lock();
@@ -136,7 +136,7 @@ impl Session<'_> {
         from: &Address,
         to: &[Address],
         message: &[u8],
-    ) -> Result<Refused, DeliveryError> {
+    ) -> Result<Rejections, DeliveryError> {
         let offers = |extension| self.connection.server_info().supports_feature(extension);
         let mut parameters = Vec::new();
         if offers(Extension::SmtpUtfEight) && !(message.is_ascii() && to.iter().all(is_ascii)) {

@@ -100,7 +100,7 @@ chart if:
 pub fn manual() -> String {
     let mut page = HEAD.to_owned();
     for kind in KINDS {
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = section(&mut page, kind);
     }
     page

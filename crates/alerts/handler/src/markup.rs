@@ -41,7 +41,7 @@ impl Markup {
         out
     }
 
-    /// [`Self::escape`] for a text that is one value.
+    /// [`Self::escape`] for a string that is one value.
     pub fn escape_value(self, text: &str, chars_max: usize) -> String {
         self.escape(&Marked::new(Origin::Value, text), chars_max)
     }
@@ -51,8 +51,9 @@ impl Markup {
     fn resolve_trusted(self, message: &Marked) -> Marked {
         let mut resolved = Marked::default();
         // Markup may enclose a value, as in the ID `*{{ .Name }}*`, so adjacent inserted parts are judged together.
-        for run in
-            message.parts().chunk_by(|(one, _), (next, _)| *one != Origin::Author && *next != Origin::Author)
+        for run in message
+            .parts()
+            .chunk_by(|(previous, _), (next, _)| *previous != Origin::Author && *next != Origin::Author)
         {
             let outline: String = run
                 .iter()
@@ -67,7 +68,7 @@ impl Markup {
         resolved
     }
 
-    /// Whether a text has a link, a mention, a tag or an emphasis of this markup.
+    /// Whether a string has a link, a mention, a tag or an emphasis of this markup.
     fn occurs_in(self, text: &str) -> bool {
         match self {
             Markup::Plain | Markup::Jira => false,
@@ -147,7 +148,9 @@ fn without_mentions(text: &str, before: &str) -> String {
     let mut is_in_word = before.ends_with(char::is_alphanumeric);
     for c in text.chars() {
         out.push(c);
-        out.extend((c == '@' && !is_in_word).then_some('\u{200b}'));
+        if c == '@' && !is_in_word {
+            out.push('\u{200b}');
+        }
         is_in_word = c.is_alphanumeric();
     }
     out
@@ -190,15 +193,15 @@ fn shortened(message: &Marked, chars_max: usize) -> Marked {
     let longest = values.map(|(index, (_, text))| (text.chars().count(), index)).max();
     let longest = longest.filter(|(chars, _)| *chars > excess);
     let mut marked = Marked::default();
-    let mut room = chars_max - 1;
+    let mut remaining = chars_max - 1;
 
     for (index, (origin, text)) in parts.into_iter().enumerate() {
         match longest {
             Some((chars, at)) if at == index => marked.push(origin, &clip(text, chars - excess)),
             Some(_) => marked.push(origin, text),
             None => {
-                let kept: String = text.chars().take(room).collect();
-                room -= kept.chars().count();
+                let kept: String = text.chars().take(remaining).collect();
+                remaining -= kept.chars().count();
                 marked.push(origin, &kept);
             }
         }

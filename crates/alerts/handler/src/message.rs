@@ -5,7 +5,7 @@
 
 use crate::Retry;
 use crate::template_data::TemplateData;
-use crate::trusted::Trusted;
+use crate::trusted::TrustedText;
 use model::{Event, Value};
 use pipeline::Task;
 use pipeline::nodes::alert::Alert;
@@ -19,7 +19,7 @@ use template::{Marked, Origin, Template};
 pub struct AlertTemplates {
     id: Template,
     message: Template,
-    trusted: Trusted,
+    trusted: TrustedText,
 }
 
 impl AlertTemplates {
@@ -31,7 +31,7 @@ impl AlertTemplates {
         Some(AlertTemplates {
             id: Template::text(alert.id_template(), "id").ok()?,
             message: Template::text(alert.message_template(), "message").ok()?,
-            trusted: Trusted::input_of(task, index),
+            trusted: TrustedText::input_of(task, index),
         })
     }
 
@@ -85,7 +85,7 @@ impl MessageTemplates {
         if retry.is_plain() { Marked::new(Origin::Value, &event.state.message) } else { self.marked(event) }
     }
 
-    /// [`Self::for_attempt`] with the link to the runbook on a line of its own.
+    /// [`Self::for_attempt`] with the link to the runbook on a separate line.
     pub(crate) fn with_runbook(&self, event: &Event, retry: &Retry) -> Marked {
         let mut message = self.for_attempt(event, retry);
         if let Some(url) = event.runbook() {
@@ -157,7 +157,7 @@ fn searched(event: &Event) -> Marked {
 
     let mut marked = Marked::default();
     let mut start = 0;
-    for run in is_value.chunk_by(|one, next| one == next) {
+    for run in is_value.chunk_by(|previous, next| previous == next) {
         marked.push(if run[0] { Origin::Value } else { Origin::Author }, &message[start..start + run.len()]);
         start += run.len();
     }

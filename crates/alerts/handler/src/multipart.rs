@@ -3,7 +3,7 @@
 use crate::charts::{FILE_NAME, MEDIA_TYPE};
 use serde_json::Value;
 
-/// Returns the content type and the body. Members of `fields` that are not strings are written as JSON.
+/// Returns the content type and the body. Values in `fields` that are not strings are written as JSON.
 pub(crate) fn encode(fields: &Value, file_field: &str, png: &[u8]) -> (String, Vec<u8>) {
     // Derived from the content, so that the content does not contain it.
     let hash = xxhash_rust::xxh3::xxh3_128(&[fields.to_string().as_bytes(), png].concat());

@@ -6,7 +6,7 @@ pub(crate) use assertion::Assertion;
 
 use crate::http::chain;
 use crate::secrets::HIDDEN;
-use crate::web::{FORM, complaint, form};
+use crate::web::{FORM, error_message, form};
 use http_client::beginning;
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, StatusCode};
@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// OAuth sets no limit, and JWTs with many claims are long.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
-/// How long before its end a token is renewed, unless a setting says otherwise.
+/// The default for how long before its expiry a token is renewed.
 pub(crate) const MARGIN: Duration = Duration::from_secs(60);
 
 /// How to request a token.
@@ -78,8 +78,8 @@ impl Tokens {
             // The body of a successful response may contain a token in another form.
             let why = match (status.is_success(), grant.secret.as_str()) {
                 (true, _) => "the response is not JSON with an access_token".to_owned(),
-                (false, "") => complaint(&json, &body),
-                (false, secret) => complaint(&json, &body).replace(secret, HIDDEN),
+                (false, "") => error_message(&json, &body),
+                (false, secret) => error_message(&json, &body).replace(secret, HIDDEN),
             };
             return Err(format!("no token from {}: {status}: {why}", grant.setting));
         };

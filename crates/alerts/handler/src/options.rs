@@ -5,7 +5,7 @@ mod go;
 
 pub use declare::OptionDef;
 pub(crate) use declare::{
-    append, choice, duration, id, int, map, mode, objects, push, switch, text, texts, truth, values,
+    append, choice, duration, id, int, map, mode, objects, push, strings, switch, text, truth, values,
 };
 
 use crate::Error;
@@ -19,10 +19,11 @@ pub enum OptionKind {
     Text,
     /// A string or an integer.
     Id,
+    #[deprecated = "RENAME Texts Strings"]
     Texts,
     Flag,
     Int,
-    /// One of these names, or its number from 0 on. `|` stands between names for the same.
+    /// One of these names, or its index. `|` separates synonyms.
     Choice(&'static [&'static str]),
     /// Nanoseconds as a number, or a duration such as `"10s"`.
     Duration,
@@ -32,7 +33,7 @@ pub enum OptionKind {
     Map,
     /// An object with values of any type.
     Values,
-    /// A list of objects that have these members, all of them strings.
+    /// A list of objects with these fields, all of them strings.
     Objects(&'static [&'static str]),
 }
 
@@ -57,6 +58,7 @@ impl OptionKind {
 
 /// The options of one handler, all of them known to its kind.
 #[derive(Debug)]
+#[deprecated = "RENAME Options CheckedOptions"]
 pub struct Options<'a> {
     kind: &'static str,
     values: BTreeMap<&'static str, &'a Value>,
@@ -85,7 +87,7 @@ impl<'a> Options<'a> {
             }
 
             if !value.is_null() {
-                problems.extend(go::unfit(def.name, def.kind, value));
+                problems.extend(go::type_errors(def.name, def.kind, value));
                 values.insert(def.name, value);
             }
         }
@@ -144,7 +146,7 @@ impl<'a> Options<'a> {
     }
 
     /// Empty when the option is absent.
-    pub fn texts(&self, option: &'static str) -> Result<Vec<String>, Error> {
+    pub fn strings(&self, option: &'static str) -> Result<Vec<String>, Error> {
         let read = |value: &Value| {
             value.as_array()?.iter().map(|item| item.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
         };
@@ -152,9 +154,9 @@ impl<'a> Options<'a> {
     }
 
     /// The setting of the configuration stands in for an absent or empty option.
-    pub fn texts_or(&self, option: &'static str, setting: &[String]) -> Result<Vec<String>, Error> {
-        let texts = self.texts(option)?;
-        Ok(if texts.is_empty() { setting.to_vec() } else { texts })
+    pub fn strings_or(&self, option: &'static str, setting: &[String]) -> Result<Vec<String>, Error> {
+        let strings = self.strings(option)?;
+        Ok(if strings.is_empty() { setting.to_vec() } else { strings })
     }
 
     /// Zero when the option is absent.
@@ -213,13 +215,13 @@ impl<'a> Options<'a> {
         Ok(self.read(option, OptionKind::Values, |value| value.as_object().cloned())?.unwrap_or_default())
     }
 
-    /// The values of the members in the order of their names. An absent member is empty.
+    /// The values of each object, in the order of `fields`. An absent field is empty.
     pub fn objects<const N: usize>(
         &self,
         option: &'static str,
-        members: [&'static str; N],
+        fields: [&'static str; N],
     ) -> Result<Vec<[String; N]>, Error> {
-        let member = |object: &Map<String, Value>, name: &str| {
+        let field = |object: &Map<String, Value>, name: &str| {
             let found = object.iter().find(|(key, _)| is_same(key, name));
             found.and_then(|(_, value)| value.as_str()).unwrap_or_default().to_owned()
         };
@@ -227,18 +229,18 @@ impl<'a> Options<'a> {
         let read = |value: &Value| {
             let objects = value.as_array()?.iter();
             objects
-                .map(|object| object.as_object().map(|object| members.map(|name| member(object, name))))
+                .map(|object| object.as_object().map(|object| fields.map(|name| field(object, name))))
                 .collect()
         };
         Ok(self.read(option, OptionKind::Objects(&[]), read)?.unwrap_or_default())
     }
 }
 
-/// True for what an answer shows in place of a secret.
+/// True for the placeholder that API responses show instead of a secret.
 fn is_hidden(value: &Value) -> bool {
     match value {
         Value::String(text) => text.contains(HIDDEN),
-        Value::Object(members) => members.values().any(is_hidden),
+        Value::Object(fields) => fields.values().any(is_hidden),
         _ => false,
     }
 }

@@ -1,5 +1,16 @@
 //! The receivers of a routing tree. An integration's settings are compiled once, and fill its service's message for each
 //! notification. They stay in the tree, so that no queued delivery holds a secret.
+//!
+//! To add an integration, with `pushover` as an example:
+//!
+//! 1. Write its `read` function in a new file in `receivers/`. For an HTTP service, it ends with `Service::sender`.
+//! 2. List it in `INTEGRATIONS`, and the keys that it inherits from `global` in `GLOBAL_KEYS`.
+//! 3. Make sure that `routing::secrets::is_secret` covers its secrets, so that the API hides them. If
+//!    `send_resolved` is false by default, list it in `WITHOUT_RECOVERIES` of that crate.
+//! 4. If a handler notifies the same service, share the message in `services/`.
+//! 5. Pin its payloads in `tools/upgrade/payloads/`.
+//!
+//! Queueing, retries and failover need no change. For scripts and topics, see [`crate::handlers`].
 
 #[macro_use]
 mod setting;
@@ -26,19 +37,19 @@ mod wechat;
 pub use file::{parse, read, read_with};
 
 use crate::destination::Destination;
-use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
+use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
 use crate::{Error, Unusable};
 use alert_types::{Delivery, HandlerSpec};
-use group::{Group, Surroundings};
+use group::{Group, IntegrationContext};
 use model::Level;
 use routing::{Findings, Integration, Problems, Routes, Section};
 use settings::Settings;
 use std::sync::Arc;
 
-/// Reads the settings of an integration, without any effect. A key that it does not ask for is reported as unsupported.
+/// Reads the settings of an integration, without side effects. A key that it does not read is reported as unsupported.
 type Read = fn(&Settings<'_>) -> Sender;
 
-/// Each with its list in a receiver, without `_configs`.
+/// Each name is the key of the integration's list in a receiver, without `_configs`.
 const INTEGRATIONS: &[(&str, Read)] = &[
     ("discord", chat::discord),
     ("email", email::read),
@@ -100,17 +111,21 @@ struct Sender {
     connect: Connect,
 }
 
-type Connect = Box<dyn FnOnce(&Services, Surroundings) -> Built>;
+type Connect = Box<dyn FnOnce(&Services, IntegrationContext) -> BuildResult>;
 
-/// Adds what is wrong with the settings of the integrations, including templates that fail for a sample notification.
+/// Adds the problems in the integrations' settings, including templates that fail for a sample notification.
 pub fn check(routes: &Routes, findings: Findings) -> Findings {
     let problems = Problems::new(findings);
-    let surroundings = Surroundings::sample();
+    let context = IntegrationContext::sample();
     let sample = group::sample();
     let retry = Retry::default();
-    let sample = surroundings.group(&sample, &retry).expect("the sample has a group");
+    let sample = context.group(&sample, &retry).expect("the sample has a group");
+
+    // Reading a key marks it as supported.
     let global = Section::new(&routes.document["global"], vec!["global".to_owned()], &problems);
-    GLOBAL_KEYS.iter().chain(&["http_config", "smtp_tls_config"]).for_each(|key| _ = global.value(key));
+    for key in GLOBAL_KEYS.iter().chain(&["http_config", "smtp_tls_config"]) {
+        global.value(key);
+    }
 
     for integration in routes.receivers.values().flatten() {
         compile(routes, integration, Some(&sample), &problems);
@@ -136,16 +151,20 @@ fn compile(
         own.accept_all();
         return None;
     };
-    ["send_resolved", "send_acknowledged"].iter().for_each(|key| _ = own.value(key));
+
+    // The routing tree interprets these keys. Reading them marks them as supported.
+    own.value("send_resolved");
+    own.value("send_acknowledged");
     Some(read(&Settings { own, global: &global, library: &routes.library, sample }))
 }
 
 /// The handler of an integration in the current tree.
-pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> Built {
+pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> BuildResult {
     let option = |name: &str| spec.options.get(name).and_then(|value| value.as_str()).unwrap_or_default();
     let found = services.routes.load_full().and_then(|routes| {
         let integrations = routes.receivers.get(option("receiver"))?;
-        let integration = integrations.iter().find(|one| *one.id == *option("integration"))?;
+        let integration =
+            integrations.iter().find(|integration| *integration.id == *option("integration"))?;
         Some((compile(&routes, integration, None, &Problems::default())?, integration.send_resolved))
     });
 
@@ -156,17 +175,17 @@ pub(crate) fn build(spec: &HandlerSpec, services: &Services) -> Built {
         return Err(Error::Disabled(kind.to_owned()));
     }
 
-    let handler = connect(services, Surroundings::new(services, send_resolved))?;
-    Ok(Arc::new(Routed { handler, kind, send_resolved }))
+    let handler = connect(services, IntegrationContext::new(services, send_resolved))?;
+    Ok(Arc::new(IntegrationClient { handler, kind, send_resolved }))
 }
 
-struct Routed {
+struct IntegrationClient {
     handler: Arc<dyn Handler>,
     kind: &'static str,
     send_resolved: bool,
 }
 
-impl Handler for Routed {
+impl Handler for IntegrationClient {
     fn limits(&self) -> Limits {
         // Mail servers limit the connections of a client.
         if self.kind == crate::services::email::KIND {
@@ -176,7 +195,7 @@ impl Handler for Routed {
         Limits { concurrency_max: 32, ..self.handler.limits() }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         // Cluster version 3 may queue a correction for every integration.
         if delivery.event.state.level == Level::Ok && !self.send_resolved {
             return Box::pin(async { Ok(()) });

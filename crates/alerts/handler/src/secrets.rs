@@ -1,4 +1,4 @@
-//! Secrets in the options of handlers: the API takes them and does not show them.
+//! Secrets in the options of handlers: the API accepts them but never shows them.
 
 use crate::options::is_same;
 use crate::{KINDS, OptionDef};
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 pub(crate) use routing::secrets::HIDDEN;
 
-/// The options of a handler as answers may show them.
+/// The options of a handler, redacted for API responses.
 pub fn shown_options(spec: &HandlerSpec) -> Options {
     let shown = |(name, value): (&String, &Value)| {
         let hide = def(spec, name).and_then(|def| def.hide);
@@ -17,7 +17,7 @@ pub fn shown_options(spec: &HandlerSpec) -> Options {
     spec.options.iter().map(shown).collect()
 }
 
-/// Puts secrets back into a definition that was made from an answer. `before` is what the answer showed.
+/// Restores the secrets in a definition that a client copied from a response. `before` is the stored definition.
 pub fn restore_secrets(spec: &mut HandlerSpec, before: &HandlerSpec) {
     if spec.kind != before.kind {
         return;
@@ -37,12 +37,12 @@ pub fn restore_secrets(spec: &mut HandlerSpec, before: &HandlerSpec) {
 fn restore(value: &mut Value, shown: &Value, secret: &Value) {
     if value == shown {
         *value = secret.clone();
-    } else if let (Value::Object(members), Value::Object(shown), Value::Object(secrets)) =
+    } else if let (Value::Object(fields), Value::Object(shown), Value::Object(secrets)) =
         (value, shown, secret)
     {
-        for (name, member) in members {
+        for (name, field) in fields {
             if let (Some(shown), Some(secret)) = (shown.get(name), secrets.get(name)) {
-                restore(member, shown, secret);
+                restore(field, shown, secret);
             }
         }
     }
@@ -53,11 +53,11 @@ fn def(spec: &HandlerSpec, name: &str) -> Option<&'static OptionDef> {
     kind.options.iter().find(|def| def.is_named(name))
 }
 
-/// Hides texts, also those of an object.
+/// Hides a string, or the strings in an object.
 pub(crate) fn hide(value: &Value) -> Value {
     match value {
         Value::String(text) if !text.is_empty() => HIDDEN.into(),
-        Value::Object(members) => members.iter().map(|(name, value)| (name.clone(), hide(value))).collect(),
+        Value::Object(fields) => fields.iter().map(|(name, value)| (name.clone(), hide(value))).collect(),
         other => other.clone(),
     }
 }
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_show_no_secrets_and_can_be_sent_back() {
+    fn responses_show_no_secrets_and_can_be_sent_back() {
         let before = post(json!({
             "url": "http://me:s3cret@a/{{ .ID }}?token=s3cret", "Headers": { "A": "s3cret", "B": "b" }, "timeout": 5,
         }));

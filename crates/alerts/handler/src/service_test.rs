@@ -1,4 +1,4 @@
-//! Tests of services (`kapacitor service-tests`): the handler of the service sends an event at once.
+//! Service tests (`kapacitor service-tests`): the service's handler sends one event, bypassing the queue.
 
 use crate::{KINDS, Kind, settings};
 use alert_types::{Delivery, DeliveryId, HandlerSpec};
@@ -30,13 +30,13 @@ pub enum Target {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
     Json(&'static str),
-    /// The setting with this name in the table of the service.
+    /// The setting with this name in the service's section.
     Setting(&'static str),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceTest {
-    /// The name of the table in the configuration.
+    /// The name of the section in the configuration.
     pub name: &'static str,
     pub options: Map<String, Value>,
 }
@@ -131,7 +131,7 @@ fn with(event: Event, handler: HandlerSpec) -> Delivery {
 
 fn event(now: Time) -> Event {
     Event {
-        // The time makes the idempotency key of each test another.
+        // The time gives each test a different idempotency key.
         identity: Identity { shard: 0, index: now.unsigned_abs(), sequence: 0 },
         topics: vec!["service-test".into()],
         state: EventState {

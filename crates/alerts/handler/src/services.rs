@@ -1,13 +1,13 @@
 //! The messages of the services that both handlers and routed receivers notify, and the requests that carry them.
 //! `handlers/` fills a message from Kapacitor's options, and `receivers/` from Alertmanager's keys.
 
-/// Declares a JSON object that leaves out its empty members. A member that must be sent even if it is empty is an `Option`.
+/// Declares a JSON object that omits its empty fields. A field that must be sent even if it is empty is an `Option`.
 macro_rules! payload {
     ($(#[$about:meta])* struct $name:ident { $($(#[$attribute:meta])* $field:ident: $type:ty,)* }) => {
         $(#[$about])*
         #[derive(Clone, Debug, Default, serde::Serialize)]
         pub(crate) struct $name {
-            $($(#[$attribute])* #[serde(skip_serializing_if = "crate::services::Member::is_omitted")] pub $field: $type,)*
+            $($(#[$attribute])* #[serde(skip_serializing_if = "crate::services::PayloadField::is_omitted")] pub $field: $type,)*
         }
     };
 }
@@ -28,42 +28,42 @@ pub(crate) mod webex;
 
 use serde_json::{Map, Value};
 
-/// A member of a [`payload`].
-pub(crate) trait Member {
+/// A field of a [`payload`].
+pub(crate) trait PayloadField {
     fn is_omitted(&self) -> bool;
 }
 
-impl Member for String {
+impl PayloadField for String {
     fn is_omitted(&self) -> bool {
         self.is_empty()
     }
 }
 
-impl Member for bool {
+impl PayloadField for bool {
     fn is_omitted(&self) -> bool {
         !self
     }
 }
 
-impl Member for Value {
+impl PayloadField for Value {
     fn is_omitted(&self) -> bool {
         self.is_null()
     }
 }
 
-impl Member for Map<String, Value> {
+impl PayloadField for Map<String, Value> {
     fn is_omitted(&self) -> bool {
         self.is_empty()
     }
 }
 
-impl<T> Member for Vec<T> {
+impl<T> PayloadField for Vec<T> {
     fn is_omitted(&self) -> bool {
         self.is_empty()
     }
 }
 
-impl<T> Member for Option<T> {
+impl<T> PayloadField for Option<T> {
     fn is_omitted(&self) -> bool {
         self.is_none()
     }

@@ -109,7 +109,7 @@ impl template::Map for Fields<'_> {
 pub(crate) struct Text(Template);
 
 impl Text {
-    /// `name` stands in errors.
+    /// `name` appears in errors.
     pub fn parse(name: &str, source: &str) -> Result<Text, Error> {
         let failed = |error| Error::Invalid(format!("failed to parse template: {error}"));
         Template::text(source, name).map(Text).map_err(failed)
@@ -139,7 +139,7 @@ impl Text {
     }
 }
 
-/// An option with free names, in which texts are templates.
+/// An option with arbitrary keys, whose string values are templates.
 pub(crate) struct Values(Vec<(String, Entry)>);
 
 enum Entry {

@@ -1,4 +1,4 @@
-//! What applies to every request of a web handler: its connection, credentials and timeout.
+//! The settings that all requests of a web handler share: connection, credentials and timeout.
 
 use crate::http::Clients;
 use crate::oauth::{Grant, Tokens};

@@ -16,6 +16,7 @@ pub const REFUSAL: &str = "nothing is sent during the trial; see kapacitorctl tr
 
 /// Sent between members by number: new kinds go to the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[deprecated = "RENAME Kind SideEffectKind"]
 pub enum Kind {
     Notification,
     Post,
@@ -51,6 +52,7 @@ pub struct Effect {
 
 /// The withheld effects of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Withheld WithheldEffects"]
 pub struct Withheld {
     pub count: u64,
     /// The oldest first.
@@ -104,7 +106,7 @@ impl Gate {
         if self.is_closed() { Err(REFUSAL.to_owned()) } else { Ok(()) }
     }
 
-    /// What was withheld since this process started.
+    /// The effects that were withheld since this process started.
     pub fn withheld(&self) -> BTreeMap<Kind, Withheld> {
         self.withheld.lock().clone()
     }
@@ -121,7 +123,8 @@ mod tests {
         assert!(!offer(Kind::Post, 0));
         gate.set_closed(true);
         assert!(offer(Kind::Post, 1) && (0..RECORDED_MAX + 5).all(|number| offer(Kind::Write, number)));
-        let summary = |one: &Withheld| (one.count, one.latest.len(), one.latest[0].what.clone());
+        let summary =
+            |withheld: &Withheld| (withheld.count, withheld.latest.len(), withheld.latest[0].what.clone());
         let found: Vec<_> = gate.withheld().values().map(summary).collect();
         assert_eq!(found, [(1, 1, "1".to_owned()), (RECORDED_MAX as u64 + 5, RECORDED_MAX, "5".to_owned())]);
     }

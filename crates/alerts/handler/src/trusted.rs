@@ -5,7 +5,7 @@ use model::{Event, Value};
 use pipeline::Task;
 use pipeline::edge::EdgeKind;
 use pipeline::graph::GraphNode;
-use pipeline::nodes::{alert_types::Alert, default::Defaults, eval::Eval, influxql, sideload};
+use pipeline::nodes::{alert::Alert, default::Defaults, eval::Eval, influxql, sideload};
 use std::any::Any;
 use std::collections::BTreeSet;
 use tick::ast::{Expr, ExprKind};
@@ -40,7 +40,7 @@ const RENAMING_FIELDS: [&str; 5] = ["combine", "flatten", "join", "linearRegress
 
 /// The trusted text on one edge of the graph.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Trusted {
+pub(crate) struct TrustedText {
     /// Tags and fields that were sideloaded on every path to the edge.
     tags: BTreeSet<String>,
     fields: BTreeSet<String>,
@@ -48,16 +48,16 @@ pub(crate) struct Trusted {
     constants: BTreeSet<(String, String)>,
 }
 
-impl Trusted {
+impl TrustedText {
     /// For the input of the node with this index.
-    pub fn input_of(task: &Task, index: usize) -> Trusted {
+    pub fn input_of(task: &Task, index: usize) -> TrustedText {
         let mut outputs = Vec::with_capacity(index);
         for at in 0..index {
-            let mut trusted = Trusted::from_parents(&task.graph.nodes[at], &outputs);
+            let mut trusted = TrustedText::from_parents(&task.graph.nodes[at], &outputs);
             trusted.pass_through(task, at);
             outputs.push(trusted);
         }
-        Trusted::from_parents(&task.graph.nodes[index], &outputs)
+        TrustedText::from_parents(&task.graph.nodes[index], &outputs)
     }
 
     /// The event's trusted tag and field values.
@@ -73,11 +73,11 @@ impl Trusted {
         tags.map(|(_, text)| text).chain(fields).collect()
     }
 
-    fn from_parents(node: &GraphNode, outputs: &[Trusted]) -> Trusted {
-        let merge = |one: Trusted, other: Trusted| Trusted {
-            tags: &one.tags & &other.tags,
-            fields: &one.fields & &other.fields,
-            constants: &one.constants | &other.constants,
+    fn from_parents(node: &GraphNode, outputs: &[TrustedText]) -> TrustedText {
+        let merge = |left: TrustedText, right: TrustedText| TrustedText {
+            tags: &left.tags & &right.tags,
+            fields: &left.fields & &right.fields,
+            constants: &left.constants | &right.constants,
         };
         node.parents.iter().map(|&parent| outputs[parent].clone()).reduce(merge).unwrap_or_default()
     }
@@ -112,7 +112,7 @@ impl Trusted {
         } else if RENAMING_FIELDS.contains(&node.kind.name) {
             self.fields.clear();
         } else if !PRESERVING.contains(&node.kind.name) {
-            *self = Trusted::default();
+            *self = TrustedText::default();
         }
     }
 

@@ -1,7 +1,7 @@
-//! Finds what alerts cannot be sent through as the server is configured now: a file may be gone, or a service removed or
-//! switched off since the handlers that need it were accepted.
+//! Finds the services that cannot send alerts with the current configuration: a file may be gone, or a service may have
+//! been removed or disabled since its handlers were accepted.
 
-use crate::handlers::{Built, Handlers, find};
+use crate::handlers::{BuildResult, Handlers, find};
 use crate::web::unusable;
 use crate::{Error, KINDS, service_test};
 use alert_types::HandlerSpec;
@@ -10,20 +10,22 @@ use std::collections::BTreeSet;
 
 /// Why a service cannot send anything.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[deprecated = "RENAME Unusable ServiceProblem"]
 pub struct Unusable {
     pub why: String,
-    /// It is switched off. Alerts wait for a service that is broken, but not for this one.
+    /// The service is disabled. Alerts stay queued for a broken service, but are dropped for a disabled one.
     pub is_off: bool,
 }
 
-/// The table of a service in the configuration, or the kind of handlers that have none.
+/// A service's section in the configuration, or the kind of handlers that have none.
 pub type Service = &'static str;
 
 impl Handlers {
     /// The handler of a definition that was accepted before. If it cannot work now, its attempts fail and are repeated.
-    pub(crate) fn accepted(&self, spec: &HandlerSpec) -> Built {
+    pub(crate) fn accepted(&self, spec: &HandlerSpec) -> BuildResult {
         let is_routed = *spec.kind == *alert_types::RECEIVER;
-        match if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) } {
+        let built = if is_routed { crate::receivers::build(spec, self.services()) } else { self.build(spec) };
+        match built {
             Err(error @ Error::Disabled(_)) => Err(error),
             Err(error) => unusable(error.to_string()),
             built => built,
@@ -40,7 +42,7 @@ impl Handlers {
         Some((if kind.table.is_empty() { kind.name } else { kind.table }, unusable))
     }
 
-    /// Services that are switched on and cannot be used, whether a handler needs them or not.
+    /// Services that are enabled but cannot be used, whether a handler needs them or not.
     pub fn broken_services(&self) -> BTreeSet<(Service, Unusable)> {
         let sections = self.config().shown();
         let mut broken = BTreeSet::new();

@@ -1,9 +1,9 @@
-//! Handlers that tell a web service of an event over HTTP. Each kind only describes its requests.
+//! Handlers that notify a web service over HTTP. Each kind only describes its requests.
 
 use crate::charts::{Charts, log_refusal};
 use crate::destination::Destination;
-use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
-use crate::http::{ANSWER_BYTES_MAX, chain, rejected};
+use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
+use crate::http::{RESPONSE_BYTES_MAX, chain, rejected};
 use crate::secrets::HIDDEN;
 use crate::transport::{Transport, TransportSettings, credentials};
 use crate::{DeliveryError, Error, Unusable, multipart, service_test};
@@ -19,9 +19,9 @@ use std::time::Duration;
 pub(crate) const FAILED: &str = "failed to send event";
 /// The content type of a form.
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
-/// Characters of an answer that an error shows.
-const COMPLAINT_CHARS_MAX: usize = 500;
-/// The longest wait that an answer may ask for.
+/// Maximum characters of a response that an error quotes.
+const ERROR_CHARS_MAX: usize = 500;
+/// The longest delay that a response may request.
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
 /// Bytes of a response that are read if it decides the next request.
@@ -49,18 +49,22 @@ pub(crate) struct Request {
     encoding: Encoding,
     attach: Option<Attach>,
     next: Option<Next>,
-    /// If the service rejects it for good, the notification still counts.
+    /// If the service rejects it permanently, the notification still counts as delivered.
     is_optional: bool,
 }
 
 impl Request {
     pub fn json(url: impl Into<String>, body: &Value) -> Request {
-        let url = url.into();
-        let headers = Vec::new();
-        let body = body.clone();
-        let method = Method::POST;
-        let encoding = Encoding::Json;
-        Request { method, url, headers, body, encoding, attach: None, next: None, is_optional: false }
+        Request {
+            method: Method::POST,
+            url: url.into(),
+            headers: Vec::new(),
+            body: body.clone(),
+            encoding: Encoding::Json,
+            attach: None,
+            next: None,
+            is_optional: false,
+        }
     }
 
     /// `fields` is an object of strings.
@@ -72,13 +76,13 @@ impl Request {
         Request { encoding: Encoding::Raw(content_type, bytes), ..Request::json(url, &Value::Null) }
     }
 
-    /// A form with the members of `fields`, and the PNG as the file `file_field`.
+    /// A form with the entries of `fields`, and the PNG as the file `file_field`.
     pub fn multipart(url: impl Into<String>, fields: &Value, file_field: &str, png: &[u8]) -> Request {
         let (content_type, bytes) = multipart::encode(fields, file_field, png);
         Request::raw(url, content_type, bytes)
     }
 
-    /// Says how the service accepts a chart. The variant has the headers of this request, and no next one.
+    /// Declares how the service accepts a chart. The variant has the headers of this request, and no next one.
     pub fn or_with_chart(self, attach: Attach) -> Request {
         Request { attach: Some(attach), ..self }
     }
@@ -95,14 +99,15 @@ impl Request {
         Request { next: Some(Box::new(next)), ..self }
     }
 
-    /// Makes the requests one after the other, as long as they succeed. Only the last may have a next one of its own.
+    /// Chains the requests, stopping at the first failure. Only the last may already have a [`Self::then`].
     pub fn sequence(
         requests: impl IntoIterator<Item = Request, IntoIter: DoubleEndedIterator>,
     ) -> Option<Request> {
         requests.into_iter().rev().reduce(|rest, request| request.then(|_| Ok(Some(rest))))
     }
 
-    /// A PUT that amends what an earlier request has sent. If the service rejects it for good, the notification still counts.
+    /// A PUT that amends an earlier request. If the service rejects it permanently, the notification still counts as
+    /// delivered.
     pub fn update(url: impl Into<String>, body: &Value) -> Request {
         Request { method: Method::PUT, is_optional: true, ..Request::json(url, body) }
     }
@@ -117,7 +122,7 @@ impl Request {
         if token.is_empty() { self } else { self.header("Authorization", format!("Bearer {token}")) }
     }
 
-    /// Without a user or a password the request says nothing of either.
+    /// Adds basic authentication if both the user and the password are set.
     pub fn basic(self, user: &str, password: &str) -> Request {
         if user.is_empty() || password.is_empty() {
             return self;
@@ -139,18 +144,19 @@ pub(crate) fn form(pairs: &[(&str, &str)]) -> String {
     query.query().unwrap_or_default().to_owned()
 }
 
-/// Makes the request of an event, without any effect. `None` if the service is not told of such events.
+/// Builds the request for an event, without side effects. `None` if the service is not notified of such events.
 type MakeRequest = Box<dyn Fn(&Delivery, &Retry) -> Result<Option<Request>, DeliveryError> + Send + Sync>;
 
 pub(crate) struct Web {
-    /// The table of the configuration.
+    /// The service's section in the configuration.
+    #[deprecated = "RENAME table section"]
     pub table: &'static str,
     pub enabled: bool,
     pub tls: Tls,
-    /// Texts that no error may show.
+    /// Strings that are redacted from errors.
     pub secrets: Vec<String>,
     pub request: MakeRequest,
-    /// Finds a failure in the JSON of a response whose status is good.
+    /// Finds a failure in the JSON of a 2xx response.
     pub refusal: fn(&Value) -> Option<DeliveryError>,
 }
 
@@ -171,11 +177,11 @@ impl Default for Rules {
 }
 
 impl Web {
-    pub fn build(self, services: &Services) -> Built {
+    pub fn build(self, services: &Services) -> BuildResult {
         self.build_with(services, Rules::default())
     }
 
-    pub fn build_with(self, services: &Services, rules: Rules) -> Built {
+    pub fn build_with(self, services: &Services, rules: Rules) -> BuildResult {
         if !self.enabled {
             return disabled(self.table);
         }
@@ -199,7 +205,7 @@ impl Web {
         rules: Rules,
         transport: TransportSettings,
         url: &str,
-    ) -> Built {
+    ) -> BuildResult {
         self.secrets.extend(transport.secrets());
         let transport = transport.open(&services.clients)?;
         let mut key = vec![self.table, url];
@@ -208,34 +214,34 @@ impl Web {
         }
         let destination = services.destinations.get(&key, rules.serial);
         let charts = services.charts.for_kind(self.table, &services.config);
-        Ok(Arc::new(Ready { web: self, transport, destination, revise: rules.revise, charts }))
+        Ok(Arc::new(WebClient { web: self, transport, destination, revise: rules.revise, charts }))
     }
 }
 
-/// For services that tell of failures by the status alone.
+/// For services that report failures only by the HTTP status.
 pub(crate) fn by_status(_: &Value) -> Option<DeliveryError> {
     None
 }
 
-/// A handler whose service is switched off. As in Kapacitor its task runs, because other handlers may work.
-pub(crate) fn disabled(table: &str) -> Built {
-    let why = format!("service is not enabled; set enabled = true in [{table}] of the configuration");
+/// A handler whose service is disabled. As in Kapacitor its task runs, because other handlers may work.
+pub(crate) fn disabled(section: &str) -> BuildResult {
+    let why = format!("service is not enabled; set enabled = true in [{section}] of the configuration");
     Ok(Arc::new(Unusable { why, is_off: true }))
 }
 
-/// A handler whose attempts fail until the configuration is mended.
-pub(crate) fn unusable(why: String) -> Built {
+/// A handler whose attempts fail until the configuration is fixed.
+pub(crate) fn unusable(why: String) -> BuildResult {
     Ok(Arc::new(Unusable { why, is_off: false }))
 }
 
-/// Refuses a handler that names a workspace which the configuration does not have. While the service is switched off
-/// altogether, its tasks run as with [`disabled`].
-pub(crate) fn no_workspace(table: &str, name: &str, enabled: bool) -> Built {
+/// Rejects a handler that names an unknown workspace. While the whole service is disabled, its tasks run as with
+/// [`disabled`].
+pub(crate) fn no_workspace(section: &str, name: &str, enabled: bool) -> BuildResult {
     if !enabled {
-        return disabled(table);
+        return disabled(section);
     }
     let why =
-        format!("workspace id not found: the configuration has no [[{table}]] with workspace = {name:?}");
+        format!("workspace id not found: the configuration has no [[{section}]] with workspace = {name:?}");
     Err(Error::Invalid(why))
 }
 
@@ -247,7 +253,7 @@ impl Handler for Unusable {
         LIMITS
     }
 
-    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         let retryable = !self.is_off;
         Box::pin(async move { Err(DeliveryError { retryable, ..DeliveryError::lasting(FAILED, &self.why) }) })
     }
@@ -257,7 +263,7 @@ impl Handler for Unusable {
     }
 }
 
-struct Ready {
+struct WebClient {
     web: Web,
     transport: Transport,
     destination: Arc<Destination>,
@@ -265,17 +271,17 @@ struct Ready {
     charts: Option<Charts>,
 }
 
-impl Handler for Ready {
+impl Handler for WebClient {
     fn limits(&self) -> Limits {
         Limits { timeout: self.transport.timeout.unwrap_or(LIMITS.timeout), ..LIMITS }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let hide = |error: DeliveryError| DeliveryError { error: self.hide(error.error), ..error };
             let Some(mut request) = (self.web.request)(delivery, retry)? else { return Ok(()) };
             if let Some(upload) = self.with_chart(&request, delivery, retry).await {
-                match self.send(upload, ANSWER_BYTES_MAX).await.map_err(hide) {
+                match self.send(upload, RESPONSE_BYTES_MAX).await.map_err(hide) {
                     // Only after a definite refusal is it certain that nobody has the notification.
                     Err(error) if !error.retryable => log_refusal(self.web.table, &error),
                     result => return result.map(drop),
@@ -286,7 +292,7 @@ impl Handler for Ready {
                 let next = request.next.take();
                 let headers = request.headers.clone();
                 let is_optional = request.is_optional;
-                let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { ANSWER_BYTES_MAX };
+                let bytes_max = if next.is_some() { RESULT_BYTES_MAX } else { RESPONSE_BYTES_MAX };
 
                 let response = match self.send(request, bytes_max).await.map_err(hide) {
                     Err(error) if is_optional && !error.retryable => {
@@ -296,9 +302,8 @@ impl Handler for Ready {
                     response => response?,
                 };
 
-                let Some(next) = next.map(|next| next(&response)).transpose()?.flatten() else {
-                    return Ok(());
-                };
+                let Some(make_next) = next else { return Ok(()) };
+                let Some(next) = make_next(&response)? else { return Ok(()) };
                 request = if next.headers.is_empty() { Request { headers, ..next } } else { next };
             }
         })
@@ -309,7 +314,7 @@ impl Handler for Ready {
     }
 }
 
-impl Ready {
+impl WebClient {
     fn with_chart<'a>(
         &'a self,
         request: &Request,
@@ -351,36 +356,36 @@ impl Ready {
         }
 
         // The URL may hold a secret.
-        let answer = http_client::send(post).await.map_err(|error| {
+        let response = http_client::send(post).await.map_err(|error| {
             let retryable = !error.is_builder();
             let cause = crate::http::cause_of(&error);
             let failed = DeliveryError::retryable(FAILED, chain(&error.without_url()));
             DeliveryError { retryable, cause, ..failed.with("address", address) }
         })?;
 
-        if answer.status() == StatusCode::UNAUTHORIZED {
+        if response.status() == StatusCode::UNAUTHORIZED {
             self.transport.forget_token().await;
         }
 
         let hide = |text: String| secrets.iter().fold(text, |text, secret| text.replace(secret, HIDDEN));
-        self.check(answer, bytes_max)
+        self.check(response, bytes_max)
             .await
             .map_err(|error| DeliveryError { error: hide(error.error), ..error })
     }
 
-    async fn check(&self, answer: Response, bytes_max: usize) -> Result<Value, DeliveryError> {
-        let status = answer.status();
-        let wait = retry_after(&answer);
-        let body = beginning(answer, bytes_max).await;
+    async fn check(&self, response: Response, bytes_max: usize) -> Result<Value, DeliveryError> {
+        let status = response.status();
+        let wait = retry_after(&response);
+        let body = beginning(response, bytes_max).await;
         let json: Value = serde_json::from_slice(&body).unwrap_or_default();
 
         let error = if status.is_success() {
             (self.web.refusal)(&json)
         } else {
-            Some(rejected(status, FAILED, complaint(&json, &body)))
+            Some(rejected(status, FAILED, error_message(&json, &body)))
         };
         let Some(mut error) = error else { return Ok(json) };
-        error.retry_after = wait.or_else(|| asked_wait(&json)).filter(|_| error.retryable);
+        error.retry_after = wait.or_else(|| requested_wait(&json)).filter(|_| error.retryable);
         (self.revise)(status.as_u16(), &json, &mut error);
         Err(error)
     }
@@ -395,7 +400,7 @@ impl Ready {
     }
 }
 
-/// The tokens of a request, which a response may repeat. Those that were issued are in no setting.
+/// The tokens of a request, which a response may echo. Tokens issued at run time are not among the configured secrets.
 fn request_secrets(url: &Url, headers: &[(String, String)]) -> Vec<String> {
     let tokens =
         url.query_pairs().filter(|(name, _)| name == "access_token").map(|(_, token)| token.into_owned());
@@ -403,26 +408,26 @@ fn request_secrets(url: &Url, headers: &[(String, String)]) -> Vec<String> {
 }
 
 /// Discord and Telegram name the wait in the body.
-fn asked_wait(json: &Value) -> Option<Duration> {
+fn requested_wait(json: &Value) -> Option<Duration> {
     let wait = json.get("retry_after").or_else(|| json.pointer("/parameters/retry_after"))?;
     Duration::try_from_secs_f64(wait.as_f64()?).ok().map(|wait| wait.min(WAIT_MAX))
 }
 
-/// The reason in the service's answer.
-pub(crate) fn complaint(json: &Value, body: &[u8]) -> String {
-    let members = ["error", "message", "description", "detail", "errorMessages", "errors"];
-    let texts = members.into_iter().filter_map(|name| match json.get(name)? {
+/// The error message in a service's response.
+pub(crate) fn error_message(json: &Value, body: &[u8]) -> String {
+    let fields = ["error", "message", "description", "detail", "errorMessages", "errors"];
+    let reasons = fields.into_iter().filter_map(|name| match json.get(name)? {
         Value::String(text) => Some(text.clone()),
         Value::Null => None,
         other => Some(other.to_string()),
     });
-    let texts: Vec<String> = texts.collect();
+    let reasons: Vec<String> = reasons.collect();
     let text =
-        if texts.is_empty() { String::from_utf8_lossy(body).trim().to_owned() } else { texts.join(": ") };
-    clip(&text, COMPLAINT_CHARS_MAX)
+        if reasons.is_empty() { String::from_utf8_lossy(body).trim().to_owned() } else { reasons.join(": ") };
+    clip(&text, ERROR_CHARS_MAX)
 }
 
-/// Shortens a text to what a service takes.
+/// Truncates a string to `chars_max` characters, ending it with an ellipsis.
 pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     if text.chars().nth(chars_max).is_none() {
         return text.to_owned();
@@ -430,7 +435,7 @@ pub(crate) fn clip(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max - 1).chain(['…']).collect()
 }
 
-/// An id of an incident for a service that takes only so many characters. Different ids stay different.
+/// Shortens an incident's ID to a service's limit. Different IDs stay different.
 pub(crate) fn short_id(id: &str, chars_max: usize) -> String {
     if id.chars().nth(chars_max).is_none() {
         return id.to_owned();
@@ -451,7 +456,7 @@ pub(crate) fn below(url: &str, segments: &[&str]) -> Result<String, DeliveryErro
     Ok(url.into())
 }
 
-/// Leaves out members that are null, false or empty.
+/// Removes fields that are null, false or empty.
 pub(crate) fn without_empty(mut object: Value) -> Value {
     let is_empty = |value: &Value| match value {
         Value::Null | Value::Bool(false) => true,
@@ -460,8 +465,8 @@ pub(crate) fn without_empty(mut object: Value) -> Value {
         _ => false,
     };
 
-    if let Some(members) = object.as_object_mut() {
-        members.retain(|_, value| !is_empty(value));
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !is_empty(value));
     }
     object
 }
@@ -496,11 +501,11 @@ mod tests {
 
     #[test]
     fn long_ids_stay_different() {
-        let one = "é".repeat(300);
+        let long = "é".repeat(300);
         let other = "é".repeat(301);
         assert_eq!(short_id("a/b", 3), "a/b");
-        assert_eq!(short_id(&one, 255).chars().count(), 255);
-        assert_ne!(short_id(&one, 255), short_id(&other, 255));
+        assert_eq!(short_id(&long, 255).chars().count(), 255);
+        assert_ne!(short_id(&long, 255), short_id(&other, 255));
         assert_eq!((clip("abc", 3).as_str(), clip("abcd", 3).as_str()), ("abc", "ab…"));
     }
 
@@ -515,14 +520,14 @@ mod tests {
     }
 
     #[test]
-    fn what_services_complain_of() {
+    fn error_messages_are_extracted_from_responses() {
         for (body, expected) in [
             (r#"{"status":"invalid event","message":"bad","errors":["a","b"]}"#, r#"bad: ["a","b"]"#),
             ("no_text\n", "no_text"),
             ("{}", "{}"),
         ] {
             let json = serde_json::from_str(body).unwrap_or_default();
-            assert_eq!(complaint(&json, body.as_bytes()), expected);
+            assert_eq!(error_message(&json, body.as_bytes()), expected);
         }
     }
 }

@@ -17,7 +17,7 @@ use test_support::http::Response;
 pub const PNG: &[u8] = b"\x89PNG\r\n\x1a\n\0\xff\r\n--";
 
 /// The alerts whose charts were requested.
-type Requested = Arc<Mutex<Vec<AlertKey>>>;
+type ChartRequests = Arc<Mutex<Vec<AlertKey>>>;
 
 pub fn enable(config: &mut Config, kind: &str) {
     config.farad.external_url = EXTERNAL_URL.into();
@@ -25,12 +25,12 @@ pub fn enable(config: &mut Config, kind: &str) {
     config.farad.chart_timeout = Duration::from_secs(20);
 }
 
-pub fn provide(rig: &Rig) -> Requested {
+pub fn provide(rig: &Rig) -> ChartRequests {
     provide_with(rig, || Box::pin(async { Some(PNG.to_vec()) }))
 }
 
-fn provide_with(rig: &Rig, render: fn() -> Rendering) -> Requested {
-    let requested = Requested::default();
+fn provide_with(rig: &Rig, render: fn() -> Rendering) -> ChartRequests {
+    let requested = ChartRequests::default();
     let recorded = requested.clone();
     rig.deliverer.set_chart_source(move |alert| {
         recorded.lock().expect("not poisoned").push(alert);
@@ -39,7 +39,7 @@ fn provide_with(rig: &Rig, render: fn() -> Rendering) -> Requested {
     requested
 }
 
-fn count(requested: &Requested) -> usize {
+fn count(requested: &ChartRequests) -> usize {
     requested.lock().expect("not poisoned").len()
 }
 

@@ -1,4 +1,4 @@
-//! What alerts contain must not get them lost or change their meaning: escaping, size limits and the fallback.
+//! An alert's content must not lose its notification or change its meaning: escaping, size limits and the fallback.
 
 use crate::common::{Receiver, Request, Rig, delivery, fast, spec, telegram};
 use crate::services::{config, services};
@@ -44,7 +44,10 @@ fn with_message(template: &str) -> Option<AlertTemplates> {
 fn tagged(message: &str, host: &str) -> impl FnOnce(&mut Event) + use<> {
     let message = message.to_owned();
     let tags = TagSet::new([("host", host)]);
-    move |event| (event.state.message, event.tags) = (message, tags)
+    move |event| {
+        event.state.message = message;
+        event.tags = tags;
+    }
 }
 
 #[tokio::test]
@@ -169,7 +172,8 @@ async fn pagerduty_gets_large_and_empty_events() {
 
         let delivery = alert("pagerduty2", json!({}), |event| {
             large(event);
-            (event.state.message, event.state.level) = (String::new(), level);
+            event.state.message = String::new();
+            event.state.level = level;
         });
         let (requests, fell_back) = deliver(rig(&receiver), &receiver, delivery).await;
         let payload = &requests[0].json()["payload"];
@@ -181,7 +185,7 @@ async fn pagerduty_gets_large_and_empty_events() {
 }
 
 #[tokio::test]
-async fn opsgenie_gets_texts_within_its_limits_and_a_rising_priority() {
+async fn opsgenie_gets_strings_within_its_limits_and_a_rising_priority() {
     let body = request(alert("opsgenie2", json!({}), large)).await.json();
     assert_eq!(body["description"].as_str().expect("a string").chars().count(), 15_000);
     assert!(body["details"].to_string().len() <= 8000 && body["details"]["host"] == "a");
@@ -213,7 +217,7 @@ async fn tags_and_fields_cannot_replace_bigpandas_properties() {
 }
 
 #[tokio::test]
-async fn pushover_is_not_asked_again_with_an_invalid_key() {
+async fn pushover_is_not_retried_with_an_invalid_key() {
     let receiver =
         Receiver::with(|_| Response::new(400, &[], r#"{"user":"invalid","errors":["no"],"status":0}"#));
     let mut rig = rig(&receiver);

@@ -66,7 +66,7 @@ async fn a_delivery_that_the_outbox_still_has_is_not_made_again() {
 }
 
 #[tokio::test]
-async fn what_keeps_up_arrives_in_order() {
+async fn deliveries_arrive_in_order_without_a_backlog() {
     let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
@@ -79,8 +79,8 @@ async fn what_keeps_up_arrives_in_order() {
 }
 
 #[tokio::test]
-async fn a_backlog_is_delivered_side_by_side() {
-    // 200 events wait; the first answer never comes, and the others do not wait for it.
+async fn a_backlog_is_delivered_concurrently() {
+    // 200 events are queued. The first response never arrives, and the others do not wait for it.
     let receiver = Receiver::start(&["never"]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
@@ -88,7 +88,7 @@ async fn a_backlog_is_delivered_side_by_side() {
         rig.submit(number, &format!("e{number}"), Level::Info, &spec);
     }
 
-    // Once few are left the one that hangs is alone: a lane that keeps up makes one at a time.
+    // With few left, the hanging attempt blocks the rest: without a backlog, a lane sends one at a time.
     rig.delivered(100).await;
     let stats = lane(&rig, "p");
     assert!(stats.in_flight >= 1);
@@ -116,7 +116,7 @@ async fn a_dead_receiver_fills_its_own_lane_only() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_comes_back_gets_everything_at_once() {
+async fn a_recovered_receiver_gets_its_backlog_immediately() {
     let address = format!("127.0.0.1:{}", test_support::free_port());
     // After the first failures each delivery would wait much longer than this test may take.
     let settings = Settings { backoff_min: LIMIT * 4, backoff_max: LIMIT * 4, ..fast() };
@@ -144,14 +144,15 @@ async fn the_first_success_releases_a_backlog_from_before_a_restart() {
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     let mut restored = delivery(1, "old", Level::Critical, &spec);
-    (restored.attempts, restored.next_at) = (8, i64::MAX);
+    restored.attempts = 8;
+    restored.next_at = i64::MAX;
     assert!(rig.deliverer.submit(restored));
     rig.submit(2, "new", Level::Critical, &spec);
     assert_eq!(rig.delivered(2).await, [2, 1]);
 }
 
 #[tokio::test]
-async fn a_full_lane_drops_the_oldest_and_says_so() {
+async fn a_full_lane_drops_the_oldest_and_reports_it() {
     let receiver = Receiver::start(&["never"]);
     let spec = post("p", &receiver.url());
     let bytes = delivery(0, "e0", Level::Info, &spec).bytes();
@@ -180,7 +181,7 @@ async fn a_full_lane_drops_the_oldest_and_says_so() {
 }
 
 #[tokio::test]
-async fn old_deliveries_are_given_up() {
+async fn old_deliveries_are_dropped() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
     let receiver = Receiver::start(&[oops, oops]);
     let mut rig = Rig::new(Settings { age_max: Duration::from_secs(3600), ..fast() });
@@ -196,22 +197,24 @@ async fn attempts_and_waits_survive_a_restart() {
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
     let mut later = delivery(1, "e", Level::Critical, &spec);
-    (later.attempts, later.next_at) = (4, common::now() + 3600 * 1_000_000_000);
+    later.attempts = 4;
+    later.next_at = common::now() + 3600 * 1_000_000_000;
     rig.deliverer.submit(later);
     rig.submit(2, "e", Level::Ok, &spec);
 
     let mut due = delivery(3, "other", Level::Critical, &spec);
-    (due.attempts, due.next_at) = (4, common::now() - 1);
+    due.attempts = 4;
+    due.next_at = common::now() - 1;
     rig.deliverer.submit(due);
 
-    let Report::Failed { id, attempts, .. } = rig.report().await else { panic!("the first answer is 500") };
+    let Report::Failed { id, attempts, .. } = rig.report().await else { panic!("the first response is 500") };
     assert_eq!((id, attempts), (DeliveryId(3), 5));
     assert_eq!(rig.delivered(1).await, [3]);
     assert_eq!(lane(&rig, "p").queued, 2, "the OK waits for its CRITICAL, which waits for its time");
 }
 
 #[tokio::test]
-async fn the_same_delivery_twice_is_one() {
+async fn a_duplicate_submission_is_ignored() {
     let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT, ..fast() });
     let spec = post("p", &receiver.url());
@@ -228,7 +231,7 @@ async fn the_same_delivery_twice_is_one() {
 }
 
 #[tokio::test]
-async fn cancelled_deliveries_let_the_next_come() {
+async fn cancelled_deliveries_unblock_the_next() {
     let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
@@ -264,7 +267,7 @@ async fn a_delivery_that_comes_back_during_its_attempt_is_tried_again() {
 }
 
 #[tokio::test]
-async fn a_mended_definition_applies_to_what_waits() {
+async fn a_corrected_definition_applies_to_queued_deliveries() {
     let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(Settings { backoff_min: LIMIT * 4, backoff_max: LIMIT * 4, ..fast() });
     rig.submit(1, "e", Level::Critical, &post("p", "http://127.0.0.1:1/"));
@@ -285,8 +288,8 @@ async fn a_mended_definition_applies_to_what_waits() {
 #[tokio::test]
 async fn alerts_wait_until_the_service_can_be_used() {
     let receiver = Receiver::start(&[]);
-    let folder = tempfile::tempdir().expect("a folder");
-    let ssl_ca = folder.path().join("ca.pem").display().to_string();
+    let directory = tempfile::tempdir().expect("a directory");
+    let ssl_ca = directory.path().join("ca.pem").display().to_string();
     let url = receiver.url();
     let enabled = true;
     let slack = vec![config::tables::Slack { enabled, url, ssl_ca: ssl_ca.clone(), ..Default::default() }];
@@ -311,7 +314,7 @@ async fn alerts_wait_until_the_service_can_be_used() {
 }
 
 #[tokio::test]
-async fn retired_lanes_go_when_they_are_empty() {
+async fn retired_lanes_are_removed_when_empty() {
     let receiver = Receiver::start(&[]);
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Critical, &post("p", &receiver.url()));
@@ -323,7 +326,7 @@ async fn retired_lanes_go_when_they_are_empty() {
 }
 
 #[tokio::test]
-async fn a_drain_makes_what_is_due_and_leaves_what_waits() {
+async fn a_drain_sends_only_due_deliveries() {
     let receiver = Receiver::start(&[]);
     let rig = Rig::new(fast());
     let spec = post("p", &receiver.url());
@@ -375,7 +378,8 @@ async fn refused_notifications_are_retried_less_often_the_more_there_are() {
     for number in 0..100 {
         let mut refused =
             delivery(DeliveryId::FIRST_PLANNED.0 + number, &format!("e{number}"), Level::Critical, &spec);
-        (refused.attempts, refused.next_at) = (30, begun);
+        refused.attempts = 30;
+        refused.next_at = begun;
         rig.deliverer.submit(refused);
     }
 

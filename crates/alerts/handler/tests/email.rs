@@ -32,7 +32,7 @@ fn services(smtp: Smtp) -> Services {
 }
 
 #[tokio::test]
-async fn mails_go_to_whom_the_handler_names() {
+async fn mails_go_to_the_handlers_recipients() {
     let Some((mut server, port)) = start(&[]).await else { return };
     let default =
         Smtp { host: "127.0.0.1".into(), port, to: vec!["ops@example.com".into()], ..Smtp::default() };
@@ -205,7 +205,8 @@ async fn long_subjects_leading_dots_and_refused_bodies() {
     ] {
         let mut delivery = delivery(number, "e", Level::Critical, &spec("mail", "smtp", json!({})));
         let state = &mut Arc::make_mut(&mut delivery.event).state;
-        (state.message, state.details) = (message, details.into());
+        state.message = message;
+        state.details = details.into();
         rig.deliverer.submit(delivery);
         assert_eq!(rig.delivered(1).await, [number]);
         let mail = server.json().await;

@@ -129,7 +129,7 @@ async fn brokers_that_want_tls_and_a_login() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_sent() {
+async fn undeliverable_messages() {
     let nobody = Kafka { timeout: Duration::from_secs(2), ..table(&json!(free_port())) };
     let mut rig = Rig::with(fast(), services(nobody.clone()));
     rig.submit(1, "e", Level::Critical, &spec("k", "kafka", json!({ "topic": "alerts" })));

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 #[tokio::test]
 async fn log_appends_lines_with_the_mode_asked_for() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut rig = Rig::new(fast());
     for (id, options, mode) in [
         ("a", json!({}), 0o600),
@@ -41,8 +41,8 @@ async fn log_appends_lines_with_the_mode_asked_for() {
 }
 
 #[tokio::test]
-async fn log_waits_for_its_folder() {
-    let dir = tempfile::tempdir().expect("a folder");
+async fn log_waits_for_its_directory() {
+    let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("none/x.log");
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Critical, &spec("a", "log", json!({ "path": path.to_str() })));
@@ -52,16 +52,16 @@ async fn log_waits_for_its_folder() {
         format!("failed to open file for alert logging: open {}: no such file or directory", path.display());
     assert!(error.starts_with(&expected), "{error}");
 
-    std::fs::create_dir(dir.path().join("none")).expect("a folder");
+    std::fs::create_dir(dir.path().join("none")).expect("a directory");
     assert_eq!(rig.delivered(1).await, [1]);
     assert_eq!(std::fs::read_to_string(&path).expect("written"), payload(1, "e", Level::Critical) + "\n");
 }
 
 #[tokio::test]
 async fn log_spares_the_data_of_the_server() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let own = dir.path().canonicalize().expect("a real path").join("state");
-    std::fs::create_dir(&own).expect("a folder");
+    std::fs::create_dir(&own).expect("a directory");
     let services = Services { own_paths: vec![own.clone()], ..Services::default() };
     let mut rig = Rig::with(fast(), services);
     let to = |path: &Path| spec("a", "log", json!({ "path": path.to_str() }));
@@ -83,7 +83,7 @@ async fn log_spares_the_data_of_the_server() {
 
 #[tokio::test]
 async fn log_to_a_pipe_without_a_reader_does_not_hang() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("pipe");
     let made = std::process::Command::new("mkfifo").arg(&path).status().expect("mkfifo runs");
     assert!(made.success());
@@ -94,7 +94,7 @@ async fn log_to_a_pipe_without_a_reader_does_not_hang() {
 
 #[tokio::test]
 async fn exec_gets_the_event_and_its_key() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("out");
     let script = r#"cat >> "$1"; echo "$FARAD_IDEMPOTENCY_KEY" >> "$1"; echo noise; echo noise >&2"#;
     let args = json!(["-c", script, "sh", path.to_str()]);
@@ -111,7 +111,7 @@ async fn exec_gets_the_event_and_its_key() {
 
 #[tokio::test]
 async fn exec_that_fails_is_run_a_few_times() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("runs");
     let script = r#"echo run >> "$1"; echo out; echo err >&2; exit 3"#;
     let args = json!(["-c", script, "sh", path.to_str()]);
@@ -152,7 +152,7 @@ async fn exec_neither_reads_nor_waits_for_what_it_leaves_behind() {
 
 #[tokio::test]
 async fn a_program_that_hangs_is_killed_with_its_children() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("pids");
     let script = r#"sleep 600 & echo $! > "$1.new"; mv "$1.new" "$1"; wait"#;
     let args = json!(["-c", script, "sh", path.to_str()]);
@@ -255,7 +255,7 @@ async fn post_tries_again_where_it_helps() {
 }
 
 #[tokio::test]
-async fn post_waits_as_long_as_it_is_told() {
+async fn post_honors_retry_after() {
     let receiver = Receiver::start(&["429 Slow\r\nretry-after: 1000\r\ncontent-length: 0\r\n\r\n"]);
     let mut rig = Rig::new(fast());
     rig.submit(1, "e", Level::Info, &post("p", &receiver.url()));
@@ -264,7 +264,7 @@ async fn post_waits_as_long_as_it_is_told() {
 }
 
 #[tokio::test]
-async fn post_gives_up_a_request_that_takes_too_long() {
+async fn post_times_out() {
     let receiver = Receiver::start(&["never"]);
     let mut rig = Rig::new(fast());
     rig.submit(
@@ -431,7 +431,7 @@ fn misspelt_kinds_are_not_disabled_in_silence() {
 }
 
 #[tokio::test]
-async fn deliveries_to_a_disabled_kind_are_given_up() {
+async fn deliveries_to_a_disabled_kind_are_dropped() {
     let services = Services { disabled: Services::parse_disabled("tcp").unwrap(), ..Services::default() };
     let mut rig = Rig::with(fast(), services);
     rig.deliverer.submit(delivery(1, "e", Level::Info, &spec("t", "tcp", json!({ "address": "x:1" }))));

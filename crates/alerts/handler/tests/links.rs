@@ -115,7 +115,7 @@ async fn the_runbook_stays_beside_the_link() {
 }
 
 #[tokio::test]
-async fn a_long_message_leaves_room_for_the_link() {
+async fn a_long_message_is_cut_before_the_link() {
     for (kind, pointer, chars_max) in [
         ("discord", "/embeds/0/description", 4096),
         ("pushover", "/message", 1024),
@@ -137,7 +137,8 @@ async fn any_id_gives_a_link_that_survives_markup() {
     let id = "cpu_high/a b&c=<é>+*x*.";
     for mode in ["", "Markdown", "MarkdownV2", "HTML"] {
         let delivery = alert("telegram", json!({ "parse-mode": mode }), |event| {
-            (event.state.id, event.state.message) = (id.into(), "down".into());
+            event.state.id = id.into();
+            event.state.message = "down".into();
         });
         let shown = telegram::displayed(&request(EXTERNAL_URL, delivery).await).expect("valid markup");
         let link = shown.strip_prefix("down\nOpen in Farad: ").expect("the last line");
@@ -158,7 +159,9 @@ fn query(link: &Value) -> String {
 #[tokio::test]
 async fn a_summary_links_to_the_list_of_its_alerts() {
     let summary = alert("ntfy", json!({}), |event| {
-        (event.task, event.node, event.via) = ("".into(), "".into(), vec!["cpu/by-dc".into()]);
+        event.task = "".into();
+        event.node = "".into();
+        event.via = vec!["cpu/by-dc".into()];
         event.tags = TagSet::new([("dc", "eu \"1\""), ("level", "3"), ("odd name", "x")]);
     });
     let link = &request(EXTERNAL_URL, summary).await.json()["click"];

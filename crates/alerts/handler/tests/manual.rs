@@ -1,4 +1,4 @@
-//! The page of the manual says what the handlers' descriptions say.
+//! The handler reference matches the handlers' descriptions.
 
 #[test]
 fn the_manual_lists_all_handlers() {

@@ -15,7 +15,7 @@ struct Broker {
     plain: u16,
     secure: u16,
     web: u16,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     certificate: Certificate,
     process: Option<Peer>,
 }
@@ -30,9 +30,9 @@ impl Broker {
         }
 
         let certificate = Certificate::new();
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let [plain, secure, web] = [free_port(), free_port(), free_port()];
-        let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
+        let path = |name: &str| directory.path().join(name).to_str().expect("a path in UTF-8").to_owned();
         std::fs::write(path("passwords"), "me:s3cret\n").expect("it is written");
         assert!(has_program("mosquitto", "mosquitto_passwd", &["-U", &path("passwords")]));
 
@@ -45,13 +45,13 @@ impl Broker {
         );
         std::fs::write(path("settings"), settings).expect("it is written");
 
-        let mut broker = Broker { plain, secure, web, folder, certificate, process: None };
+        let mut broker = Broker { plain, secure, web, directory, certificate, process: None };
         broker.run();
         Some(broker)
     }
 
     fn run(&mut self) {
-        let settings = self.folder.path().join("settings");
+        let settings = self.directory.path().join("settings");
         let settings = settings.to_str().expect("a path in UTF-8");
         let path = "PATH=$PATH:/usr/sbin:/sbin; exec mosquitto -c \"$1\"";
         self.process = Some(Peer::start("sh", &["-c", path, "sh", settings]));
@@ -93,7 +93,7 @@ async fn message(subscriber: &mut Peer) -> Value {
 }
 
 #[tokio::test]
-async fn messages_arrive_as_the_options_say() {
+async fn messages_follow_the_options() {
     let Some(mut broker) = Broker::start().await else { return };
     let mut subscriber = broker.subscriber().await;
     let mut rig = Rig::with(fast(), services(broker.table()));
@@ -119,7 +119,7 @@ async fn messages_arrive_as_the_options_say() {
     assert_eq!(tested, Some(Ok(())));
     assert_eq!(message(&mut late).await["payload"], "hi");
 
-    // The broker goes and comes back.
+    // The broker restarts.
     broker.process = None;
     let again = spec("again", "mqtt", json!({ "topic": "again", "qos": 1 }));
     rig.submit(20, "e", Level::Critical, &again);
@@ -130,7 +130,7 @@ async fn messages_arrive_as_the_options_say() {
 }
 
 #[tokio::test]
-async fn other_ways_to_the_broker() {
+async fn other_transports() {
     let Some(broker) = Broker::start().await else { return };
     let mut subscriber = broker.subscriber().await;
     let secure = Mqtt { url: format!("ssl://localhost:{}", broker.secure), ..broker.table() };
@@ -158,7 +158,8 @@ async fn wildcards_in_a_tag_and_a_message_above_the_brokers_limit() {
     let spec = spec("h", "mqtt", json!({ "topic": "alerts/{{ .Tags.host }}", "qos": 1 }));
     let mut large = delivery(1, "e", Level::Critical, &spec);
     let event = Arc::make_mut(&mut large.event);
-    (event.state.message, event.tags) = ("x".repeat(6000), TagSet::new([("host", "c++/a\tb#")]));
+    event.state.message = "x".repeat(6000);
+    event.tags = TagSet::new([("host", "c++/a\tb#")]);
     rig.deliverer.submit(large);
     rig.submit(2, "e", Level::Ok, &spec);
     assert_eq!(rig.delivered(2).await, [1, 2]);
@@ -170,7 +171,7 @@ async fn wildcards_in_a_tag_and_a_message_above_the_brokers_limit() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_sent() {
+async fn undeliverable_messages() {
     let url = format!("tcp://127.0.0.1:{}", free_port());
     let table = Mqtt { enabled: true, url, ..Mqtt::default() };
     let ftp = Mqtt { url: "ftp://me:s3cret@a".into(), ..table.clone() };

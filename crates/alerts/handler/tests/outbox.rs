@@ -35,7 +35,7 @@ impl Member {
         let limits = OutboxLimits::default();
         let Outcome::Published(published) = self.apply(&Command::PublishEvents { events, now, limits })
         else {
-            panic!("publishing answers with what was published")
+            panic!("publishing returns what was published")
         };
         let made = published.deliveries.len();
         assert!(published.deliveries.into_iter().all(|delivery| rig.deliverer.submit(delivery)));
@@ -58,7 +58,7 @@ fn event(number: u64, level: Level, spec: &Arc<HandlerSpec>) -> Arc<Event> {
 }
 
 #[tokio::test]
-async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
+async fn undelivered_notifications_survive_a_restart() {
     let oops = "500 Oops\r\ncontent-length: 0\r\n\r\n";
     let ok = "200 OK\r\ncontent-length: 0\r\n\r\n";
     let receiver = Receiver::start(&[ok, oops]);
@@ -108,7 +108,7 @@ async fn what_did_not_arrive_before_a_restart_arrives_after_it() {
         .collect();
     assert_eq!(levels, ["INFO", "CRITICAL", "CRITICAL", "OK"]);
     let keys: Vec<_> = requests.iter().map(|request| request.header("idempotency-key")).collect();
-    assert_eq!(keys[1], keys[2], "the receiver can tell that it comes again");
+    assert_eq!(keys[1], keys[2], "the retry has the same idempotency key");
     assert!(keys[2] != keys[3]);
     assert!(requests[3].text().ends_with("\"previousLevel\":\"CRITICAL\",\"recoverable\":true}\n"));
 }

@@ -64,7 +64,8 @@ async fn the_default_urgency_is_alertmanagers_or_that_of_the_level() {
     ] {
         for (urgency, expected) in [(Urgency::Alertmanager, by_default), (Urgency::Level, json!(by_level))] {
             let sent = body(integration, |group| {
-                (group.urgency, group.alerts[0].1.level) = (urgency, Level::Warning)
+                group.urgency = urgency;
+                group.alerts[0].1.level = Level::Warning;
             });
             assert_eq!(sent.await.pointer(pointer).unwrap_or(&Value::Null), &expected, "{integration}");
         }
@@ -74,18 +75,24 @@ async fn the_default_urgency_is_alertmanagers_or_that_of_the_level() {
 #[tokio::test]
 async fn an_acknowledgement_concerns_the_latest_incident_and_a_recovery_closes_all() {
     let second = Incident { follow_ups: 1, ..Incident::default() };
-    let acknowledge =
-        |group: &mut Notification| (group.incident, group.occasion) = (second, Occasion::Acknowledged);
+    let acknowledge = |group: &mut Notification| {
+        group.incident = second;
+        group.occasion = Occasion::Acknowledged;
+    };
     let sent = body(PAGERDUTY, acknowledge).await;
     assert_eq!([&sent["event_action"], &sent["dedup_key"]], ["acknowledge", &format!("{HASH}-1")]);
     assert_eq!(body(VICTOROPS, acknowledge).await["message_type"], "ACKNOWLEDGEMENT");
 
-    let targets =
-        |requests: Vec<Request>| requests.iter().map(|one| one.target().to_owned()).collect::<Vec<_>>();
+    let targets = |requests: Vec<Request>| {
+        requests.iter().map(|request| request.target().to_owned()).collect::<Vec<_>>()
+    };
     let target = |suffix: &str| format!("/v2/alerts/{HASH}{suffix}?identifierType=alias");
     assert_eq!(targets(send(&accepting(), OPSGENIE, acknowledge).await), [target("-1/acknowledge")]);
 
-    let resolve = |group: &mut Notification| (group.incident, group.alerts[0].1.ends) = (second, Some(1));
+    let resolve = |group: &mut Notification| {
+        group.incident = second;
+        group.alerts[0].1.ends = Some(1);
+    };
     assert_eq!(targets(send(&accepting(), OPSGENIE, resolve).await), [target("/close"), target("-1/close")]);
 }
 

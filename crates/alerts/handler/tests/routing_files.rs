@@ -82,7 +82,7 @@ fn typing_errors_that_a_release_accepted_are_warnings_with_line_and_cause() {
         );
         let (result, warnings) = read(&text, Path::new(""));
         assert!(
-            result.is_ok() && warnings.iter().any(|one| one.contains(expected)),
+            result.is_ok() && warnings.iter().any(|warning| warning.contains(expected)),
             "{text}{result:?} {warnings:?}"
         );
     }

@@ -102,7 +102,7 @@ fn global_handlers_are_added_where_a_script_has_none_of_the_kind() {
     config.smtp.enabled = true;
     config.smtp.global = true;
 
-    // It is switched off.
+    // It is disabled.
     config.teams.global = true;
     let global = handler::global(&config);
     assert_eq!(global, GlobalHandlers { kinds: vec!["slack", "smtp"], state_changes_only: true });

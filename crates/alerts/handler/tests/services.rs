@@ -189,7 +189,7 @@ impl<'a> Judge<'a> {
         self
     }
 
-    /// A text that is there and has at most so many characters.
+    /// A string that is present and within a length limit.
     fn text(&self, pointer: &str, chars_max: usize) -> &str {
         assert_eq!(self.request.header("content-type"), Some("application/json"));
         let found = self.body.pointer(pointer).and_then(Value::as_str);
@@ -327,7 +327,7 @@ fn cases() -> Vec<Case> {
         case("discord", json!({ "embed-title": "{{ .Level }}" }), |j| {
             j.path("/api/webhooks/1/s3cret").one_of("/embeds/0/title", ["OK", "INFO", "WARNING", "CRITICAL"]);
             assert!(j.text("/embeds/0/description", 4096).starts_with(MESSAGE));
-            // Discord refuses empty texts.
+            // Discord refuses empty strings.
             assert!(["username", "avatar_url"].iter().all(|name| j.body.get(name).is_none()));
         }),
         case("pushover", json!({ "title": "A & B", "url-title": "wiki" }), |j| {
@@ -388,7 +388,7 @@ async fn requests_are_what_the_services_demand() {
             rig.submit(1, "cpu:host=a", level, &spec("h", kind, options.clone()));
             assert_eq!(rig.delivered(1).await, [1], "{kind} {level}");
             if kind == "pagerduty" && level == Level::Info {
-                assert!(receiver.requests(0).await.is_empty(), "PagerDuty 1 is not told of INFO");
+                assert!(receiver.requests(0).await.is_empty(), "PagerDuty 1 is not notified of INFO");
                 continue;
             }
             judge(&Judge::new(&receiver.requests(1).await[0], level));
@@ -415,15 +415,16 @@ async fn jira_has_one_issue_for_an_alert_until_it_recovers() {
     }
 
     let requests = receiver.requests(8).await;
-    let calls =
-        requests.iter().map(|one| format!("{} {}", one.method(), &one.target()["/jira/rest/api/2/".len()..]));
+    let calls = requests
+        .iter()
+        .map(|request| format!("{} {}", request.method(), &request.target()["/jira/rest/api/2/".len()..]));
     assert_eq!(
         calls.collect::<Vec<_>>().join(", "),
         "POST search, POST issue, POST search, POST issue/OPS-1/comment, POST search, POST issue/OPS-1/comment, \
          GET issue/OPS-1/transitions, POST issue/OPS-1/transitions"
     );
 
-    assert!(requests.iter().all(|one| one.header("authorization") == Some("Bearer s3cret")));
+    assert!(requests.iter().all(|request| request.header("authorization") == Some("Bearer s3cret")));
     let fields = &requests[1].json()["fields"];
     assert_eq!((&fields["summary"], &fields["labels"][0]), (&json!("e is WARNING <1>"), &json!("on_call")));
     assert!(requests[2].text().contains(fields["labels"][1].as_str().expect("the alert's label")));
@@ -447,14 +448,14 @@ async fn sns_gets_a_signed_publish_call() {
     }
 }
 
-/// A failed request says what the service said, without the secrets of the configuration.
+/// An error quotes the service's response, without the secrets of the configuration.
 #[tokio::test]
 async fn errors_hide_secrets() {
     for (kind, options, _) in cases() {
         let body = r#"{"message":"the key s3cret is wrong"}"#;
-        let answer = format!("400 Bad\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        let response = format!("400 Bad\r\ncontent-length: {}\r\n\r\n{body}", body.len());
         // The second one is for the fallback.
-        let receiver = Receiver::start(&[&answer, &answer]);
+        let receiver = Receiver::start(&[&response, &response]);
         let spec = spec("h", kind, options);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         rig.submit(1, "e", Level::Critical, &spec);
@@ -479,8 +480,8 @@ async fn services_that_refuse_with_a_good_status() {
         ("victorops", "", r#"{"result":"failure","message":"no such key"}"#, false),
         ("zenoss", "", r#"{"result":{"success":false,"msg":"no"}}"#, false),
     ] {
-        let answer = format!("200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        let receiver = Receiver::start(&[&answer]);
+        let response = format!("200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        let receiver = Receiver::start(&[&response]);
         let mut rig = Rig::with(fast(), services(config(receiver.address)));
         let options = if workspace.is_empty() { json!({}) } else { json!({ "workspace": workspace }) };
         rig.submit(1, "e", Level::Critical, &spec("h", kind, options));
@@ -493,12 +494,12 @@ async fn services_that_refuse_with_a_good_status() {
     }
 }
 
-/// Telegram and Discord say in the body how long to wait.
+/// Telegram and Discord put the retry delay in the body.
 #[tokio::test]
-async fn a_service_that_is_asked_too_often_is_left_alone() {
+async fn a_retry_delay_in_the_body_is_honored() {
     let body = r#"{"ok":false,"error_code":429,"parameters":{"retry_after":1000}}"#;
-    let answer = format!("429 Slow\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-    let receiver = Receiver::start(&[&answer]);
+    let response = format!("429 Slow\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    let receiver = Receiver::start(&[&response]);
     let mut rig = Rig::with(fast(), services(config(receiver.address)));
     rig.submit(1, "e", Level::Critical, &spec("h", "telegram", json!({})));
     let Report::Failed { next_at, .. } = rig.report().await else { panic!("429 is a failure") };
@@ -506,7 +507,7 @@ async fn a_service_that_is_asked_too_often_is_left_alone() {
 }
 
 #[tokio::test]
-async fn services_that_are_switched_off() {
+async fn disabled_services() {
     let mut rig = Rig::with(fast(), Services::default());
     let known = handler::KINDS.iter().filter(|kind| !kind.table.is_empty() && kind.name != "post");
     for (number, kind) in (1..).zip(known) {
@@ -586,7 +587,7 @@ async fn tests_and_their_errors_show_no_secrets() {
     assert!(error.contains("127.0.0.1") && !error.contains("s3cret"), "{error}");
 }
 
-/// The answer to a check result is `ok`, and the connection may stay open.
+/// The response to a check result is `ok`, and the connection may stay open.
 #[tokio::test]
 async fn sensu_gets_a_check_result() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");

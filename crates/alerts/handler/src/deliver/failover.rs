@@ -14,11 +14,12 @@ use std::time::{Duration, Instant};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Which member makes a lane's attempts.
 #[derive(Clone, Default)]
-pub(super) struct Route {
+pub(super) struct Failover {
     /// `None` is this member.
     via: Option<u64>,
-    /// The number of members in a row that have not reached the receiver.
+    /// The number of consecutive members that have failed to reach the receiver.
     failures: usize,
     /// The refusals that other members have got since this one last reached the receiver.
     refusals: usize,
@@ -40,12 +41,14 @@ impl Probes {
     fn start(&self, address: &str) -> Arc<Probe> {
         let mut probes = self.0.lock();
         probes.retain(|_, probe| probe.upgrade().is_some_and(|probe| *probe.0.lock() != Some(true)));
-        probes.get(address).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let probe = Arc::default();
-            probes.insert(address.to_owned(), Arc::downgrade(&probe));
-            tokio::spawn(run_probe(address.to_owned(), Arc::downgrade(&probe)));
-            probe
-        })
+        if let Some(probe) = probes.get(address).and_then(Weak::upgrade) {
+            return probe;
+        }
+
+        let probe = Arc::default();
+        probes.insert(address.to_owned(), Arc::downgrade(&probe));
+        tokio::spawn(run_probe(address.to_owned(), Arc::downgrade(&probe)));
+        probe
     }
 }
 
@@ -62,7 +65,7 @@ async fn run_probe(address: String, probe: Weak<Probe>) {
     }
 }
 
-impl Route {
+impl Failover {
     fn is_reachable_from_here(&self) -> Option<bool> {
         *self.probe.as_ref()?.0.lock()
     }
@@ -70,16 +73,18 @@ impl Route {
     /// Returns the member for the next attempt, and its timeout for connecting.
     fn choose(&mut self, peers: &[u64]) -> (Option<u64>, Option<Duration>) {
         if self.is_reachable_from_here() == Some(true) {
-            *self = Route::default();
+            *self = Failover::default();
         }
         if self.via.is_some_and(|via| !peers.contains(&via)) {
             self.advance(peers);
         }
-        // Once every member has failed, each gets as long as a single server does.
+
+        // Once every member has failed, failing over quickly gains nothing, so the normal timeout applies.
         let has_alternative = !peers.is_empty() && self.failures <= peers.len();
         (self.via, has_alternative.then_some(reachability::TIMEOUT))
     }
 
+    /// Passes the turn to the peer with the next ID, or after the last one back to this member.
     fn advance(&mut self, peers: &[u64]) {
         self.via = peers.iter().copied().find(|peer| Some(*peer) > self.via);
         self.failures += 1;
@@ -99,9 +104,9 @@ impl Route {
         }
     }
 
-    fn reached(&mut self, took: Duration, probes: &Probes) {
+    fn record_reached(&mut self, elapsed: Duration, probes: &Probes) {
         // Slow name resolution would fail again with the short timeout.
-        if took < reachability::TIMEOUT {
+        if elapsed < reachability::TIMEOUT {
             self.failures = 0;
         }
         if self.via.is_some() {
@@ -114,35 +119,38 @@ impl Route {
 
 /// Makes an attempt on the member whose turn it is.
 pub(super) async fn attempt(shared: &Shared, job: Job) -> Outcome {
-    let Job { delivery, handler, mut retry, route } = job;
+    let Job { delivery, handler, mut retry, failover } = job;
     if shared.gate.withholds_delivery(&delivery) {
         return (Ok(()), retry);
     }
 
     let available = shared.peers.get().map(|peers| peers.available()).unwrap_or_default();
-    let (via, connect_timeout) = route.lock().choose(&available);
+    let (via, connect_timeout) = failover.lock().choose(&available);
+
     let started = Instant::now();
     let (is_unreachable, outcome) = if let Some((member, peers)) = via.zip(shared.peers.get()) {
         let integration = integration_digest(&shared.handlers.load(), &delivery);
         let attempt = RemoteAttempt { delivery, retry: retry.clone(), connect_timeout, integration };
-        // A refused notification is followed by the minimal one.
+        // Twice the timeout, because a refused notification is followed by the minimal one.
         let result = peers.clone().attempt(member, attempt, handler.limits().timeout.saturating_mul(2)).await;
-        let result = route.lock().reconsider(member, result, &available);
+        let result = failover.lock().reconsider(member, result, &available);
         (matches!(result, RemoteResult::Unreachable { .. }), result.into_outcome(retry))
     } else {
         let (result, unreachable) = observed_attempt(&delivery, &*handler, &mut retry, connect_timeout).await;
         if let Some(address) = &unreachable {
-            route.lock().address.clone_from(address);
+            failover.lock().address.clone_from(address);
         }
         (unreachable.is_some(), (result, retry))
     };
 
-    let mut route = route.lock();
-    // Of concurrent attempts, only the first failure passes the turn on.
-    if route.via == via && is_unreachable {
-        route.advance(&available);
-    } else if route.via == via {
-        route.reached(started.elapsed(), &shared.probes);
+    let mut failover = failover.lock();
+    // Ignore the result if a concurrent attempt has already passed the turn on, so that no member is skipped.
+    if failover.via == via {
+        if is_unreachable {
+            failover.advance(&available);
+        } else {
+            failover.record_reached(started.elapsed(), &shared.probes);
+        }
     }
     outcome
 }
@@ -152,9 +160,9 @@ impl Deliverer {
     pub fn unreachable(&self) -> BTreeMap<String, Vec<LaneName>> {
         let mut found: BTreeMap<String, Vec<LaneName>> = BTreeMap::new();
         for (name, lane) in &*self.shared.lanes.lock() {
-            let route = lane.route();
-            if route.is_reachable_from_here() == Some(false) {
-                found.entry(route.address).or_default().push(name.clone());
+            let failover = lane.failover();
+            if failover.is_reachable_from_here() == Some(false) {
+                found.entry(failover.address).or_default().push(name.clone());
             }
         }
         found

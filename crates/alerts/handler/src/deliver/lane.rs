@@ -1,7 +1,6 @@
-//! A lane: the deliveries of one handler of one topic. The deliverer adds them, and the lane's
-//! runner makes them.
+//! A lane: the queue of one handler of one topic. The deliverer fills it, and the runner drains it.
 
-use super::queue::{State, Step};
+use super::queue::{Queue, Step};
 use super::runner::Outcome;
 use super::{LaneStats, Shared, span};
 use crate::destination::Turn;
@@ -16,14 +15,14 @@ use tokio::sync::Notify;
 pub(super) struct Lane {
     topic: Name,
     id: Name,
-    state: Mutex<State>,
+    queue: Mutex<Queue>,
     changed: Notify,
 }
 
 impl Lane {
     pub(super) fn new(topic: &Name, spec: &Arc<HandlerSpec>, handlers: &Handlers) -> Lane {
-        let state = State::new(topic, spec, handlers);
-        Lane { topic: topic.clone(), id: spec.id.clone(), state: Mutex::new(state), changed: Notify::new() }
+        let queue = Queue::new(topic, spec, handlers);
+        Lane { topic: topic.clone(), id: spec.id.clone(), queue: Mutex::new(queue), changed: Notify::new() }
     }
 
     pub(super) fn name(&self) -> super::LaneName {
@@ -32,105 +31,105 @@ impl Lane {
 
     /// Adds a delivery; true when a runner must be started.
     pub(super) fn push(&self, delivery: Delivery, shared: &Shared) -> bool {
-        let mut state = self.state.lock();
+        let mut queue = self.queue.lock();
         if shared.unreported.lock().contains_key(&delivery.id) {
             return false;
         }
 
-        state.retired = false;
-        if state.index.contains_key(&delivery.id) {
-            state.cancelled.remove(&delivery.id);
+        queue.retired = false;
+        if queue.index.contains_key(&delivery.id) {
+            queue.cancelled.remove(&delivery.id);
             return false;
         }
 
         let spec = delivery.handler.clone();
-        state.redefine(&spec, &shared.handlers.load());
-        match state.handler.as_ref().map_err(ToString::to_string) {
+        queue.redefine(&spec, &shared.handlers.load());
+        match queue.handler.as_ref().map_err(ToString::to_string) {
             Ok(_) => {
-                state.insert(delivery, &shared.settings);
-                state.bound(&shared.settings);
+                queue.insert(delivery, &shared.settings);
+                queue.enforce_limits(&shared.settings);
             }
-            Err(error) => state.drop_report(delivery.id, DropReason::Disabled, error),
+            Err(error) => queue.report_dropped(delivery.id, DropReason::Disabled, error),
         }
 
-        let start = !state.running;
-        state.running = true;
-        drop(state);
+        let needs_runner = !queue.running;
+        queue.running = true;
+        drop(queue);
         self.changed.notify_one();
-        start
+        needs_runner
     }
 
     pub(super) fn redefine(&self, spec: &Arc<HandlerSpec>, handlers: &Handlers) {
-        self.state.lock().redefine(spec, handlers);
+        self.queue.lock().redefine(spec, handlers);
         self.changed.notify_one();
     }
 
     pub(super) fn rebuild(&self, handlers: &Handlers) {
-        self.state.lock().rebuild(handlers);
+        self.queue.lock().rebuild(handlers);
         self.changed.notify_one();
     }
 
     pub(super) fn cancel(&self, id: DeliveryId) {
-        let mut state = self.state.lock();
-        if state.in_flight.contains(&id) {
-            state.cancelled.insert(id);
+        let mut queue = self.queue.lock();
+        if queue.in_flight.contains(&id) {
+            queue.cancelled.insert(id);
         } else {
-            state.remove(id);
+            queue.remove(id);
         }
-        drop(state);
+        drop(queue);
         self.changed.notify_one();
     }
 
     pub(super) fn withdraw(&self, delivery: &Delivery) -> bool {
-        let mut state = self.state.lock();
-        let is_as_known = state
+        let mut queue = self.queue.lock();
+        let is_unchanged = queue
             .find(delivery.id, &delivery.event.state.id)
-            .is_some_and(|own| own.attempts == delivery.attempts);
+            .is_some_and(|queued| queued.attempts == delivery.attempts);
         let is_withdrawn =
-            is_as_known && !state.in_flight.contains(&delivery.id) && state.remove(delivery.id).is_some();
+            is_unchanged && !queue.in_flight.contains(&delivery.id) && queue.remove(delivery.id).is_some();
         self.changed.notify_one();
         is_withdrawn
     }
 
-    /// Gives up a delivery that the outbox has dropped. One that is under way may still arrive.
-    pub(super) fn give_up(&self, id: DeliveryId, reason: DropReason) {
-        let mut state = self.state.lock();
-        if state.in_flight.contains(&id) {
-            state.cancelled.insert(id);
-        } else if state.remove(id).is_some() {
-            state.count_dropped(reason, "");
+    /// Drops a delivery that the outbox has evicted. One that is in flight may still arrive.
+    pub(super) fn evict(&self, id: DeliveryId, reason: DropReason) {
+        let mut queue = self.queue.lock();
+        if queue.in_flight.contains(&id) {
+            queue.cancelled.insert(id);
+        } else if queue.remove(id).is_some() {
+            queue.count_dropped(reason, "");
         }
-        drop(state);
+        drop(queue);
         self.changed.notify_one();
     }
 
-    /// Marks the lane as not needed. Returns true when it can be removed at once.
+    /// Marks the lane as no longer needed. Returns true if it can be removed immediately.
     pub(super) fn retire(&self) -> bool {
-        let mut state = self.state.lock();
-        state.retired = true;
-        !state.running
+        let mut queue = self.queue.lock();
+        queue.retired = true;
+        !queue.running
     }
 
-    /// True if nothing has come since the lane was retired.
+    /// True if the lane is retired and idle. A new delivery revives it.
     pub(super) fn is_retired(&self) -> bool {
-        let state = self.state.lock();
-        state.retired && !state.running
+        let queue = self.queue.lock();
+        queue.retired && !queue.running
     }
 
-    pub(super) fn route(&self) -> super::failover::Route {
-        self.state.lock().route.lock().clone()
+    pub(super) fn failover(&self) -> super::failover::Failover {
+        self.queue.lock().failover.lock().clone()
     }
 
     pub(super) fn is_running(&self) -> bool {
-        self.state.lock().running
+        self.queue.lock().running
     }
 
     pub(super) fn in_flight(&self) -> Vec<DeliveryId> {
-        self.state.lock().in_flight.iter().copied().collect()
+        self.queue.lock().in_flight.iter().copied().collect()
     }
 
     pub(super) fn has_cancelled(&self) -> bool {
-        !self.state.lock().cancelled.is_empty()
+        !self.queue.lock().cancelled.is_empty()
     }
 
     pub(super) fn wake(&self) {
@@ -142,43 +141,47 @@ impl Lane {
     }
 
     pub(super) fn queued(&self) -> usize {
-        self.state.lock().index.len()
+        self.queue.lock().index.len()
     }
 
     pub(super) fn next(&self, closing: bool, turn: Option<&Turn>) -> Step {
-        self.state.lock().next(Instant::now(), closing, turn)
+        self.queue.lock().next(Instant::now(), closing, turn)
     }
 
+    /// Records the outcome of an attempt.
     pub(super) fn finish(&self, id: DeliveryId, (result, mut retry): Outcome, shared: &Shared) {
-        let mut state = self.state.lock();
+        let mut queue = self.queue.lock();
         let Err(error) = result else {
             if let Some(refusal) = &retry.refusal {
-                state.counts.fallbacks += 1;
-                log_fallback(&self.topic, &state.spec, refusal);
+                queue.counts.fallbacks += 1;
+                log_fallback(&self.topic, &queue.spec, refusal);
             }
-            return state.succeeded(id, shared);
+            return queue.record_success(id, shared);
         };
 
         if !error.reached.is_empty() {
             // Recipients that keep failing must not hold back the alert's later events from the others.
-            if state.has_successor(id) {
+            if queue.has_successor(id) {
                 let topic = &*self.topic;
                 let handler = &*self.id;
                 tracing::warn!(topic, handler, err = %error, "some recipients missed a notification that a newer one replaces");
-                return state.succeeded(id, shared);
+                return queue.record_success(id, shared);
             }
             retry.reached.clone_from(&error.reached);
         }
 
-        // After a refusal, the whole notification is tried again.
-        state.remember(id, if error.retryable { retry } else { Retry { refusal: None, ..retry } });
-        let attempts = state.failed(id, &error, &shared.settings);
-        state.retry_unusable(&shared.handlers.load());
+        // If even the minimal notification was refused, the next attempt starts again with the full one.
+        if !error.retryable {
+            retry.refusal = None;
+        }
+        queue.remember(id, retry);
+        let attempts = queue.record_failure(id, &error, &shared.settings);
+        queue.retry_unusable(&shared.handlers.load());
 
         // A dead receiver must not fill the log as well.
-        if attempts.is_some_and(u32::is_power_of_two) && state.failures.is_power_of_two() {
-            let kind = state.spec.kind.clone();
-            drop(state);
+        if attempts.is_some_and(u32::is_power_of_two) && queue.failures.is_power_of_two() {
+            let kind = queue.spec.kind.clone();
+            drop(queue);
             self.log(&kind, attempts, &error);
         }
     }
@@ -203,22 +206,22 @@ impl Lane {
     }
 
     pub(super) fn stats(&self, now: Time) -> LaneStats {
-        let state = self.state.lock();
-        let oldest = state.index.iter().next().and_then(|(id, event)| state.find(*id, event));
+        let queue = self.queue.lock();
+        let oldest = queue.index.iter().next().and_then(|(id, event)| queue.find(*id, event));
         LaneStats {
             topic: self.topic.clone(),
             handler: self.id.clone(),
-            kind: state.spec.kind.clone(),
-            delivered: state.counts.delivered,
-            fallbacks: state.counts.fallbacks,
-            failed: state.counts.failed,
-            retried: state.counts.retried,
-            dropped: state.counts.dropped,
-            queued: state.index.len(),
-            queued_bytes: state.bytes,
-            in_flight: state.in_flight.len(),
+            kind: queue.spec.kind.clone(),
+            delivered: queue.counts.delivered,
+            fallbacks: queue.counts.fallbacks,
+            failed: queue.counts.failed,
+            retried: queue.counts.retried,
+            dropped: queue.counts.dropped,
+            queued: queue.index.len(),
+            queued_bytes: queue.bytes,
+            in_flight: queue.in_flight.len(),
             oldest: oldest.map(|delivery| span(delivery.created, now)),
-            last_error: state.last_error(),
+            last_error: queue.last_error(),
         }
     }
 }

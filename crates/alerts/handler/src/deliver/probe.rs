@@ -2,7 +2,7 @@
 
 use super::{Deliverer, runner, wall_clock};
 use crate::{Retry, service_test};
-use alert_types::{AlertKey, Delivery, HandlerSpec, RECEIVER_PREFIX};
+use alert_types::{AlertKey, Delivery, HandlerSpec, ReceiverKind};
 use model::{Event, EventState, Identity, Level, Name, TagSet};
 use routing::{Alert, Notification};
 use std::sync::Arc;
@@ -11,7 +11,8 @@ const ID: &str = "farad-test";
 const MESSAGE: &str = "This is a test notification from Farad";
 
 impl Deliverer {
-    /// Sends a CRITICAL test event to a handler once, past its queue and its match expression. Returns why it failed.
+    /// Sends a CRITICAL test event to a handler once, bypassing its queue and its match expression. Returns why it
+    /// failed.
     pub async fn test_handler(&self, topic: &Name, spec: &Arc<HandlerSpec>) -> Result<(), String> {
         let handler = self.shared.handlers.load().accepted(spec).map_err(|error| error.to_string())?;
         if let Some(unusable) = handler.unusable() {
@@ -23,7 +24,7 @@ impl Deliverer {
 
         // The time gives each test its own idempotency key.
         let identity = Identity { index: now.unsigned_abs(), ..sample.event.identity };
-        let group = topic.strip_prefix(RECEIVER_PREFIX).map(|receiver| {
+        let group = ReceiverKind::of(topic).routed_name().map(|receiver| {
             let labels = TagSet::new([("alertname", ID), ("severity", "critical")]);
             let alert = Alert {
                 labels: labels.clone(),

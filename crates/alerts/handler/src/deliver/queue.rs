@@ -1,6 +1,6 @@
-//! The deliveries that wait in a lane, and the choice of the next step. The runner carries it out.
+//! A lane's queue: ordering, retries, backoff and limits. It chooses the next step, which the runner executes.
 
-use super::failover::Route;
+use super::failover::Failover;
 use super::{Report, Settings, Shared, span, wall_clock};
 use crate::destination::{Destination, Turn};
 use crate::{Cause, DeliveryError, Error, Handler, Handlers, Retry};
@@ -12,31 +12,30 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Failures in a row after which a lane tries one delivery at a time, with pauses.
+/// Consecutive failures after which a receiver counts as down. The lane then tries one delivery at a time, with pauses.
 const FAILURES_MAX: u32 = 3;
 /// The longest pause of a lane whose receiver is down. Each delivery also has its own backoff.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The number of waiting deliveries per additional concurrent attempt. A lane that keeps up makes
 /// its deliveries strictly one after the other, as Kapacitor does.
-const BACKLOG: usize = 64;
+const BACKLOG_PER_ATTEMPT: usize = 64;
 /// The longest wait for a next attempt.
 const WAIT_MAX: Duration = Duration::from_secs(2 * 3600);
 /// The longest error text that is reported, in bytes.
 const ERROR_BYTES_MAX: usize = 1024;
 
-pub(super) struct State {
+pub(super) struct Queue {
     topic: Name,
     pub spec: Arc<HandlerSpec>,
     /// An error if its kind is disabled.
     pub handler: Result<Arc<dyn Handler>, Error>,
-    /// All deliveries, by event id in the order of their numbers. The first of each event is
-    /// ready, waiting or in flight.
+    /// A FIFO queue for each alert ID. Only its head is ready, waiting or in flight, which keeps the alert's order.
     pub events: BTreeMap<Arc<str>, VecDeque<Delivery>>,
-    /// The event of each delivery.
+    /// The alert ID of each delivery.
     pub index: BTreeMap<DeliveryId, Arc<str>>,
-    /// First deliveries that may be tried now.
+    /// Heads that may be attempted now.
     pub ready: BTreeSet<DeliveryId>,
-    /// First deliveries that may be tried later.
+    /// Heads that are backing off, by due time.
     pub waiting: BTreeSet<(Instant, DeliveryId)>,
     /// When each waiting delivery is due.
     pub due: BTreeMap<DeliveryId, Instant>,
@@ -50,13 +49,14 @@ pub(super) struct State {
     pub bytes: u64,
     pub running: bool,
     pub retired: bool,
+    /// Consecutive failed attempts.
     pub failures: u32,
     /// The receiver is down, and nothing is tried before this time.
-    pub paused: Option<Instant>,
+    pub paused_until: Option<Instant>,
     /// When the receiver was last found to be back.
     recovered_at: Time,
     pub counts: Counts,
-    pub route: Arc<Mutex<Route>>,
+    pub failover: Arc<Mutex<Failover>>,
 }
 
 #[derive(Default)]
@@ -74,7 +74,7 @@ pub(super) struct Job {
     pub delivery: Delivery,
     pub handler: Arc<dyn Handler>,
     pub retry: Retry,
-    pub route: Arc<Mutex<Route>>,
+    pub failover: Arc<Mutex<Failover>>,
 }
 
 /// The next step of a lane's runner.
@@ -93,9 +93,9 @@ pub(super) enum Step {
     },
 }
 
-impl State {
-    pub fn new(topic: &Name, spec: &Arc<HandlerSpec>, handlers: &Handlers) -> State {
-        State {
+impl Queue {
+    pub fn new(topic: &Name, spec: &Arc<HandlerSpec>, handlers: &Handlers) -> Queue {
+        Queue {
             topic: topic.clone(),
             spec: spec.clone(),
             handler: handlers.accepted(spec),
@@ -112,10 +112,10 @@ impl State {
             running: false,
             retired: false,
             failures: 0,
-            paused: None,
+            paused_until: None,
             recovered_at: Time::MIN,
             counts: Counts::default(),
-            route: Arc::default(),
+            failover: Arc::default(),
         }
     }
 
@@ -126,16 +126,16 @@ impl State {
         }
     }
 
-    /// Has what waits go where the handler leads now.
+    /// Rebuilds the handler and resets the backoff, since queued deliveries may now go to another address.
     pub fn rebuild(&mut self, handlers: &Handlers) {
         self.handler = handlers.accepted(&self.spec);
         self.failures = 0;
-        self.route = Arc::default();
-        self.paused = None;
+        self.failover = Arc::default();
+        self.paused_until = None;
         self.stop_waiting();
     }
 
-    /// Builds a handler anew that cannot work: what it lacks, such as a file, may be there now.
+    /// Rebuilds an unusable handler, since what it lacked, such as a file, may exist now.
     pub fn retry_unusable(&mut self, handlers: &Handlers) {
         if self.handler.as_ref().is_ok_and(|handler| handler.unusable().is_some()) {
             self.handler = handlers.accepted(&self.spec);
@@ -158,6 +158,7 @@ impl State {
         let queue = self.events.entry(event).or_default();
         queue.push_back(delivery);
         let first = queue[0].id;
+
         if first == id && follows_refusal {
             self.wait(id, self.refusal_backoff(settings).jittered(attempts, id.0));
         } else if first == id {
@@ -194,14 +195,15 @@ impl State {
     /// The last failure. A lane that has not failed itself may still be waiting for a rate limit.
     pub fn last_error(&self) -> String {
         let destination = self.handler.as_ref().ok().and_then(|handler| handler.destination());
-        let is_paused = destination.is_some_and(|one| one.paused_until(Instant::now()).is_some());
+        let is_paused =
+            destination.is_some_and(|destination| destination.paused_until(Instant::now()).is_some());
         if is_paused && self.counts.last_error.is_empty() && !self.ready.is_empty() {
             return "the receiver has asked for a pause, in response to another handler".to_owned();
         }
         self.counts.last_error.clone()
     }
 
-    /// Makes the first delivery of an event ready, or lets it wait until its time.
+    /// Makes the head of an alert's queue ready, or lets it wait until its `next_at`.
     fn schedule(&mut self, id: DeliveryId) {
         let Some(event) = self.index.get(&id) else {
             return;
@@ -226,8 +228,8 @@ impl State {
         self.events.get(event)?.iter().find(|delivery| delivery.id == id)
     }
 
-    /// Drops the oldest deliveries that are not in flight until the bounds are kept.
-    pub fn bound(&mut self, settings: &Settings) {
+    /// Drops the oldest deliveries until the queue is within its limits. Planned ones and those in flight stay.
+    pub fn enforce_limits(&mut self, settings: &Settings) {
         while self.index.len() > settings.entries_max
             || (self.bytes > settings.bytes_max && self.index.len() > 1)
         {
@@ -235,19 +237,19 @@ impl State {
                 self.index.keys().find(|id| !id.is_planned() && !self.in_flight.contains(id)).copied();
             let Some(oldest) = oldest else { return };
             self.remove(oldest);
-            self.drop_report(oldest, DropReason::Overflow, String::new());
+            self.report_dropped(oldest, DropReason::Overflow, String::new());
         }
     }
 
-    pub fn drop_report(&mut self, id: DeliveryId, reason: DropReason, error: String) {
+    pub fn report_dropped(&mut self, id: DeliveryId, reason: DropReason, error: String) {
         self.count_dropped(reason, &error);
         self.reports.push_back(Report::Dropped { id, reason, error });
     }
 
-    /// Counts and logs a delivery that was given up.
+    /// Counts and logs a dropped delivery.
     pub fn count_dropped(&mut self, reason: DropReason, error: &str) {
         self.counts.dropped += 1;
-        // Without the delivery's number, so that lines that repeat word for word are thinned out.
+        // The delivery's ID is omitted, so that the log can throttle identical lines.
         tracing::error!(
             topic = &*self.topic,
             handler = &*self.spec.id,
@@ -269,21 +271,20 @@ impl State {
         self.in_flight.remove(&id);
         self.cancelled.remove(&id);
         self.retries.remove(&id);
-
         if let Some(due) = self.due.remove(&id) {
             self.waiting.remove(&(due, id));
         }
 
         let queue = self.events.get_mut(&event)?;
-        let place = queue.iter().position(|delivery| delivery.id == id)?;
-        let delivery = queue.remove(place)?;
+        let position = queue.iter().position(|delivery| delivery.id == id)?;
+        let delivery = queue.remove(position)?;
         self.bytes = self.bytes.saturating_sub(delivery.bytes());
 
         match queue.front().map(|first| first.id) {
             None => {
                 self.events.remove(&event);
             }
-            Some(first) if place == 0 => self.schedule(first),
+            Some(first) if position == 0 => self.schedule(first),
             Some(_) => {}
         }
         Some(delivery)
@@ -294,35 +295,27 @@ impl State {
             return Step::Report(std::mem::take(&mut self.reports));
         }
 
-        while let Some((_, id)) = self.waiting.first().copied().filter(|(due, _)| *due <= now) {
-            self.waiting.pop_first();
-            self.due.remove(&id);
-            self.ready.insert(id);
-        }
+        self.release_due(now);
 
         let mut turn_at = None;
         match &self.handler {
             Ok(handler) => {
                 let handler = handler.clone();
-                self.paused = self.paused.filter(|until| *until > now);
-                if self.paused.is_none()
-                    && self.in_flight.len() < self.allowed(handler.limits().concurrency_max)
-                    && !self.ready.is_empty()
-                {
-                    turn_at = handler.destination().filter(|one| !one.admits(turn, now)).cloned();
+                self.paused_until = self.paused_until.filter(|until| *until > now);
+                let has_free_slot = self.in_flight.len() < self.concurrency(handler.limits().concurrency_max);
+                if self.paused_until.is_none() && has_free_slot && !self.ready.is_empty() {
+                    turn_at =
+                        handler.destination().filter(|destination| !destination.admits(turn, now)).cloned();
                     if turn_at.is_none()
-                        && let Some(delivery) = self.start()
+                        && let Some(job) = self.start_attempt(handler)
                     {
-                        let retry = self.retries.get(&delivery.id).cloned().unwrap_or_default();
-                        // Another member builds its handler from the delivery, which may predate an edit.
-                        let delivery = Delivery { handler: self.spec.clone(), ..delivery };
-                        return Step::Start(Job { delivery, handler, retry, route: self.route.clone() });
+                        return Step::Start(job);
                     }
                 }
             }
             Err(error) => {
                 let error = error.to_string();
-                if self.give_up_ready(&error) {
+                if self.drop_ready(&error) {
                     return Step::Report(std::mem::take(&mut self.reports));
                 }
             }
@@ -330,7 +323,7 @@ impl State {
 
         // Shutdown does not wait for a rate limit, or for a receiver that keeps failing. The outbox keeps the deliveries.
         let is_limited = turn_at.as_ref().is_some_and(|destination| destination.is_limited(now));
-        let is_held = closing && (is_limited || self.paused.is_some());
+        let is_held = closing && (is_limited || self.paused_until.is_some());
         let nothing_due = (self.ready.is_empty() || is_held) && self.in_flight.is_empty();
         if nothing_due && (closing || self.index.is_empty()) {
             self.running = false;
@@ -338,55 +331,87 @@ impl State {
         }
 
         let due = self.waiting.first().map(|(due, _)| *due);
-        Step::Wait { until: due.into_iter().chain(self.paused).min(), turn_at }
+        Step::Wait { until: due.into_iter().chain(self.paused_until).min(), turn_at }
     }
 
-    /// The number of attempts that may run at once.
-    fn allowed(&self, concurrency_max: usize) -> usize {
+    /// Makes the deliveries ready whose backoff has ended.
+    fn release_due(&mut self, now: Instant) {
+        while let Some(&(due, id)) = self.waiting.first()
+            && due <= now
+        {
+            self.waiting.pop_first();
+            self.due.remove(&id);
+            self.ready.insert(id);
+        }
+    }
+
+    /// The number of attempts that may run concurrently.
+    fn concurrency(&self, concurrency_max: usize) -> usize {
         if self.failures >= FAILURES_MAX {
             return 1;
         }
+
         // Planned deliveries are of different groups, and have no order to keep.
         let is_planned = self.ready.first().is_some_and(|id| id.is_planned());
         let planned = self.in_flight.range(DeliveryId::FIRST_PLANNED..).count();
-        let wanted = if is_planned { usize::MAX } else { 1 + planned + self.index.len() / BACKLOG };
+        let wanted =
+            if is_planned { usize::MAX } else { 1 + planned + self.index.len() / BACKLOG_PER_ATTEMPT };
         wanted.min(concurrency_max.max(1))
     }
 
-    fn start(&mut self) -> Option<Delivery> {
+    /// Starts an attempt of the oldest ready delivery. The attempt gets a copy, and the original stays queued for
+    /// retries.
+    fn start_attempt(&mut self, handler: Arc<dyn Handler>) -> Option<Job> {
         let id = self.ready.pop_first()?;
         let event = self.index.get(&id)?;
         let delivery = self.find(id, event)?.clone();
         self.in_flight.insert(id);
         self.counts.retried += u64::from(delivery.attempts > 0);
-        Some(delivery)
+
+        // Another member builds its handler from the delivery, which may predate an edit.
+        let delivery = Delivery { handler: self.spec.clone(), ..delivery };
+        let retry = self.retries.get(&id).cloned().unwrap_or_default();
+        Some(Job { delivery, handler, retry, failover: self.failover.clone() })
     }
 
-    /// Drops what is ready for a handler of a disabled kind. Returns false if there was nothing.
-    fn give_up_ready(&mut self, error: &str) -> bool {
+    /// Drops the ready deliveries of a handler whose kind is disabled. Returns false if there were none.
+    fn drop_ready(&mut self, error: &str) -> bool {
         let ready: Vec<DeliveryId> = self.ready.iter().copied().collect();
         for id in &ready {
             self.remove(*id);
-            self.drop_report(*id, DropReason::Disabled, error.to_owned());
+            self.report_dropped(*id, DropReason::Disabled, error.to_owned());
         }
         !ready.is_empty()
     }
 
-    pub fn succeeded(&mut self, id: DeliveryId, shared: &Shared) {
+    pub fn record_success(&mut self, id: DeliveryId, shared: &Shared) {
         self.counts.delivered += 1;
         self.counts.last_error.clear();
         let delivery = self.remove(id);
 
-        // Once for each outage, because the receiver may refuse some alerts permanently.
+        // A successful retry releases the backlog only once per outage, because the receiver may refuse some alerts
+        // permanently.
         let ends_refusals = id.is_planned()
-            && delivery.as_ref().is_some_and(|one| one.attempts > 0 && one.created > self.recovered_at);
-        shared.unreported.lock().extend(delivery.filter(|_| !id.is_planned()).map(|delivery| (id, delivery)));
-        self.paused = None;
+            && delivery
+                .as_ref()
+                .is_some_and(|delivery| delivery.attempts > 0 && delivery.created > self.recovered_at);
+
+        let mut unreported = shared.unreported.lock();
+        if !id.is_planned()
+            && let Some(delivery) = delivery
+        {
+            unreported.insert(id, delivery);
+        }
+        drop(unreported);
+
+        self.paused_until = None;
         self.reports.push_back(Report::Delivered { id });
 
-        if std::mem::take(&mut self.failures) >= FAILURES_MAX || ends_refusals {
+        let was_down = self.failures >= FAILURES_MAX;
+        self.failures = 0;
+        if was_down || ends_refusals {
             self.recovered_at = wall_clock();
-            // The receiver is back, so what waits is tried at once.
+            // The receiver has recovered, so the backlog is retried immediately.
             self.stop_waiting();
         }
     }
@@ -396,8 +421,13 @@ impl State {
         self.ready.extend(std::mem::take(&mut self.waiting).into_iter().map(|(_, id)| id));
     }
 
-    /// Returns the number of attempts, unless the delivery was cancelled.
-    pub fn failed(&mut self, id: DeliveryId, error: &DeliveryError, settings: &Settings) -> Option<u32> {
+    /// Schedules a retry or drops the delivery. Returns its number of attempts, unless it was cancelled.
+    pub fn record_failure(
+        &mut self,
+        id: DeliveryId,
+        error: &DeliveryError,
+        settings: &Settings,
+    ) -> Option<u32> {
         self.counts.failed += 1;
         // A receiver that refuses one alert, or accepts some recipients, is not down.
         self.failures =
@@ -410,22 +440,25 @@ impl State {
             return None;
         }
 
+        // A retry reuses the queued delivery. Only `attempts` changes, which `Delivery::key` ignores, so the retry has
+        // the same idempotency key.
         let event = self.index.get(&id)?;
         let delivery = self.events.get_mut(event)?.front_mut().filter(|first| first.id == id)?;
         delivery.attempts = delivery.attempts.saturating_add(1);
 
         let attempts = delivery.attempts;
         let created = delivery.created;
-        if let Some(reason) = self.last_straw(id, error, attempts, created, settings) {
+        if let Some(reason) = self.drop_reason(id, error, attempts, created, settings) {
             self.remove(id);
-            self.drop_report(id, reason, message);
+            self.report_dropped(id, reason, message);
             return Some(attempts);
         }
 
-        if let Some(more) = self.failures.checked_sub(FAILURES_MAX) {
+        // While the receiver is down, the whole lane pauses, so that a backlog does not flood it with attempts.
+        if let Some(excess) = self.failures.checked_sub(FAILURES_MAX) {
             let pause = Backoff::new(settings.backoff_min, settings.backoff_max.min(PAUSE_MAX))
-                .jittered(more + 1, id.0);
-            self.paused = Some(Instant::now() + pause);
+                .jittered(excess + 1, id.0);
+            self.paused_until = Some(Instant::now() + pause);
         }
 
         let backoff = if error.retryable {
@@ -449,7 +482,8 @@ impl State {
         Some(attempts)
     }
 
-    fn last_straw(
+    /// Why a failed delivery is not retried, or `None` if it is.
+    fn drop_reason(
         &self,
         id: DeliveryId,
         error: &DeliveryError,
@@ -458,16 +492,17 @@ impl State {
         settings: &Settings,
     ) -> Option<DropReason> {
         let handler = self.handler.as_ref().ok();
-        let most = handler.and_then(|handler| handler.limits().attempts_max);
+        let attempts_max = handler.and_then(|handler| handler.limits().attempts_max);
         let is_off = handler.and_then(|handler| handler.unusable()).is_some_and(|unusable| unusable.is_off);
-        if !error.retryable && (is_off || most.is_some()) {
+
+        if !error.retryable && (is_off || attempts_max.is_some()) {
             return Some(DropReason::RefusedFinally);
         }
-        if most.is_some_and(|most| attempts >= most) {
+        if attempts_max.is_some_and(|attempts_max| attempts >= attempts_max) {
             return Some(DropReason::Attempts);
         }
 
-        // The planner withdraws it when it is no longer true.
+        // A planned delivery is retried until the planner withdraws it as outdated.
         if id.is_planned() {
             return None;
         }

@@ -13,10 +13,10 @@ const FAILED: &str = "failed to deliver through another member";
 
 /// The other members of a cluster.
 pub trait Peers: Send + Sync {
-    /// The IDs of those that can make attempts now, in ascending order.
+    /// The IDs of the members that can make attempts now, in ascending order.
     fn available(&self) -> Vec<u64>;
 
-    /// Has a member call [`Deliverer::attempt_for_peer`].
+    /// Calls [`Deliverer::attempt_for_peer`] on another member.
     fn attempt(
         self: Arc<Self>,
         member: u64,
@@ -24,7 +24,7 @@ pub trait Peers: Send + Sync {
         timeout: Duration,
     ) -> Pin<Box<dyn Future<Output = RemoteResult> + Send>>;
 
-    /// Has all of them call [`Deliverer::pause`].
+    /// Calls [`Deliverer::pause`] on all other members.
     fn announce(&self, pause: Pause);
 }
 
@@ -37,6 +37,7 @@ pub struct Pause {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RemoteAttempt {
+    /// The other member derives the same idempotency key from it.
     pub(super) delivery: Delivery,
     pub(super) retry: Retry,
     pub(super) connect_timeout: Option<Duration>,
@@ -87,7 +88,7 @@ impl RemoteResult {
 pub(super) fn integration_digest(handlers: &Handlers, delivery: &Delivery) -> Option<u64> {
     let routes = handlers.services().routes.load_full()?;
     let integrations = routes.receivers.get(&*delivery.group.as_ref()?.receiver)?;
-    let integration = integrations.iter().find(|one| one.id == delivery.handler.id)?;
+    let integration = integrations.iter().find(|integration| integration.id == delivery.handler.id)?;
     let settings = routes.document.pointer(&format!("/{}", integration.path.join("/")))?;
     Some(xxhash_rust::xxh3::xxh3_64(settings.to_string().as_bytes()))
 }
@@ -131,7 +132,8 @@ impl RemoteAttempt {
         if integration != integration_digest(&handlers, &delivery) {
             return RemoteResult::not_attempted("it has another routing tree");
         }
-        if handler.destination().is_some_and(|one| one.paused_until(Instant::now()).is_some()) {
+        if handler.destination().is_some_and(|destination| destination.paused_until(Instant::now()).is_some())
+        {
             return RemoteResult::not_attempted("the receiver has asked for a pause");
         }
 

@@ -1,4 +1,4 @@
-//! The task that empties a lane. It lives as long as the lane holds something.
+//! The task that drains a lane. It runs until the lane is empty.
 
 use super::lane::Lane;
 use super::queue::{Job, Step};
@@ -16,8 +16,7 @@ use tokio::task::{Id, JoinError, JoinSet};
 /// The result of an attempt, and what it implies for the next one.
 pub(super) type Outcome = (Result<(), DeliveryError>, Retry);
 
-/// Attempts under way. They are tasks of their own, so that a handler that panics takes nothing
-/// down but its attempt.
+/// The attempts in flight. Each is a separate task, so a handler that panics fails only its attempt.
 #[derive(Default)]
 struct Attempts {
     tasks: JoinSet<Outcome>,
@@ -34,7 +33,7 @@ impl Attempts {
             if let Some((pause, peers)) = pause.zip(shared.peers.get()) {
                 peers.announce(pause);
             }
-            // Only now, so that the next lane sees a pause that this attempt has started.
+            // Release the turn last, so that the next lane sees a pause that this attempt has started.
             drop(turn);
             (result, retry)
         });
@@ -87,6 +86,7 @@ pub(super) async fn attempt(
     }
 
     let result = send(&fallback::minimal(delivery), handler, retry).await;
+    // If the minimal notification is refused too, report the original refusal.
     result.map_err(|error| refusal.filter(|_| !error.retryable).unwrap_or(error))
 }
 
@@ -143,13 +143,13 @@ pub(super) async fn run(shared: Arc<Shared>, lane: Arc<Lane>) {
     }
 }
 
-/// A timer that fires so late belongs to a process that was frozen.
+/// A timer that fires this late indicates that the process was frozen.
 const LATE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn sleep_until(until: Instant) {
     tokio::time::sleep_until(until.into()).await;
     if until.elapsed() > LATE {
-        // Others may have made the delivery meanwhile: this is the time to take it away.
+        // Another member may have made the delivery meanwhile. Allow time for it to be cancelled here.
         tokio::time::sleep(LATE).await;
     }
 }
@@ -183,8 +183,7 @@ async fn wait(
 
 fn forget(shared: &Shared, lane: &Arc<Lane>) {
     let mut lanes = shared.lanes.lock();
-    // Under this lock no delivery can find the lane any more; one that came just before has
-    // made it run again.
+    // The lock keeps new deliveries out. One that was submitted just before has revived the lane, so check again.
     let name = lane.name();
     lanes.extract_if(&name..=&name, |_, other| Arc::ptr_eq(other, lane) && lane.is_retired()).for_each(drop);
 }

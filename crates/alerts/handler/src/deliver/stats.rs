@@ -17,13 +17,13 @@ pub struct LaneStats {
     pub failed: u64,
     /// Attempts that were not the first.
     pub retried: u64,
-    /// Deliveries that were given up.
+    /// Deliveries that were dropped.
     pub dropped: u64,
-    /// Deliveries in the lane, those under way included.
+    /// Deliveries in the lane, including those in flight.
     pub queued: usize,
     /// Bytes of their events.
     pub queued_bytes: u64,
-    /// Attempts under way.
+    /// Attempts in flight.
     pub in_flight: usize,
     /// Age of the oldest delivery in the lane; `None` when it is empty.
     pub oldest: Option<Duration>,

@@ -1,10 +1,10 @@
 //! `alerta`: an alert in Alerta, which itself recognises repeated ones by environment, resource and event.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::DeliveryError;
 use crate::links::LABEL;
 use crate::markup::Markup;
-use crate::options::{Options, duration, text, texts, values};
+use crate::options::{Options, duration, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text, Values};
 use crate::web::{FAILED, Request, Web, below, by_status, data};
@@ -32,8 +32,8 @@ pub(super) static KIND: Kind = Kind {
         text("group", &["group"], "Template; `{{ .Group }}` if empty.").template(),
         text("value", &["value"], "Template.").template(),
         text("origin", &["origin"], "Origin of the alert."),
-        texts("service", &["services"], "Templates; the measurement if empty.").template(),
-        texts("correlate", &["correlated"], "Templates of related events; the measurement if empty.")
+        strings("service", &["services"], "Templates; the measurement if empty.").template(),
+        strings("correlate", &["correlated"], "Templates of related events; the measurement if empty.")
             .template(),
         values("attributes", &["attribute"], "Additional attributes; strings are templates.").template(),
         duration("timeout", &["timeout"], "Time until Alerta expires the alert; 24 h if zero."),
@@ -62,42 +62,42 @@ pub(super) static KIND: Kind = Kind {
 
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.alerta.clone();
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.alerta.clone();
     let template = |name, default: &str| Text::parse(name, &options.text_or(name, default)?);
     let resource = template("resource", "{{ .Name }}")?;
     let event = template("event", "{{ .ID }}")?;
-    let environment = template("environment", &table.environment)?;
+    let environment = template("environment", &section.environment)?;
     let group = template("group", "{{ .Group }}")?;
     let value = template("value", "")?;
     let measurement = ["{{ .Name }}".to_owned()];
-    let affected = Text::parse_all("service", &options.texts_or("service", &measurement)?)?;
-
-    let correlate = Text::parse_all("correlate", &options.texts_or("correlate", &measurement)?)?;
+    let affected = Text::parse_all("service", &options.strings_or("service", &measurement)?)?;
+    let correlate = Text::parse_all("correlate", &options.strings_or("correlate", &measurement)?)?;
     let attributes = Values::parse(options.values("attributes")?)?;
-    let origin = options.text_or("origin", &table.origin)?;
+
+    let origin = options.text_or("origin", &section.origin)?;
     let given = options.duration("timeout")?;
-    let timeout = given.into_iter().chain([table.timeout]).find(|timeout| !timeout.is_zero());
+    let timeout = given.into_iter().chain([section.timeout]).find(|timeout| !timeout.is_zero());
     let timeout = timeout.unwrap_or(TIMEOUT).as_secs();
-    let token = options.text_or("token", &table.token)?;
-    let prefix = options.text_or("token-prefix", &table.token_prefix)?;
+    let token = options.text_or("token", &section.token)?;
+    let prefix = options.text_or("token-prefix", &section.token_prefix)?;
     let prefix = if prefix.is_empty() { "Bearer".to_owned() } else { prefix };
 
     let links = services.links();
     Web {
         table: "alerta",
-        enabled: table.enabled,
-        tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
+        enabled: section.enabled,
+        tls: Tls { insecure_skip_verify: section.insecure_skip_verify, ..Tls::default() },
         secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {
-            let about = TemplateData::new(&delivery.event);
+            let context = TemplateData::new(&delivery.event);
             let state = &delivery.event.state;
-            let render_all = |texts: &[Text]| -> Result<Vec<String>, DeliveryError> {
-                texts.iter().map(|text| text.render(&about)).collect()
+            let render_all = |templates: &[Text]| -> Result<Vec<String>, DeliveryError> {
+                templates.iter().map(|template| template.render(&context)).collect()
             };
-            let resource = resource.render(&about)?;
 
-            let event = event.render(&about)?;
+            let resource = resource.render(&context)?;
+            let event = event.render(&context)?;
             if resource.is_empty() || event.is_empty() {
                 let why = "Resource and Event are required to send an alert";
                 return Err(DeliveryError::lasting(FAILED, why));
@@ -107,10 +107,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let mut body = json!({
                 "resource": resource,
                 "event": event,
-                "environment": environment.render(&about)?,
+                "environment": environment.render(&context)?,
                 "severity": severity(state.level),
-                "group": group.render(&about)?,
-                "value": value.render(&about)?,
+                "group": group.render(&context)?,
+                "value": value.render(&context)?,
                 "text": state.message,
                 "origin": origin,
                 "rawData": data(delivery),
@@ -120,7 +120,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 "tags": tags.collect::<Vec<_>>(),
             });
 
-            let mut attributes = if retry.is_plain() { Map::new() } else { attributes.render(&about)? };
+            let mut attributes = if retry.is_plain() { Map::new() } else { attributes.render(&context)? };
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 // Alerta shows attributes as HTML.
                 let href = Markup::Html.escape_value(&url, usize::MAX);
@@ -131,7 +131,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 body["attributes"] = Value::Object(attributes);
             }
 
-            let request = Request::json(below(&table.url, &["alert"])?, &body);
+            let request = Request::json(below(&section.url, &["alert"])?, &body);
             Ok(Some(request.header("Authorization", format!("{prefix} {token}"))))
         }),
         refusal: by_status,

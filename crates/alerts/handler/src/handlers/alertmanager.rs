@@ -1,6 +1,6 @@
 //! `alertmanager`: posts alerts to version 2 of Alertmanager's API.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::options::{Options, text};
 use crate::secrets::hide_in_url;
 use crate::service_test::{Start, Target};
@@ -32,17 +32,17 @@ const LIFETIME: i64 = 365 * 86_400 * 1_000_000_000;
 /// With reminders, an alert whose recovery is lost ends after this many of them are missing.
 const RENEWALS: i64 = 4;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.alertmanager.clone();
-    let url = options.text_or("url", &table.url)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.alertmanager.clone();
+    let url = options.text_or("url", &section.url)?;
     let routes = services.routes.clone();
     let links = services.links();
 
     Web {
         table: "alertmanager",
-        enabled: table.enabled,
-        tls: Tls { ca: table.ssl_ca.clone(), ..Tls::default() },
-        secrets: vec![table.token.clone()],
+        enabled: section.enabled,
+        tls: Tls { ca: section.ssl_ca.clone(), ..Tls::default() },
+        secrets: vec![section.token.clone()],
         request: Box::new(move |delivery, _| {
             let event = &*delivery.event;
             let state = &delivery.event.state;
@@ -50,9 +50,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let alert = |level| Alert::of_event(&Event { state: EventState { level, ..state.clone() }, ..event.clone() }, severities.label(level));
             let firing = (state.level != Level::Ok).then(|| alert(state.level));
 
-            // Another severity is another alert there, so the previous one must end.
+            // Alertmanager treats each severity as a separate alert, so the previous one must end.
             let previous = (delivery.previous_level != Level::Ok).then(|| alert(delivery.previous_level));
-            let previous = previous.filter(|previous| firing.as_ref().is_none_or(|one| one.labels != previous.labels));
+            let previous = previous.filter(|previous| firing.as_ref().is_none_or(|firing| firing.labels != previous.labels));
             let repeat = alert_types::repeat_interval(&delivery.handler).ok().flatten();
             let lifetime = repeat.map_or(LIFETIME, |repeat| repeat.saturating_mul(RENEWALS).min(LIFETIME));
             let ends = [(previous, state.time), (firing, delivery.created.max(state.time).saturating_add(lifetime))];
@@ -65,7 +65,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 }
                 Some(json)
             });
-            Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&table.token)))
+            Ok(Some(Request::json(below(&url, &["api", "v2", "alerts"])?, &alerts.collect()).bearer(&section.token)))
         }),
         refusal: by_status,
     }

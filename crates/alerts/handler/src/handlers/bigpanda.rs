@@ -1,6 +1,6 @@
 //! `bigpanda`: an alert in BigPanda.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::links::FIELD;
 use crate::options::{Options, text, values};
 use crate::secrets::hide_in_url;
@@ -70,28 +70,28 @@ fn property(prefix: &str, name: &str) -> String {
     }
 }
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.bigpanda.clone();
-    let app_key = options.text_or("app-key", &table.app_key)?;
-    let url = options.text_or("url", &table.url)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.bigpanda.clone();
+    let app_key = options.text_or("app-key", &section.app_key)?;
+    let url = options.text_or("url", &section.url)?;
     let host = Text::parse("host", &options.text("host")?)?;
     let primary = options.text("primary-property")?;
     let secondary = options.text("secondary-property")?;
     let attributes = Values::parse(options.values("attributes")?)?;
-    let automatic = table.auto_attributes.to_lowercase();
+    let automatic = section.auto_attributes.to_lowercase();
     let sends_tags = automatic.contains("tags");
-
     let sends_fields = automatic.contains("fields");
     let links = services.links();
+
     Web {
         table: "bigpanda",
-        enabled: table.enabled,
-        tls: Tls { insecure_skip_verify: table.insecure_skip_verify, ..Tls::default() },
-        secrets: vec![table.token.clone()],
+        enabled: section.enabled,
+        tls: Tls { insecure_skip_verify: section.insecure_skip_verify, ..Tls::default() },
+        secrets: vec![section.token.clone()],
         request: Box::new(move |delivery, retry| {
             let event = &delivery.event;
             let state = &delivery.event.state;
-            let about = TemplateData::new(event);
+            let context = TemplateData::new(event);
             let mut body = without_empty(json!({
                 "description": clip(&state.message, DESCRIPTION_CHARS_MAX),
                 "details": details(&state.details),
@@ -123,17 +123,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 }
             }
 
-            let host = host.render(&about)?;
+            let host = host.render(&context)?;
             if !host.is_empty() {
                 body["host"] = host.into();
             }
 
-            for (name, value) in attributes.render(&about)? {
+            for (name, value) in attributes.render(&context)? {
                 body[name] = plain(value);
             }
 
             let request = Request::json(&url, &body);
-            Ok(Some(request.header("Authorization", format!("Bearer {}", table.token))))
+            Ok(Some(request.header("Authorization", format!("Bearer {}", section.token))))
         }),
         refusal: by_status,
     }
@@ -148,7 +148,7 @@ fn status(level: Level) -> &'static str {
     }
 }
 
-/// Attributes are texts.
+/// BigPanda's attributes are strings.
 fn plain(value: Value) -> Value {
     if value.is_string() { value } else { value.to_string().into() }
 }

@@ -1,6 +1,6 @@
 //! `discord`: an embed in the colour of the level, by a webhook.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -46,36 +46,36 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let workspace = options.text("workspace")?;
-    let Some(table) =
-        chosen(&services.config.discord, &workspace, |table| (table.workspace.as_str(), table.default))
+    let Some(section) =
+        chosen(&services.config.discord, &workspace, |section| (section.workspace.as_str(), section.default))
             .cloned()
     else {
         return no_workspace(
             "discord",
             &workspace,
-            services.config.discord.iter().any(|table| table.enabled),
+            services.config.discord.iter().any(|section| section.enabled),
         );
     };
 
-    let title = Text::parse("embedTitle", &options.text_or("embed-title", &table.embed_title)?)?;
-    let username = options.text_or("username", &table.username)?;
-    let avatar = options.text_or("avatar-url", &table.avatar_url)?;
+    let title = Text::parse("embedTitle", &options.text_or("embed-title", &section.embed_title)?)?;
+    let username = options.text_or("username", &section.username)?;
+    let avatar = options.text_or("avatar-url", &section.avatar_url)?;
     let messages = services.messages.clone();
     let links = services.links();
 
     Web {
         table: "discord",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls {
-            ca: table.ssl_ca,
-            cert: table.ssl_cert,
-            key: table.ssl_key,
-            insecure_skip_verify: table.insecure_skip_verify,
+            ca: section.ssl_ca,
+            cert: section.ssl_cert,
+            key: section.ssl_key,
+            insecure_skip_verify: section.insecure_skip_verify,
             ..Tls::default()
         },
-        secrets: vec![table.url.clone()],
+        secrets: vec![section.url.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             let message = messages.with_runbook(&delivery.event, retry);
@@ -83,13 +83,13 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 .append(delivery, (Markup::Discord, DESCRIPTION_CHARS_MAX), |max| escaped(&message, max));
             let mut embed = Embed { color: Some(color(state.level)), description, ..Embed::default() };
             if retry.is_plain() {
-                return Ok(Some(Message { embeds: vec![embed], ..Message::default() }.request(&table.url)));
+                return Ok(Some(Message { embeds: vec![embed], ..Message::default() }.request(&section.url)));
             }
 
             let origins = messages.origins(&delivery.event);
             let title = title.marked_with(&TemplateData::new(&delivery.event), &origins.given)?;
             embed.title = escaped(&title, TITLE_CHARS_MAX);
-            embed.timestamp = if table.timestamp { time(state.time) } else { Value::Null };
+            embed.timestamp = if section.timestamp { time(state.time) } else { Value::Null };
 
             let message = Message {
                 content: String::new(),
@@ -97,7 +97,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 avatar_url: avatar.clone(),
                 embeds: vec![embed],
             };
-            Ok(Some(message.request(&table.url)))
+            Ok(Some(message.request(&section.url)))
         }),
         refusal: by_status,
     }

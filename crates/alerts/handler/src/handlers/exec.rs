@@ -1,13 +1,13 @@
 //! `exec`: runs a program with the event as JSON on its standard input.
 //!
-//! The program runs in a process group of its own, which is killed when the attempt takes too long. A program
-//! that fails is run again only a few times, because it may have done its work before it failed. The attempts are spread
-//! over minutes: often the program passes the alert on to a service that is away for a moment.
+//! The program runs in its own process group, which is killed on a timeout. A program that fails is retried only a few
+//! times, because it may have done its work before it failed. The attempts are spread over minutes, since the program
+//! often forwards the alert to a service that is briefly unavailable.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
-use crate::options::{Options, text, texts};
+use crate::options::{Options, strings, text};
 use alert_types::Delivery;
 use std::ffi::OsStr;
 use std::os::unix::process::ExitStatusExt;
@@ -29,7 +29,7 @@ pub(super) static KIND: Kind = Kind {
     }),
     options: &[
         text("prog", &[], "The program, looked up in `PATH`."),
-        texts("args", &[], "Arguments of the program."),
+        strings("args", &[], "Arguments of the program."),
     ],
     table: "",
     test: &[],
@@ -37,7 +37,7 @@ pub(super) static KIND: Kind = Kind {
 };
 
 /// The environment variable with the delivery's key, by which the program can recognise a repeated event.
-const KEY: &str = "FARAD_IDEMPOTENCY_KEY";
+const IDEMPOTENCY_KEY_VARIABLE: &str = "FARAD_IDEMPOTENCY_KEY";
 /// Settings of the client `kapacitor`, which programs may call. All other variables `KAPACITOR_*` configure
 /// the server, and hold the cluster's secret and passwords.
 const CLIENT_SETTINGS: [&str; 2] = ["KAPACITOR_URL", "KAPACITOR_UNSAFE_SSL"];
@@ -48,10 +48,10 @@ const OUTPUT_BYTES_MAX: usize = 8 << 10;
 const OUTPUT_GRACE: Duration = Duration::from_millis(250);
 const ATTEMPTS_MAX: u32 = 5;
 /// The wait after the first attempt. It is four times as long after each further one: 5 s, 20 s, 80 s, 320 s.
-const RETRY: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-fn build(options: &Options<'_>, _: &Services) -> Built {
-    Ok(Arc::new(Exec { prog: options.needed_text("prog")?, args: options.texts("args")? }))
+fn build(options: &Options<'_>, _: &Services) -> BuildResult {
+    Ok(Arc::new(Exec { prog: options.needed_text("prog")?, args: options.strings("args")? }))
 }
 
 struct Exec {
@@ -64,9 +64,9 @@ impl Handler for Exec {
         Limits { timeout: Duration::from_secs(60), concurrency_max: 4, attempts_max: Some(ATTEMPTS_MAX) }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
-            let wait = RETRY * 4u32.saturating_pow(delivery.attempts.min(ATTEMPTS_MAX));
+            let wait = RETRY_DELAY * 4u32.saturating_pow(delivery.attempts.min(ATTEMPTS_MAX));
             self.run(delivery).await.map_err(|error| DeliveryError { retry_after: Some(wait), ..error })
         })
     }
@@ -83,15 +83,14 @@ impl Exec {
         let group = Group::of(&child);
         let (status, output) = run(&mut child, input).await.map_err(|error| failed(&os_text(&error), &[]))?;
 
-        // The program has ended. What it left in the background may go on, and its process id may soon
-        // belong to another program.
+        // The program has exited. Its background processes may keep running, and its process ID may soon be reused.
         group.release();
         if status.success() { Ok(()) } else { Err(failed(&ending(status), &output)) }
     }
 
     fn command(&self, delivery: &Delivery) -> Command {
         let mut command = Command::new(&self.prog);
-        command.args(&self.args).env(KEY, delivery.key());
+        command.args(&self.args).env(IDEMPOTENCY_KEY_VARIABLE, delivery.key());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.process_group(0).kill_on_drop(true);
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_server_setting(name)) {
@@ -136,18 +135,18 @@ async fn run(child: &mut Child, input: Vec<u8>) -> std::io::Result<(ExitStatus, 
     let mut err = Vec::new();
     let status = {
         let listen = async { tokio::join!(capture(stdout, &mut out), capture(stderr, &mut err)) };
-        let mut talk = std::pin::pin!(async { tokio::join!(feed, listen) });
-        let mut talking = true;
+        let mut exchange = std::pin::pin!(async { tokio::join!(feed, listen) });
+        let mut is_exchanging = true;
         let status = loop {
             tokio::select! {
                 status = child.wait() => break status?,
-                _ = &mut talk, if talking => talking = false,
+                _ = &mut exchange, if is_exchanging => is_exchanging = false,
             }
         };
 
-        if talking {
+        if is_exchanging {
             // A timeout is expected, see OUTPUT_GRACE.
-            let _ = tokio::time::timeout(OUTPUT_GRACE, talk).await;
+            let _ = tokio::time::timeout(OUTPUT_GRACE, exchange).await;
         }
         status
     };
@@ -161,8 +160,8 @@ async fn capture(pipe: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
     let Some(mut pipe) = pipe else { return };
     let mut buffer = [0; 4096];
     while let Ok(count @ 1..) = pipe.read(&mut buffer).await {
-        let room = OUTPUT_BYTES_MAX.saturating_sub(kept.len());
-        kept.extend_from_slice(&buffer[..count.min(room)]);
+        let remaining = OUTPUT_BYTES_MAX.saturating_sub(kept.len());
+        kept.extend_from_slice(&buffer[..count.min(remaining)]);
     }
 }
 
@@ -183,7 +182,7 @@ impl Drop for Group {
     fn drop(&mut self) {
         if let Some(group) = self.0.filter(|group| *group > 1) {
             // SAFETY: kill takes no pointers; the group is the one that we made for this program,
-            // and an error (nobody is left) needs no answer.
+            // and an error only means that no process is left.
             unsafe { libc::kill(-group, libc::SIGKILL) };
         }
     }

@@ -1,6 +1,6 @@
 //! `googlechat`: a card in a space of Google Chat, by an incoming webhook.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::markup::Markup;
 use crate::options::{Options, text};
@@ -28,9 +28,9 @@ pub(super) static KIND: Kind = Kind {
 const TEXT_CHARS_MAX: usize = 4000;
 const TITLE_CHARS_MAX: usize = 200;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.googlechat;
-    let webhook = options.text_or("url", &table.url)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.googlechat;
+    let webhook = options.text_or("url", &section.url)?;
     let separator = if webhook.contains('?') { '&' } else { '?' };
     let url = format!("{webhook}{separator}messageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD");
     let messages = services.messages.clone();
@@ -38,7 +38,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
     Web {
         table: "googlechat",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![webhook],
         request: Box::new(move |delivery, retry| {

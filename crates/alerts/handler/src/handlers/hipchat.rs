@@ -1,6 +1,6 @@
 //! `hipchat`: a notification in a room.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -29,15 +29,15 @@ pub(super) static KIND: Kind = Kind {
 
 const CHARS_MAX: usize = 10_000;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.hipchat.clone();
-    let room = options.text_or("room", &table.room)?;
-    let token = options.text_or("token", &table.token)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.hipchat.clone();
+    let room = options.text_or("room", &section.room)?;
+    let token = options.text_or("token", &section.token)?;
     let messages = services.messages.clone();
 
     Web {
         table: "hipchat",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {
@@ -50,7 +50,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
             let message = Markup::Html.escape(&messages.for_attempt(&delivery.event, retry), CHARS_MAX);
             let body = json!({ "from": "kapacitor", "color": color, "message": message, "notify": true });
-            let request = Request::json(below(&table.url, &[&room, "notification"])?, &body);
+            let request = Request::json(below(&section.url, &[&room, "notification"])?, &body);
             Ok(Some(request.header("Authorization", format!("Bearer {token}"))))
         }),
         refusal: by_status,

@@ -1,6 +1,6 @@
 //! `incidentio`: an event for an HTTP alert source of incident.io. The event's id is the deduplication key.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -30,15 +30,15 @@ pub(super) static KIND: Kind = Kind {
 const TITLE_CHARS_MAX: usize = 255;
 const DESCRIPTION_CHARS_MAX: usize = 10_000;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.incidentio;
-    let url = options.text_or("url", &table.url)?;
-    let token = options.text_or("token", &table.token)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.incidentio;
+    let url = options.text_or("url", &section.url)?;
+    let token = options.text_or("token", &section.token)?;
     let links = services.links();
 
     Web {
         table: "incidentio",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![token.clone()],
         request: Box::new(move |delivery, retry| {

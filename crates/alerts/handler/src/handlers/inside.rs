@@ -1,9 +1,9 @@
 //! `publish`, `aggregate`, `escalate` and `route`: handlers that pass events on. The `alerting` crate carries
 //! them out, so that it happens once however many members there are. Only their options are declared here.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Retry, Services};
 use crate::DeliveryError;
-use crate::options::{Options, duration, text, texts};
+use crate::options::{Options, duration, strings, text};
 use alert_types::Delivery;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub(super) static PUBLISH: Kind = Kind {
     config: "alert.PublishHandlerConfig",
     about: "Publishes the event to other topics.",
     method: None,
-    options: &[texts("topics", &[], "The target topics.")],
+    options: &[strings("topics", &[], "The target topics.")],
     table: "",
     test: &[],
     build,
@@ -34,7 +34,7 @@ pub(super) static AGGREGATE: Kind = Kind {
             "A template over `.Level .Summary .Firing .Recovered .Count .Interval .Group .Tags .ID .Details .Time \
              .Duration`; if empty, such as `CRITICAL: 2 firing (cpu db1, cpu db2), 1 recovered (cpu db3)`.",
         ).template(),
-        texts("by", &[], "Tags to group by. Each combination of their values gets its own summary event."),
+        strings("by", &[], "Tags to group by. Each combination of their values gets its own summary event."),
         duration(
             "wait",
             &[],
@@ -71,11 +71,11 @@ pub(super) static ROUTE: Kind = Kind {
     build,
 };
 
-fn build(_: &Options<'_>, _: &Services) -> Built {
+fn build(_: &Options<'_>, _: &Services) -> BuildResult {
     Ok(Arc::new(Inside))
 }
 
-/// Takes their place where a handler is needed. It never gets a delivery.
+/// A placeholder for these kinds. It never gets a delivery.
 struct Inside;
 
 impl Handler for Inside {
@@ -83,7 +83,7 @@ impl Handler for Inside {
         Limits { timeout: Duration::from_secs(1), concurrency_max: 1, attempts_max: Some(1) }
     }
 
-    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, _: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         let error = "handlers of this kind make no deliveries; this is a bug in Farad, please report it";
         Box::pin(async move { Err(DeliveryError::lasting("cannot deliver", error)) })
     }

@@ -1,9 +1,9 @@
 //! `jira`: one issue for each firing alert, which a label identifies.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::markup::Markup;
-use crate::options::{Options, text, texts, values};
+use crate::options::{Options, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::services::jira::{Change, Fields, Issue, SUMMARY_CHARS_MAX, TEXT_CHARS_MAX, is_cloud, label};
 use crate::web::{Web, below, by_status};
@@ -21,7 +21,7 @@ pub(super) static KIND: Kind = Kind {
         text("project", &["project"], "Key of the project."),
         text("issue-type", &["issueType"], "Name of the issue type."),
         text("priority", &["priority"], "Name of the priority; the project's default if empty."),
-        texts("labels", &["labels"], "Labels of the issue."),
+        strings("labels", &["labels"], "Labels of the issue."),
         values("fields", &["issueField"], "Further fields of the issue, by id."),
         text("resolve-transition", &["resolveTransition"], "Name of the transition at a recovery."),
     ],
@@ -34,22 +34,22 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.jira.clone();
-    let project = options.text_or("project", &table.project)?;
-    let transition = options.text_or("resolve-transition", &table.resolve_transition)?;
-    let issue_type = options.text_or("issue-type", &table.issue_type)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.jira.clone();
+    let project = options.text_or("project", &section.project)?;
+    let transition = options.text_or("resolve-transition", &section.resolve_transition)?;
+    let issue_type = options.text_or("issue-type", &section.issue_type)?;
     let priority = options.text("priority")?;
-    let labels = options.texts("labels")?;
+    let labels = options.strings("labels")?;
     let custom = options.values("fields")?;
     let messages = services.messages.clone();
-
     let links = services.links();
+
     Web {
         table: "jira",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.token.clone()],
+        secrets: vec![section.token.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             let previous = delivery.previous_level;
@@ -57,7 +57,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             let message = messages.with_runbook(&delivery.event, retry);
             let text = links
                 .append(delivery, (Markup::Jira, TEXT_CHARS_MAX), |max| Markup::Jira.escape(&message, max));
-            let api = below(&table.url, &["rest", "api", "2"])?;
+            let api = below(&section.url, &["rest", "api", "2"])?;
             let resolves = state.level == Level::Ok && !transition.is_empty();
 
             let mut issue = Issue {
@@ -84,13 +84,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             };
 
             if !retry.is_plain() {
-                (issue.fields.priority, issue.fields.custom) = (priority.clone(), custom.clone());
+                issue.fields.priority = priority.clone();
+                issue.fields.custom = custom.clone();
             }
 
-            Ok(Some(if table.username.is_empty() {
-                issue.request().bearer(&table.token)
+            Ok(Some(if section.username.is_empty() {
+                issue.request().bearer(&section.token)
             } else {
-                issue.request().basic(&table.username, &table.token)
+                issue.request().basic(&section.username, &section.token)
             }))
         }),
         refusal: by_status,

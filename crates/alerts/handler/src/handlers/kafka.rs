@@ -5,7 +5,7 @@ mod partition;
 
 pub use cluster::Clusters;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::options::{Options, switch, text};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
@@ -60,7 +60,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let id = options.text("cluster")?;
     let template = match options.text("template")?.as_str() {
         "" => None,
@@ -70,17 +70,17 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let algorithm = Algorithm::parse(&algorithm)
         .ok_or_else(|| Error::Invalid(format!("invalid partition algorithm: {}", tick::quote(&algorithm))))?;
 
-    let Some(table) = chosen(&services.config.kafka, &id, |table| (table.id.as_str(), false)) else {
+    let Some(section) = chosen(&services.config.kafka, &id, |section| (section.id.as_str(), false)) else {
         let why = format!("unknown cluster {}: the configuration has no such [[kafka]]", tick::quote(&id));
         return Err(Error::Invalid(why));
     };
 
-    if !table.enabled {
+    if !section.enabled {
         return disabled("kafka");
     }
 
     let topic = options.needed_text("topic")?;
-    let cluster = match services.kafka.get(table, &services.clients) {
+    let cluster = match services.kafka.get(section, &services.clients) {
         Ok(cluster) => cluster,
         Err(why) => return unusable(why),
     };
@@ -90,9 +90,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
 /// Fails if one of the clusters has settings that cannot be used.
 pub(super) fn check(services: &Services) -> Result<(), Error> {
-    let mut enabled = services.config.kafka.iter().filter(|table| table.enabled);
+    let mut enabled = services.config.kafka.iter().filter(|section| section.enabled);
     enabled
-        .try_for_each(|table| services.kafka.get(table, &services.clients).map(drop))
+        .try_for_each(|section| services.kafka.get(section, &services.clients).map(drop))
         .map_err(Error::Invalid)
 }
 
@@ -111,12 +111,12 @@ struct Messages {
 
 impl Handler for Messages {
     fn limits(&self) -> Limits {
-        // The cluster has a time limit of its own, after which it connects again.
+        // Longer than the cluster's own timeout, which must fire first to reset the connection.
         let timeout = self.cluster.timeout + Duration::from_secs(5);
         Limits { timeout, concurrency_max: self.cluster.messages_max, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let id = delivery.event.state.id.as_bytes();
             let key = delivery.key();
@@ -129,7 +129,7 @@ impl Handler for Messages {
 
             let partition = |count| match self.algorithm {
                 Some(algorithm) => algorithm.partition(id, count),
-                // Each attempt goes to the same one.
+                // Retries go to the same partition.
                 None => Algorithm::Crc32.partition(&delivery.id.0.to_be_bytes(), count),
             };
             self.cluster.send(&self.topic, partition, record).await

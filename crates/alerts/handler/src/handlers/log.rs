@@ -2,7 +2,7 @@
 //!
 //! The file is opened for each event, as in Kapacitor, so that it may be rotated at any time.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, mode, text};
 use crate::{DeliveryError, Error};
@@ -38,7 +38,7 @@ const MODE: u32 = 0o600;
 const WRITE_FAILED: &str = "failed to write the alert log";
 const OWNER_WRITES: u32 = 0o200;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     // A script that sets no mode gives zero.
     let mode = options.mode("mode")?.filter(|mode| *mode != 0).unwrap_or(MODE);
     if mode & OWNER_WRITES == 0 {
@@ -65,8 +65,8 @@ fn refuse_own(path: &Path, own_paths: &Arc<[PathBuf]>) -> Result<(), String> {
 
 /// The path that a write would go to, with links resolved.
 fn real_path(path: &Path) -> PathBuf {
-    let in_folder = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
-    path.canonicalize().ok().or_else(in_folder).unwrap_or_else(|| path.to_owned())
+    let in_directory = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
+    path.canonicalize().ok().or_else(in_directory).unwrap_or_else(|| path.to_owned())
 }
 
 /// `-rw-r--r--`, as Go prints a mode.
@@ -91,7 +91,7 @@ impl Handler for Log {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 1, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let file = self.path.display();
             let Ok(guard) = self.writing.clone().try_lock_owned() else {
@@ -145,11 +145,11 @@ fn append(file: &mut File, line: &[u8]) -> io::Result<()> {
 
 fn undo(file: &File, written: usize, error: io::Error) -> io::Result<()> {
     if written > 0
-        && let Ok(about) = file.metadata()
-        && about.is_file()
+        && let Ok(metadata) = file.metadata()
+        && metadata.is_file()
     {
         // If this fails as well there is nothing better to report than the first error.
-        let _ = file.set_len(about.len().saturating_sub(written as u64));
+        let _ = file.set_len(metadata.len().saturating_sub(written as u64));
     }
     Err(error)
 }

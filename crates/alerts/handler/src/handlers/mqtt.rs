@@ -4,7 +4,7 @@ mod connection;
 
 pub use connection::Brokers;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::options::{Options, choice, text, truth};
 use crate::service_test::{Start, Target};
 use crate::settings::chosen;
@@ -53,7 +53,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let name = options.text("broker-name")?;
     let topic = Text::parse("topic", &options.text("topic")?)?;
     let qos = match options.choice("qos", QOS)? {
@@ -63,7 +63,8 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     };
     let publish = PublishOptions::new(qos).retain(options.flag("retained")?);
 
-    let Some(table) = chosen(&services.config.mqtt, &name, |table| (table.name.as_str(), table.default))
+    let Some(section) =
+        chosen(&services.config.mqtt, &name, |section| (section.name.as_str(), section.default))
     else {
         return unusable(format!(
             "unknown MQTT broker {}: the configuration has no such [[mqtt]]",
@@ -71,11 +72,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         ));
     };
 
-    if !table.enabled {
+    if !section.enabled {
         return disabled("mqtt");
     }
 
-    match services.mqtt.get(table, &services.config) {
+    match services.mqtt.get(section, &services.config) {
         Ok(broker) => Ok(Arc::new(Message { broker, topic, publish })),
         Err(why) => unusable(why),
     }
@@ -83,8 +84,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
 /// Fails if one of the brokers has settings that cannot be used.
 pub(super) fn check(services: &Services) -> Result<(), Error> {
-    let mut enabled = services.config.mqtt.iter().filter(|table| table.enabled);
-    enabled.try_for_each(|table| services.mqtt.get(table, &services.config).map(drop)).map_err(Error::Invalid)
+    let mut enabled = services.config.mqtt.iter().filter(|section| section.enabled);
+    enabled
+        .try_for_each(|section| services.mqtt.get(section, &services.config).map(drop))
+        .map_err(Error::Invalid)
 }
 
 struct Message {
@@ -98,7 +101,7 @@ impl Handler for Message {
         Limits { timeout: Duration::from_secs(30), concurrency_max: 16, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let topic = self.topic.marked(&TemplateData::new(&delivery.event))?.to_mqtt_topic();
             if topic.is_empty() {

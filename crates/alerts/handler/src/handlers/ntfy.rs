@@ -1,6 +1,6 @@
 //! `ntfy`: a push notification, published as JSON.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::charts::{FILE_NAME, MEDIA_TYPE};
 use crate::fallback::summary;
 use crate::multipart::field_text;
@@ -36,15 +36,15 @@ pub(super) static KIND: Kind = Kind {
 const MESSAGE_BYTES_MAX: usize = 4095;
 const TITLE_CHARS_MAX: usize = 250;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.ntfy.clone();
-    let topic = options.text_or("topic", &table.topic)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.ntfy.clone();
+    let topic = options.text_or("topic", &section.topic)?;
     let links = services.links();
     Web {
         table: "ntfy",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.token.clone(), topic.clone()],
+        secrets: vec![section.token.clone(), topic.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             let (priority, icon) = match state.level {
@@ -71,7 +71,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 body["click"] = url.into();
             }
-            Ok(Some(Request::json(&table.url, &body).bearer(&table.token).or_with_chart(upload)))
+            Ok(Some(Request::json(&section.url, &body).bearer(&section.token).or_with_chart(upload)))
         }),
         refusal: by_status,
     }

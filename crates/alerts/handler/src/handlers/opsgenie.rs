@@ -1,8 +1,8 @@
 //! `opsgenie`: an alert, by version 1 of OpsGenie's API.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::links::FIELD;
-use crate::options::{Options, texts};
+use crate::options::{Options, strings};
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status, data, short_id, without_empty};
 use http_client::Tls;
@@ -15,8 +15,8 @@ pub(super) static KIND: Kind = Kind {
     about: "Sends alerts to OpsGenie, version 1 of its API. A recovery adds a note. That API was shut down in 2018: use `opsgenie2`.",
     method: Some(Method { name: "opsGenie", go: "OpsGenieHandler", ..Method::PLAIN }),
     options: &[
-        texts("teams-list", &["teams"], "Teams to notify."),
-        texts("recipients-list", &["recipients"], "Recipients to notify."),
+        strings("teams-list", &["teams"], "Teams to notify."),
+        strings("recipients-list", &["recipients"], "Recipients to notify."),
     ],
     table: "opsgenie",
     test: &[
@@ -31,25 +31,25 @@ pub(super) static KIND: Kind = Kind {
 
 const ALIAS_CHARS_MAX: usize = 512;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.opsgenie.clone();
-    let teams = options.texts_or("teams-list", &table.teams)?;
-    let recipients = options.texts_or("recipients-list", &table.recipients)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.opsgenie.clone();
+    let teams = options.strings_or("teams-list", &section.teams)?;
+    let recipients = options.strings_or("recipients-list", &section.recipients)?;
     let links = services.links();
 
     Web {
         table: "opsgenie",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.api_key.clone()],
+        secrets: vec![section.api_key.clone()],
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let recovered = state.level == Level::Ok;
-            let url = if recovered { &table.recovery_url } else { &table.url };
+            let url = if recovered { &section.recovery_url } else { &section.url };
             let alias = short_id(&state.id, ALIAS_CHARS_MAX);
 
             let mut body = json!({
-                "apiKey": table.api_key,
+                "apiKey": section.api_key,
                 "entity": alias,
                 "alias": alias,
                 "message": state.message,

@@ -1,9 +1,9 @@
 //! `opsgenie2`: an alert, by version 2 of OpsGenie's API. The alias is made of the event's id and recognises repeats.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::links::FIELD;
-use crate::options::{Options, switch, text, texts};
+use crate::options::{Options, strings, switch, text};
 use crate::service_test::{Start, Target};
 use crate::services::opsgenie::{
     Alert, Api, DESCRIPTION_CHARS_MAX, MESSAGE_CHARS_MAX, NOTE_CHARS_MAX, Remark, Responder, alias, bounded,
@@ -22,8 +22,8 @@ pub(super) static KIND: Kind = Kind {
             reported to accept the same requests at `https://api.atlassian.com/jsm/ops/integration/v2/alerts`.",
     method: Some(Method { name: "opsGenie2", go: "OpsGenie2Handler", ..Method::PLAIN }),
     options: &[
-        texts("teams-list", &["teams"], "Teams to notify."),
-        texts("recipients-list", &["recipients"], "Recipients to notify."),
+        strings("teams-list", &["teams"], "Teams to notify."),
+        strings("recipients-list", &["recipients"], "Recipients to notify."),
         text(
             "recovery_action",
             &["recoveryAction"],
@@ -46,17 +46,17 @@ pub(super) static KIND: Kind = Kind {
 /// For all names and values together.
 const DETAILS_CHARS_MAX: usize = 8000;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.opsgenie2.clone();
-    let teams = options.texts_or("teams-list", &table.teams)?;
-    let recipients = options.texts_or("recipients-list", &table.recipients)?;
-    let actions = [options.text("recovery_action")?, table.recovery_action.clone(), "close".to_owned()];
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.opsgenie2.clone();
+    let teams = options.strings_or("teams-list", &section.teams)?;
+    let recipients = options.strings_or("recipients-list", &section.recipients)?;
+    let actions = [options.text("recovery_action")?, section.recovery_action.clone(), "close".to_owned()];
     let action = actions.into_iter().find(|action| ["notes", "close"].contains(&action.as_str()));
     let action = action.unwrap_or_default();
-    let describes = options.flag("details")? || table.details;
+    let describes = options.flag("details")? || section.details;
+
     let teams =
         teams.into_iter().map(|name| Responder { name, r#type: "team".to_owned(), ..Responder::default() });
-
     let people = recipients.into_iter().map(|username| Responder {
         username,
         r#type: "user".to_owned(),
@@ -67,12 +67,12 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
     Web {
         table: "opsgenie2",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.api_key.clone()],
+        secrets: vec![section.api_key.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
-            let api = Api { url: &table.url, key: &table.api_key };
+            let api = Api { url: &section.url, key: &section.api_key };
             let alias = alias(&state.id);
             if state.level == Level::Ok {
                 let remark = Remark { note: summary(state, NOTE_CHARS_MAX), ..Remark::default() };
@@ -116,11 +116,11 @@ fn details_of(event: &Event, page: Option<String>) -> Map<String, Value> {
     if let Some(row) = event.data.first() {
         details.insert("Kapacitor Task Name".into(), Value::from(&*row.name));
         // Counting JSON's punctuation too keeps a margin.
-        let mut room = DETAILS_CHARS_MAX.saturating_sub(json!(details).to_string().chars().count());
+        let mut remaining = DETAILS_CHARS_MAX.saturating_sub(json!(details).to_string().chars().count());
         for (name, value) in event.annotations().chain(row.tags.iter()) {
-            if let Some(left) = room.checked_sub(name.chars().count() + value.chars().count()) {
+            if let Some(left) = remaining.checked_sub(name.chars().count() + value.chars().count()) {
                 details.entry(name).or_insert(value.into());
-                room = left;
+                remaining = left;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! `pagerduty`: an incident, by version 1 of PagerDuty's events.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -28,15 +28,15 @@ pub(super) static KIND: Kind = Kind {
 /// An event may have 512 KB, and a character takes up to six bytes in JSON.
 const DETAILS_CHARS_MAX: usize = 80_000;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.pagerduty.clone();
-    let service_key = options.text_or("service-key", &table.service_key)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.pagerduty.clone();
+    let service_key = options.text_or("service-key", &section.service_key)?;
     let member_url = services.url.clone();
     let links = services.links();
 
     Web {
         table: "pagerduty",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![service_key.clone()],
         request: Box::new(move |delivery, _| {
@@ -60,7 +60,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 client_url: links.page(delivery).unwrap_or_else(|| member_url.clone()),
                 ..Event::default()
             };
-            Ok(Some(event.request(Version::One, &table.url)))
+            Ok(Some(event.request(Version::One, &section.url)))
         }),
         refusal: by_status,
     }

@@ -1,6 +1,6 @@
 //! `pagerduty2`: an incident, by version 2 of PagerDuty's events. The event's id is the key that recognises repeats.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::{last_point, summary};
 use crate::options::{Options, objects, push, text};
 use crate::service_test::{Start, Target};
@@ -64,14 +64,14 @@ pub(super) static KIND: Kind = Kind {
 
 fn add_link(links: &mut Value, a: &Args<'_>) -> Result<(), Refused> {
     let href = a.get::<String>(0)?;
-    let texts = a.rest::<String>(1)?;
-    push(links, [json!({ "href": href, "text": texts.into_iter().next().unwrap_or_default() })]);
+    let labels = a.rest::<String>(1)?;
+    push(links, [json!({ "href": href, "text": labels.into_iter().next().unwrap_or_default() })]);
     Ok(())
 }
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.pagerduty2.clone();
-    let routing_key = options.text_or("routing-key", &table.routing_key)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.pagerduty2.clone();
+    let routing_key = options.text_or("routing-key", &section.routing_key)?;
     let member_url = services.url.clone();
     let console = services.links();
     let links = options.objects("links", ["href", "text"])?.into_iter().map(|[href, text]| {
@@ -82,14 +82,14 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 
     Web {
         table: "pagerduty2",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![routing_key.clone()],
         request: Box::new(move |delivery, retry| {
             let event = &delivery.event;
             let state = &delivery.event.state;
             let host = event.tags.get("host").filter(|host| !host.is_empty()).unwrap_or("unknown");
-            let mut sent = Event {
+            let mut message = Event {
                 routing_key: routing_key.clone(),
                 action: if state.level == Level::Ok { Action::Resolve } else { Action::Trigger },
                 incident_key: short_id(&state.id, KEY_CHARS_MAX),
@@ -107,22 +107,22 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             };
 
             if !retry.is_plain() {
-                let about = TemplateData::new(event);
+                let context = TemplateData::new(event);
                 let links = links.iter().map(|(href, text)| {
-                    Ok(Link { href: href.marked(&about)?.to_url(), text: text.render(&about)? })
+                    Ok(Link { href: href.marked(&context)?.to_url(), text: text.render(&context)? })
                 });
                 let own = console
                     .buttons(delivery)
                     .into_iter()
                     .map(|(text, href)| Ok(Link { href, text: text.to_owned() }));
-                sent.links = Some(links.chain(own).collect::<Result<_, DeliveryError>>()?);
+                message.links = Some(links.chain(own).collect::<Result<_, DeliveryError>>()?);
 
                 if state.level != Level::Ok {
-                    sent.payload.custom_details = details(delivery);
+                    message.payload.custom_details = details(delivery);
                 }
             }
 
-            Ok(Some(sent.request(Version::Two, &table.url)))
+            Ok(Some(message.request(Version::Two, &section.url)))
         }),
         refusal: by_status,
     }

@@ -1,6 +1,6 @@
 //! `post`: sends the event as JSON in an HTTP POST.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::destination::Destination;
 use crate::options::{Options, duration, map, switch, text};
 use crate::secrets::hide_in_url;
@@ -64,9 +64,9 @@ fn check(options: &Map<String, Value>) -> Result<(), String> {
 }
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let name = options.text("endpoint")?;
     let endpoint = match services.endpoints.get(&name) {
         Some(endpoint) => endpoint.clone(),
@@ -142,12 +142,12 @@ impl Handler for Post {
         Some(&self.destination)
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let mut headers = self.headers.clone();
             let (url, body) = self.render(delivery, &mut headers)?;
             if let Ok(key) = HeaderValue::from_str(&delivery.key()) {
-                headers.insert(KEY, key);
+                headers.insert(IDEMPOTENCY_KEY, key);
             }
 
             let mut request = self.client.post(url);
@@ -155,8 +155,8 @@ impl Handler for Post {
                 request = request.basic_auth(username, Some(password));
             }
 
-            let answer = http_client::send(request.headers(headers).body(body)).await;
-            http::check(answer.map_err(http::no_answer)?, self.capture).await
+            let response = http_client::send(request.headers(headers).body(body)).await;
+            http::check(response.map_err(http::no_response)?, self.capture).await
         })
     }
 }

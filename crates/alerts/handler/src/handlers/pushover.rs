@@ -1,6 +1,6 @@
 //! `pushover`: a notification on phones and desktops.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::fallback::summary;
 use crate::links::LABEL;
 use crate::markup::Markup;
@@ -38,11 +38,11 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.pushover.clone();
-    let user = options.text_or("user-key", &table.user_key)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.pushover.clone();
+    let user = options.text_or("user-key", &section.user_key)?;
     let given = Message {
-        token: Some(table.token.clone()),
+        token: Some(section.token.clone()),
         user: Some(user.clone()),
         device: options.text("device")?,
         title: options.text("title")?,
@@ -55,9 +55,9 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let links = services.links();
     Web {
         table: "pushover",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.token.clone(), user.clone()],
+        secrets: vec![section.token.clone(), user.clone()],
         request: Box::new(move |delivery, retry| {
             let state = &delivery.event.state;
             // A notification has one URL. If another link takes it, the page goes into the message.
@@ -71,17 +71,20 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
             } else {
                 summary(state, MESSAGE_CHARS_MAX)
             };
-            let mut sent = Message { message, priority: priority(state.level).to_owned(), ..given.clone() };
+            let mut notification =
+                Message { message, priority: priority(state.level).to_owned(), ..given.clone() };
 
             if retry.is_plain() {
-                [&mut sent.title, &mut sent.url, &mut sent.url_title, &mut sent.sound]
-                    .into_iter()
-                    .for_each(String::clear);
+                notification.title.clear();
+                notification.url.clear();
+                notification.url_title.clear();
+                notification.sound.clear();
             } else if let Some((url, title)) = link.filter(|_| !has_url) {
-                (sent.url, sent.url_title) = (url.to_owned(), title.to_owned());
+                notification.url = url.to_owned();
+                notification.url_title = title.to_owned();
             }
 
-            Ok(Some(sent.request(&table.url)))
+            Ok(Some(notification.request(&section.url)))
         }),
         refusal: by_status,
     }

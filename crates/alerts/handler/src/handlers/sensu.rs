@@ -1,9 +1,9 @@
 //! `sensu`: a check result for the socket of a Sensu client, or for the API of a Sensu Go agent.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::links::{FIELD, Links};
-use crate::options::{Options, text, texts, values};
+use crate::options::{Options, strings, text, values};
 use crate::service_test::{Start, Target};
 use crate::template_data::{TemplateData, Text};
 use crate::web::{FAILED, Request, Web, below, by_status, disabled, without_empty};
@@ -25,7 +25,7 @@ pub(super) static KIND: Kind = Kind {
     method: Some(Method { name: "sensu", go: "SensuHandler", ..Method::PLAIN }),
     options: &[
         text("source", &["source"], "Source of the result; a template.").template(),
-        texts("handlers", &["handlers"], "Handlers in Sensu."),
+        strings("handlers", &["handlers"], "Handlers in Sensu."),
         values("metadata", &["metadata"], "Additional fields of the result."),
     ],
     table: "sensu",
@@ -40,19 +40,19 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-const ANSWER_BYTES_MAX: u64 = 1024;
+const RESPONSE_BYTES_MAX: u64 = 1024;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.sensu;
-    let source = Text::parse("source", &options.text_or("source", &table.source)?)?;
-    let handlers = options.texts_or("handlers", &table.handlers)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.sensu;
+    let source = Text::parse("source", &options.text_or("source", &section.source)?)?;
+    let handlers = options.strings_or("handlers", &section.handlers)?;
     let metadata = options.values("metadata")?;
 
-    if !table.enabled {
+    if !section.enabled {
         return disabled("sensu");
     }
 
-    let sensu = Sensu { address: table.addr.clone(), source, handlers, metadata, links: services.links() };
+    let sensu = Sensu { address: section.addr.clone(), source, handlers, metadata, links: services.links() };
     if !sensu.address.contains("://") {
         return Ok(Arc::new(sensu));
     }
@@ -84,18 +84,18 @@ impl Handler for Sensu {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let result = self.result(delivery)?.to_string() + "\n";
-            let answer = self.exchange(result.as_bytes()).await.map_err(|error| {
+            let response = self.exchange(result.as_bytes()).await.map_err(|error| {
                 DeliveryError::retryable(FAILED, os_text(&error)).with("address", &self.address)
             })?;
 
-            match answer.trim() {
+            match response.trim() {
                 "ok" => Ok(()),
                 // The result may have been accepted, so neither a retry nor the fallback follows.
                 "" => Err(DeliveryError::lasting(FAILED, "sensu socket error: closed without a response")),
-                answer => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {answer}"))
+                response => Err(DeliveryError::lasting(FAILED, format!("sensu socket error: {response}"))
                     .caused_by(Cause::Content)),
             }
         })
@@ -152,14 +152,14 @@ impl Sensu {
         Ok(json!({ "check": without_empty(check) }))
     }
 
-    /// Sends the result and returns the answer, which may come without an end of the connection.
+    /// Sends the result and returns the response. After `ok`, the client may leave the connection open.
     async fn exchange(&self, result: &[u8]) -> std::io::Result<String> {
         let mut stream = connect_tcp(&self.address).await?;
         stream.write_all(result).await?;
-        let mut answer = Vec::new();
-        let mut stream = stream.take(ANSWER_BYTES_MAX);
-        while answer != b"ok" && stream.read_buf(&mut answer).await? > 0 {}
-        Ok(String::from_utf8_lossy(&answer).into_owned())
+        let mut response = Vec::new();
+        let mut stream = stream.take(RESPONSE_BYTES_MAX);
+        while response != b"ok" && stream.read_buf(&mut response).await? > 0 {}
+        Ok(String::from_utf8_lossy(&response).into_owned())
     }
 }
 

@@ -1,6 +1,6 @@
 //! `servicenow`: an event for ServiceNow's event management. The message key recognises repeated ones.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::links::FIELD;
 use crate::options::{Options, text, values};
 use crate::secrets::hide_in_url;
@@ -54,15 +54,15 @@ const CHARS_MAX: usize = 100;
 const KEY_CHARS_MAX: usize = 1024;
 const DESCRIPTION_CHARS_MAX: usize = 4000;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.servicenow;
-    let url = options.text_or("url", &table.url)?;
-    let username = options.text_or("username", &table.username)?;
-    let password = options.text_or("password", &table.password)?;
-    let source = options.text_or("source", &table.source)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.servicenow;
+    let url = options.text_or("url", &section.url)?;
+    let username = options.text_or("username", &section.username)?;
+    let password = options.text_or("password", &section.password)?;
+    let source = options.text_or("source", &section.source)?;
     let template = |option| Text::parse(option, &options.text(option)?);
 
-    let texts = [
+    let templates = [
         ("node", template("node")?),
         ("type", template("type")?),
         ("resource", template("resource")?),
@@ -74,27 +74,27 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let links = services.links();
     Web {
         table: "servicenow",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
         request: Box::new(move |delivery, retry| {
-            let about = TemplateData::new(&delivery.event);
+            let context = TemplateData::new(&delivery.event);
             let state = &delivery.event.state;
-            let mut information = if retry.is_plain() { Map::new() } else { information.render(&about)? };
+            let mut information = if retry.is_plain() { Map::new() } else { information.render(&context)? };
             if let Some(url) = links.page(delivery).filter(|_| !retry.is_plain()) {
                 information.entry(FIELD).or_insert(url.into());
             }
 
             let mut record = json!({
                 "source": cut(&source, CHARS_MAX),
-                "message_key": short_id(&key.render(&about)?, KEY_CHARS_MAX),
+                "message_key": short_id(&key.render(&context)?, KEY_CHARS_MAX),
                 "severity": severity(state.level),
                 "description": cut(&state.message, DESCRIPTION_CHARS_MAX),
                 "additional_info": plain(information),
             });
 
-            for (name, text) in &texts {
-                record[*name] = cut(&text.render(&about)?, CHARS_MAX).into();
+            for (name, text) in &templates {
+                record[*name] = cut(&text.render(&context)?, CHARS_MAX).into();
             }
 
             let request = Request::json(&url, &json!({ "records": [without_empty(record)] }));
@@ -109,7 +109,7 @@ fn cut(text: &str, chars_max: usize) -> String {
     text.chars().take(chars_max).collect()
 }
 
-/// JSON in a text, with texts as its only values. Empty without any.
+/// Encodes a JSON object whose values are all strings. Empty if there are none.
 fn plain(information: Map<String, Value>) -> String {
     if information.is_empty() {
         return String::new();
@@ -119,9 +119,9 @@ fn plain(information: Map<String, Value>) -> String {
         Value::String(text) => text,
         other => other.to_string(),
     };
-    let texts: Map<String, Value> =
+    let strings: Map<String, Value> =
         information.into_iter().map(|(name, value)| (name, text(value).into())).collect();
-    Value::Object(texts).to_string()
+    Value::Object(strings).to_string()
 }
 
 fn severity(level: Level) -> &'static str {

@@ -1,11 +1,11 @@
 //! `slack`: a message with an attachment in the colour of the level, by an incoming webhook or `chat.postMessage`.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::DeliveryError;
 use crate::markup::Markup;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
-use crate::services::slack::{Attachment, CHANNEL_ERRORS, CHARS_MAX, Field, Message, refusal, rules};
+use crate::services::slack::{Attachment, CHARS_MAX, Field, Message, Refusal, refusal, rules};
 use crate::settings::chosen;
 use crate::template_data::{TemplateData, Text};
 use crate::web::{Web, no_workspace};
@@ -37,46 +37,47 @@ pub(super) static KIND: Kind = Kind {
 
 const TITLE_CHARS_MAX: usize = 200;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
     let workspace = options.text("workspace")?;
-    let Some(table) =
-        chosen(&services.config.slack, &workspace, |table| (table.workspace.as_str(), table.default))
+    let Some(section) =
+        chosen(&services.config.slack, &workspace, |section| (section.workspace.as_str(), section.default))
             .cloned()
     else {
-        return no_workspace("slack", &workspace, services.config.slack.iter().any(|table| table.enabled));
+        return no_workspace(
+            "slack",
+            &workspace,
+            services.config.slack.iter().any(|section| section.enabled),
+        );
     };
 
     let option = |name, setting: &str| {
-        options.text_or(name, setting).map(|source| Varying::new(name, source, setting))
+        options.text_or(name, setting).map(|source| TemplateOption::new(name, source, setting))
     };
-    let channel = option("channel", &table.channel)?;
-    let username = option("username", &table.username)?;
-    let icon_emoji = option("icon-emoji", &table.icon_emoji)?;
+    let channel = option("channel", &section.channel)?;
+    let username = option("username", &section.username)?;
+    let icon_emoji = option("icon-emoji", &section.icon_emoji)?;
     let channel_varies = channel.template.is_some();
     let messages = services.messages.clone();
-
     let links = services.links();
+
     Web {
         table: "slack",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls {
-            ca: table.ssl_ca,
-            cert: table.ssl_cert,
-            key: table.ssl_key,
-            insecure_skip_verify: table.insecure_skip_verify,
+            ca: section.ssl_ca,
+            cert: section.ssl_cert,
+            key: section.ssl_key,
+            insecure_skip_verify: section.insecure_skip_verify,
             ..Tls::default()
         },
-        secrets: vec![table.url.clone(), table.token.clone()],
+        secrets: vec![section.url.clone(), section.token.clone()],
         request: Box::new(move |delivery, retry| {
-            let about = TemplateData::new(&delivery.event);
+            let context = TemplateData::new(&delivery.event);
             let state = &delivery.event.state;
             let plain = retry.is_plain();
-            let is_unknown = retry
-                .refusal
-                .as_ref()
-                .is_some_and(|why| CHANNEL_ERRORS.iter().any(|code| why.contains(code)));
+            let is_unknown = retry.refusal.as_deref().map(Refusal::classify) == Some(Refusal::Channel);
             let channel = channel
-                .render(&about, is_unknown)
+                .render(&context, is_unknown)
                 .or_else(|error| if plain { Ok(channel.default.clone()) } else { Err(error) })?;
 
             let message = Markup::Slack.escape(&messages.for_attempt(&delivery.event, retry), CHARS_MAX);
@@ -108,11 +109,11 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 channel: Some(channel),
                 text: Some(String::new()),
                 attachments: vec![attachment],
-                username: Some(username.render(&about, plain)?),
-                icon_emoji: Some(icon_emoji.render(&about, plain)?),
+                username: Some(username.render(&context, plain)?),
+                icon_emoji: Some(icon_emoji.render(&context, plain)?),
                 ..Message::default()
             };
-            Ok(Some(message.request(&table.url, &table.token)))
+            Ok(Some(message.request(&section.url, &section.token)))
         }),
         refusal,
     }
@@ -120,18 +121,18 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
 }
 
 /// An option that is a template, or any literal string as in Kapacitor.
-struct Varying {
+struct TemplateOption {
     template: Option<Text>,
     /// The literal. For a template, what replaces it if it renders nothing, and in the fallback.
     default: String,
 }
 
-impl Varying {
-    fn new(name: &str, source: String, setting: &str) -> Varying {
+impl TemplateOption {
+    fn new(name: &str, source: String, setting: &str) -> TemplateOption {
         match source.contains("{{").then(|| Text::parse(name, &source)) {
             Some(Ok(template)) => {
                 let default = if setting.contains("{{") { "" } else { setting };
-                return Varying { template: Some(template), default: default.to_owned() };
+                return TemplateOption { template: Some(template), default: default.to_owned() };
             }
             Some(Err(error)) => {
                 tracing::warn!(option = name, err = %error, "a handler option is not a valid template and is used literally");
@@ -139,12 +140,12 @@ impl Varying {
             None => {}
         }
 
-        Varying { template: None, default: source }
+        TemplateOption { template: None, default: source }
     }
 
-    fn render(&self, about: &TemplateData<'_>, use_default: bool) -> Result<String, DeliveryError> {
+    fn render(&self, context: &TemplateData<'_>, use_default: bool) -> Result<String, DeliveryError> {
         let template = self.template.as_ref().filter(|_| !use_default);
-        let text = template.map(|template| template.render(about)).transpose()?.unwrap_or_default();
+        let text = template.map(|template| template.render(context)).transpose()?.unwrap_or_default();
         Ok(if text.trim_matches(['#', '@', ':', ' ']).is_empty() { self.default.clone() } else { text })
     }
 }

@@ -1,13 +1,13 @@
 //! `smtp`: the event's message and details as an e-mail.
 
-use super::{Built, Kind, Method, Retry, Services};
+use super::{BuildResult, Kind, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::fallback::summary;
 use crate::links::LABEL;
 use crate::mail::addresses::{split, split_rendered};
 use crate::markup::text_to_html;
 use crate::message::has_no_task;
-use crate::options::{Options, append, texts};
+use crate::options::{Options, append, strings};
 use crate::service_test::{Start, Target};
 use crate::services::email::{self, Mail};
 use crate::template_data::{TemplateData, Text};
@@ -26,8 +26,8 @@ pub(super) static KIND: Kind = Kind {
         ..Method::PLAIN
     }),
     options: &[
-        texts("to", &["to"], "Recipients; defaults to those in the configuration. Each string may list several, separated by `,` or `;`.").set_by(append),
-        texts("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append).template(),
+        strings("to", &["to"], "Recipients; defaults to those in the configuration. Each string may list several, separated by `,` or `;`.").set_by(append),
+        strings("to-field", &["toTemplates"], "Templates of additional recipients.").set_by(append).template(),
     ],
     table: "smtp",
     test: &[
@@ -38,13 +38,13 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.smtp.clone();
-    let to = options.texts("to")?;
-    let templates = Text::parse_all("to", &options.texts("to-field")?)?;
-    let default_templates = Text::parse_all("to", &table.to_templates)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.smtp.clone();
+    let to = options.strings("to")?;
+    let templates = Text::parse_all("to", &options.strings("to-field")?)?;
+    let default_templates = Text::parse_all("to", &section.to_templates)?;
 
-    if !table.enabled {
+    if !section.enabled {
         return disabled("smtp");
     }
 
@@ -53,10 +53,10 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let compose = move |delivery: &Delivery, retry: &Retry| {
         let mut recipients = addresses(&to, &templates, delivery)?;
         if recipients.is_empty() {
-            recipients = addresses(&table.to, &default_templates, delivery)?;
+            recipients = addresses(&section.to, &default_templates, delivery)?;
         }
         let content = content(&delivery.event, retry.is_plain(), links.page(delivery));
-        Ok(Mail { from: table.from.clone(), to: recipients, ..content })
+        Ok(Mail { from: section.from.clone(), to: recipients, ..content })
     };
     email::handler(pool, services, Box::new(compose))
 }
@@ -103,10 +103,10 @@ fn with_labels(event: &Event, text: &str) -> String {
 }
 
 fn addresses(to: &[String], templates: &[Text], delivery: &Delivery) -> Result<Vec<String>, DeliveryError> {
-    let about = TemplateData::new(&delivery.event);
+    let context = TemplateData::new(&delivery.event);
     let mut addresses: Vec<String> = to.iter().flat_map(|list| split(list)).collect();
     for template in templates {
-        addresses.extend(split_rendered(&template.marked(&about)?));
+        addresses.extend(split_rendered(&template.marked(&context)?));
     }
     Ok(addresses)
 }
@@ -130,7 +130,9 @@ mod tests {
         ] {
             let mut delivery = service_test::sample();
             let event = Arc::make_mut(&mut delivery.event);
-            (event.node, event.via, event.state.details) = (node.into(), via, details.into());
+            event.node = node.into();
+            event.via = via;
+            event.state.details = details.into();
             event.tags = TagSet::new([("pod", "<p>")]);
             event.fields = vec![("runbook".into(), Value::Str("r".into()))];
 

@@ -2,7 +2,7 @@
 
 mod ber;
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::error::os_text;
 use crate::options::{Options, objects, push, text};
 use crate::service_test::{Start, Target};
@@ -81,9 +81,9 @@ fn validate(options: &Map<String, Json>) -> Result<(), String> {
     Ok(())
 }
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.snmptrap;
-    if !table.enabled {
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.snmptrap;
+    if !section.enabled {
         return disabled("snmptrap");
     }
 
@@ -95,7 +95,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let data =
         data.iter().map(|[name, kind, value]| Ok((oid(name)?, kind.clone(), Text::parse("data", value)?)));
     let data = data.collect::<Result<_, Error>>()?;
-    Ok(Arc::new(Trap { address: table.addr.clone(), community: table.community.clone(), trap, data }))
+    Ok(Arc::new(Trap { address: section.addr.clone(), community: section.community.clone(), trap, data }))
 }
 
 struct Trap {
@@ -111,7 +111,7 @@ impl Handler for Trap {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let message = self.message(delivery)?;
             self.send(&message).await.map_err(|error| {
@@ -123,17 +123,17 @@ impl Handler for Trap {
 
 impl Trap {
     fn message(&self, delivery: &Delivery) -> Result<Vec<u8>, DeliveryError> {
-        let about = TemplateData::new(&delivery.event);
+        let context = TemplateData::new(&delivery.event);
         let mut values = Vec::new();
         for (oid, kind, value) in &self.data {
-            let text = value.render(&about)?;
+            let text = value.render(&context)?;
             let value = Value::parse(kind, &text).ok_or_else(|| {
                 DeliveryError::lasting(FAILED, format!("{text:?} is not a value of the SNMP type {kind:?}"))
             })?;
             values.push((oid, value));
         }
 
-        // The receiver needs no number, but the same trap has the same.
+        // The request ID derives from the idempotency key, so a retry has the same one.
         let request = i64::from(xxhash_rust::xxh3::xxh3_64(delivery.key().as_bytes()) as i32 & i32::MAX);
         Ok(ber::trap(&self.community, request, &self.trap, &values))
     }

@@ -1,6 +1,6 @@
 //! `sns`: a message to a topic, an endpoint or a phone number in Amazon SNS.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::fallback::summary;
 use crate::links::Links;
 use crate::markup::Markup;
@@ -36,23 +36,23 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.sns.clone();
-    let target = options.text_or("target", &table.target)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.sns.clone();
+    let target = options.text_or("target", &section.target)?;
     let subject = options.text("subject")?;
     let attributes = options.map("attributes")?;
 
-    if !table.enabled {
+    if !section.enabled {
         return disabled("sns");
     }
 
     let settings = Settings {
-        region: sns::region(&table.region, &target)?,
-        access_key: table.access_key,
-        secret_key: table.secret_key,
-        profile: table.profile,
+        region: sns::region(&section.region, &target)?,
+        access_key: section.access_key,
+        secret_key: section.secret_key,
+        profile: section.profile,
     };
-    let aws = sns::client(settings, table.url, String::new())?;
+    let aws = sns::client(settings, section.url, String::new())?;
     Ok(Arc::new(Sns { aws, target, subject, attributes, links: services.links() }))
 }
 
@@ -69,7 +69,7 @@ impl Handler for Sns {
         LIMITS
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         let event = &delivery.event;
         let state = &delivery.event.state;
         let runbook = event.runbook().map(|url| format!("\nRunbook: {url}")).unwrap_or_default();

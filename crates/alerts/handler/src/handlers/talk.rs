@@ -1,6 +1,6 @@
 //! `talk`: a message in Talk (Jianliao), by a webhook.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::options::Options;
 use crate::service_test::{Start, Target};
 use crate::web::{Request, Web, by_status};
@@ -21,17 +21,17 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(_: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.talk.clone();
+fn build(_: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.talk.clone();
     Web {
         table: "talk",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.url.clone()],
+        secrets: vec![section.url.clone()],
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
-            let body = json!({ "title": state.id, "text": state.message, "authorName": table.author_name });
-            Ok(Some(Request::json(&table.url, &body)))
+            let body = json!({ "title": state.id, "text": state.message, "authorName": section.author_name });
+            Ok(Some(Request::json(&section.url, &body)))
         }),
         refusal: by_status,
     }

@@ -1,6 +1,6 @@
-//! `tcp`: sends the event as JSON over a connection of its own.
+//! `tcp`: sends the event as JSON over a new connection.
 
-use super::{Attempt, Built, Handler, Kind, Limits, Method, Retry, Services};
+use super::{AttemptFuture, BuildResult, Handler, Kind, Limits, Method, Retry, Services};
 use crate::DeliveryError;
 use crate::error::os_text;
 use crate::options::{Options, text};
@@ -26,7 +26,7 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, _: &Services) -> Built {
+fn build(options: &Options<'_>, _: &Services) -> BuildResult {
     Ok(Arc::new(Tcp { address: options.needed_text("address")? }))
 }
 
@@ -39,7 +39,7 @@ impl Handler for Tcp {
         Limits { timeout: Duration::from_secs(10), concurrency_max: 4, attempts_max: None }
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, _: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let failed = |what: &'static str, error: &str| {
                 DeliveryError::retryable(what, error).with("address", &self.address)

@@ -1,6 +1,6 @@
 //! `teams`: a card in a channel of Microsoft Teams.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::Error;
 use crate::links::LABEL;
 use crate::markup::Markup;
@@ -36,9 +36,9 @@ pub(super) static KIND: Kind = Kind {
 
 const SUMMARY_CHARS_MAX: usize = 70;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = &services.config.teams;
-    let url = options.text_or("channel-url", &table.channel_url)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = &services.config.teams;
+    let url = options.text_or("channel-url", &section.channel_url)?;
     let is_adaptive = match options.text("card")?.as_str() {
         "adaptive" => true,
         "" => url.contains("/workflows/"),
@@ -54,15 +54,15 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
     let links = services.links();
     Web {
         table: "teams",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![url.clone()],
         request: Box::new(move |delivery, retry| {
             let message = messages.with_runbook(&delivery.event, retry);
             let page = links.page(delivery).filter(|_| !retry.is_plain());
             let title = title(delivery.event.state.level, &messages.id(&delivery.event));
-
             let state = &delivery.event.state;
+
             if !is_adaptive {
                 return Ok(Some(Request::json(&url, &message_card(state, &title, &message, page))));
             }

@@ -1,6 +1,6 @@
 //! `telegram`: a message by the bot API.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::Error;
 use crate::markup::Markup;
 use crate::options::{Options, id, int, switch, text};
@@ -40,24 +40,24 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.telegram.clone();
-    let chat = options.id_or("chat-id", &table.chat_id)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.telegram.clone();
+    let chat = options.id_or("chat-id", &section.chat_id)?;
     let thread = Some(options.int("thread-id")?).filter(|id| *id != 0);
-    let parse_mode = options.text_or("parse-mode", &table.parse_mode)?;
+    let parse_mode = options.text_or("parse-mode", &section.parse_mode)?;
     let markup = telegram::markup(&parse_mode).ok_or_else(|| {
         Error::Invalid(format!("parseMode {parse_mode} is not valid, please use 'Markdown' or 'HTML'"))
     })?;
     let messages = services.messages.clone();
-
     let links = services.links();
-    let no_preview = options.flag("disable-web-page-preview")? || table.disable_web_page_preview;
-    let silent = options.flag("disable-notification")? || table.disable_notification;
+    let no_preview = options.flag("disable-web-page-preview")? || section.disable_web_page_preview;
+    let silent = options.flag("disable-notification")? || section.disable_notification;
+
     Web {
         table: "telegram",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.token.clone()],
+        secrets: vec![section.token.clone()],
         request: Box::new(move |delivery, retry| {
             let (markup, parse_mode) =
                 if retry.is_plain() { (Markup::Plain, "") } else { (markup, parse_mode.as_str()) };
@@ -70,7 +70,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 disable_web_page_preview: no_preview,
                 disable_notification: silent,
             };
-            Ok(Some(message.request(&format!("{}{}", table.url, table.token))))
+            Ok(Some(message.request(&format!("{}{}", section.url, section.token))))
         }),
         refusal: by_status,
     }

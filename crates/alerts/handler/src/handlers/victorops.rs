@@ -1,6 +1,6 @@
 //! `victorops`: an incident in VictorOps, now Splunk On-Call.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::links::FIELD;
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
@@ -25,21 +25,21 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.victorops.clone();
-    let routing_key = options.text_or("routing-key", &table.routing_key)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.victorops.clone();
+    let routing_key = options.text_or("routing-key", &section.routing_key)?;
     let links = services.links();
     Web {
         table: "victorops",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.api_key.clone()],
+        secrets: vec![section.api_key.clone()],
         request: Box::new(move |delivery, _| {
             let state = &delivery.event.state;
             let data = data(delivery);
             let mut custom_fields = Map::new();
             custom_fields
-                .insert("data".to_owned(), if table.json_data { data } else { data.to_string().into() });
+                .insert("data".to_owned(), if section.json_data { data } else { data.to_string().into() });
 
             for (name, text) in delivery.event.annotations() {
                 let kind = if Some(text) == delivery.event.runbook() { 'u' } else { 's' };
@@ -57,7 +57,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 monitoring_tool: "kapacitor".to_owned(),
                 custom_fields,
             };
-            message.request(&table.url, &table.api_key, &routing_key).map(Some)
+            message.request(&section.url, &section.api_key, &routing_key).map(Some)
         }),
         refusal,
     }

@@ -1,6 +1,6 @@
 //! `webex`: a message from a bot to a room in Webex.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::options::{Options, text};
 use crate::service_test::{Start, Target};
 use crate::services::webex::{MESSAGE_BYTES_MAX, Message, escaped, markup};
@@ -22,23 +22,23 @@ pub(super) static KIND: Kind = Kind {
     build,
 };
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.webex.clone();
-    let room = options.text_or("room-id", &table.room_id)?;
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.webex.clone();
+    let room = options.text_or("room-id", &section.room_id)?;
     let messages = services.messages.clone();
     let links = services.links();
 
     Web {
         table: "webex",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
-        secrets: vec![table.token.clone()],
+        secrets: vec![section.token.clone()],
         request: Box::new(move |delivery, retry| {
             let markup = markup(retry.is_plain());
             let message = messages.with_runbook(&delivery.event, retry);
             let text =
                 links.append(delivery, (markup, MESSAGE_BYTES_MAX), |max| escaped(markup, &message, max));
-            Ok(Some(Message { room_id: room.clone(), text, markup }.request(&table.url, &table.token)))
+            Ok(Some(Message { room_id: room.clone(), text, markup }.request(&section.url, &section.token)))
         }),
         refusal: by_status,
     }

@@ -1,6 +1,6 @@
 //! `zenoss`: an event for the router of a Zenoss server.
 
-use super::{Built, Kind, Method, Services};
+use super::{BuildResult, Kind, Method, Services};
 use crate::DeliveryError;
 use crate::links::FIELD;
 use crate::options::{Options, int, text, values};
@@ -61,20 +61,20 @@ pub(super) static KIND: Kind = Kind {
 const SUMMARY_CHARS_MAX: usize = 256;
 const MESSAGE_CHARS_MAX: usize = 4096;
 
-fn build(options: &Options<'_>, services: &Services) -> Built {
-    let table = services.config.zenoss.clone();
-    let url = options.text_or("url", &table.url)?;
-    let username = options.text_or("username", &table.username)?;
-    let password = options.text_or("password", &table.password)?;
-    let action = options.text_or("action", &table.action)?;
-    let method = options.text_or("method", &table.method)?;
-    let kind = options.text_or("type", &table.kind)?;
-    let tid = Some(options.int("tid")?).filter(|tid| *tid != 0).unwrap_or(table.tid);
+fn build(options: &Options<'_>, services: &Services) -> BuildResult {
+    let section = services.config.zenoss.clone();
+    let url = options.text_or("url", &section.url)?;
+    let username = options.text_or("username", &section.username)?;
+    let password = options.text_or("password", &section.password)?;
+    let action = options.text_or("action", &section.action)?;
+    let method = options.text_or("method", &section.method)?;
+    let kind = options.text_or("type", &section.kind)?;
+    let tid = Some(options.int("tid")?).filter(|tid| *tid != 0).unwrap_or(section.tid);
 
     let template = |option, default: &str| Text::parse(option, &options.text_or(option, default)?);
     let summary = template("summary", "{{ .Message }}")?;
 
-    // Zenoss wants them all, empty or not.
+    // Zenoss requires these fields even if they are empty.
     let needed = [
         ("device", template("device", "")?),
         ("component", template("component", "")?),
@@ -82,30 +82,30 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
         ("evclass", template("eventclass", "")?),
     ];
 
-    let collector = template("collector", &table.collector)?;
+    let collector = template("collector", &section.collector)?;
     let message = template("message", "")?;
     let custom = Values::parse(options.values("customField")?)?;
     let links = services.links();
 
     Web {
         table: "zenoss",
-        enabled: table.enabled,
+        enabled: section.enabled,
         tls: Tls::default(),
         secrets: vec![password.clone()],
         request: Box::new(move |delivery, retry| {
-            let about = TemplateData::new(&delivery.event);
+            let context = TemplateData::new(&delivery.event);
             let cut = |text: String, chars_max| text.chars().take(chars_max).collect::<String>();
             let mut data = json!({
-                "summary": cut(summary.render(&about)?, SUMMARY_CHARS_MAX),
-                "severity": severity(&table.severity_map, delivery.event.state.level),
+                "summary": cut(summary.render(&context)?, SUMMARY_CHARS_MAX),
+                "severity": severity(&section.severity_map, delivery.event.state.level),
             });
 
             for (name, text) in &needed {
-                data[*name] = text.render(&about)?.into();
+                data[*name] = text.render(&context)?.into();
             }
 
-            let collector = collector.render(&about)?;
-            let message = cut(message.render(&about)?, MESSAGE_CHARS_MAX);
+            let collector = collector.render(&context)?;
+            let message = cut(message.render(&context)?, MESSAGE_CHARS_MAX);
             for (name, text) in [("collector", collector), ("message", message)] {
                 if !text.is_empty() {
                     data[name] = text.into();
@@ -116,7 +116,7 @@ fn build(options: &Options<'_>, services: &Services) -> Built {
                 data[FIELD] = url.into();
             }
 
-            for (name, value) in custom.render(&about)? {
+            for (name, value) in custom.render(&context)? {
                 data[name] = unpacked(value);
             }
 
@@ -143,15 +143,15 @@ fn severity(map: &SeverityMap, level: Level) -> Value {
     }
 }
 
-/// The JSON that a text holds, if it does.
+/// Parses a string that holds a JSON object or array.
 fn unpacked(value: Value) -> Value {
     let json = value.as_str().filter(|text| text.starts_with(['{', '[']));
     json.and_then(|text| serde_json::from_str(text).ok()).unwrap_or(value)
 }
 
-/// The router answers 200 also when it did not take the event.
-fn refusal(answer: &Value) -> Option<DeliveryError> {
-    let result = answer.get("result")?;
+/// The router responds with 200 even if it has rejected the event.
+fn refusal(response: &Value) -> Option<DeliveryError> {
+    let result = response.get("result")?;
     let failed = result.get("success") == Some(&Value::Bool(false));
     failed.then(|| {
         let why = result.get("msg").and_then(Value::as_str).unwrap_or("Zenoss did not accept the event");

@@ -39,7 +39,7 @@ impl Server {
     /// The port on which mail servers expect TLS from the first byte.
     pub const IMPLICIT_TLS_PORT: u16 = 465;
 
-    /// That of `[smtp]`.
+    /// The server in `[smtp]`.
     pub fn configured(config: &Config) -> Result<Server, Error> {
         let settings = config.smtp.clone();
         let port = u16::try_from(settings.port)

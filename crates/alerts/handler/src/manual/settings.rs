@@ -1,9 +1,9 @@
-//! The settings of a service, as its table of the configuration declares them.
+//! The settings of a service, as its section of the configuration declares them.
 
 use config::{Config, Shape, Table};
 use std::fmt::{Result, Write};
 
-/// Writes the table of settings with their variables.
+/// Writes the table of settings with their environment variables.
 pub(super) fn write(page: &mut String, table: &str) -> Result {
     let config = Config::default();
     let mut settings = config.fields().iter().zip(config.settings());
@@ -44,7 +44,7 @@ fn rows(page: &mut String, path: &str, variable: &str, table: &dyn Table) -> Res
     Ok(())
 }
 
-/// A key as it stands in variables.
+/// A key as it appears in environment variables.
 fn part(key: &str) -> String {
     key.replace('-', "_").to_uppercase()
 }

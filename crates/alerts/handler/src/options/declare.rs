@@ -20,7 +20,7 @@ pub struct OptionDef {
     pub alias: &'static str,
     /// Its strings are rendered as templates.
     pub is_template: bool,
-    /// Returns the value as answers may show it. `None` for an option that is no secret.
+    /// Redacts the value for API responses. `None` if the option is not a secret.
     pub hide: Option<fn(&Value) -> Value>,
 }
 
@@ -56,7 +56,7 @@ impl OptionDef {
         self
     }
 
-    /// Answers do not show the value.
+    /// API responses hide the value.
     pub(crate) const fn secret(self) -> OptionDef {
         self.hidden_by(secrets::hide)
     }
@@ -79,11 +79,11 @@ pub(crate) const fn id(name: &'static str, properties: Names, about: &'static st
 }
 
 /// In a script, the arguments of the last call count.
-pub(crate) const fn texts(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
+pub(crate) const fn strings(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     OptionDef::new(name, OptionKind::Texts, properties, replace, about)
 }
 
-/// In a script, a property without arguments switches it on.
+/// In a script, a property without arguments enables it.
 pub(crate) const fn switch(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     OptionDef::new(name, OptionKind::Flag, properties, flag, about)
 }
@@ -115,7 +115,7 @@ pub(crate) const fn duration(name: &'static str, properties: Names, about: &'sta
     OptionDef::new(name, OptionKind::Duration, properties, field::<args::Duration>, about)
 }
 
-/// In a script, each call adds a name and a text.
+/// In a script, each call adds a name and a string.
 pub(crate) const fn map(name: &'static str, properties: Names, about: &'static str) -> OptionDef {
     OptionDef::new(name, OptionKind::Map, properties, add_pair::<String>, about)
 }
@@ -127,12 +127,12 @@ pub(crate) const fn values(name: &'static str, properties: Names, about: &'stati
 
 pub(crate) const fn objects(
     name: &'static str,
-    members: Names,
+    fields: Names,
     properties: Names,
     set: Setter,
     about: &'static str,
 ) -> OptionDef {
-    OptionDef::new(name, OptionKind::Objects(members), properties, set, about)
+    OptionDef::new(name, OptionKind::Objects(fields), properties, set, about)
 }
 
 fn replace(option: &mut Value, a: &Args<'_>) -> Result<(), Refused> {

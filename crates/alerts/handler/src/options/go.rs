@@ -4,17 +4,17 @@ use super::OptionKind;
 use serde_json::Value;
 
 /// Checks the type of a value that is not null. Strings for durations and modes are read later.
-pub(super) fn unfit(name: &str, kind: OptionKind, value: &Value) -> Vec<String> {
-    let one =
+pub(super) fn type_errors(name: &str, kind: OptionKind, value: &Value) -> Vec<String> {
+    let error_if =
         |wrong: bool, expected| wrong.then(|| unconvertible(name, expected, value)).into_iter().collect();
     match kind {
-        OptionKind::Text => one(!value.is_string(), "string"),
-        OptionKind::Id => one(!value.is_string() && !value.is_i64(), "string"),
-        OptionKind::Flag => one(!value.is_boolean(), "bool"),
-        OptionKind::Int => one(!value.is_number(), "int64"),
-        OptionKind::Choice(_) => one(!value.is_number() && !value.is_string(), "uint8"),
-        OptionKind::Duration => one(!value.is_number() && !value.is_string(), "time.Duration"),
-        OptionKind::Mode => one(!value.is_number() && !value.is_string(), "fs.FileMode"),
+        OptionKind::Text => error_if(!value.is_string(), "string"),
+        OptionKind::Id => error_if(!value.is_string() && !value.is_i64(), "string"),
+        OptionKind::Flag => error_if(!value.is_boolean(), "bool"),
+        OptionKind::Int => error_if(!value.is_number(), "int64"),
+        OptionKind::Choice(_) => error_if(!value.is_number() && !value.is_string(), "uint8"),
+        OptionKind::Duration => error_if(!value.is_number() && !value.is_string(), "time.Duration"),
+        OptionKind::Mode => error_if(!value.is_number() && !value.is_string(), "fs.FileMode"),
         OptionKind::Texts => match value {
             Value::Array(items) => {
                 let wrong = items.iter().enumerate().filter(|(_, item)| !item.is_string() && !item.is_null());
@@ -23,18 +23,20 @@ pub(super) fn unfit(name: &str, kind: OptionKind, value: &Value) -> Vec<String> 
             other => vec![format!("'{name}': source data must be an array or slice, got {}", go_kind(other))],
         },
         OptionKind::Map => match value {
-            Value::Object(members) => {
-                let wrong = members.iter().filter(|(_, item)| !item.is_string() && !item.is_null());
+            Value::Object(fields) => {
+                let wrong = fields.iter().filter(|(_, item)| !item.is_string() && !item.is_null());
                 wrong.map(|(key, item)| unconvertible(&format!("{name}[{key}]"), "string", item)).collect()
             }
             other => vec![no_map(name, other)],
         },
         OptionKind::Values if value.is_object() => Vec::new(),
         OptionKind::Values => vec![no_map(name, value)],
-        OptionKind::Objects(members) => match value {
+        OptionKind::Objects(fields) => match value {
             Value::Array(items) => {
                 let items = items.iter().enumerate();
-                items.flat_map(|(at, item)| unfit_object(&format!("{name}[{at}]"), members, item)).collect()
+                items
+                    .flat_map(|(at, item)| object_type_errors(&format!("{name}[{at}]"), fields, item))
+                    .collect()
             }
             other => vec![format!("'{name}': source data must be an array or slice, got {}", go_kind(other))],
         },
@@ -45,10 +47,10 @@ fn no_map(name: &str, value: &Value) -> String {
     format!("'{name}' expected a map, got '{}'", go_kind(value))
 }
 
-fn unfit_object(name: &str, members: &[&str], value: &Value) -> Vec<String> {
+fn object_type_errors(name: &str, fields: &[&str], value: &Value) -> Vec<String> {
     let Value::Object(given) = value else { return vec![no_map(name, value)] };
     let (known, unknown): (Vec<_>, Vec<_>) =
-        given.iter().partition(|(key, _)| members.iter().any(|member| super::is_same(member, key)));
+        given.iter().partition(|(key, _)| fields.iter().any(|field| super::is_same(field, key)));
     let wrong = known.into_iter().filter(|(_, value)| !value.is_string() && !value.is_null());
     let mut problems: Vec<String> =
         wrong.map(|(key, value)| unconvertible(&format!("{name}.{key}"), "string", value)).collect();
@@ -98,10 +100,10 @@ fn go_value(value: &Value) -> String {
             let items: Vec<String> = items.iter().map(go_value).collect();
             format!("[{}]", items.join(" "))
         }
-        Value::Object(members) => {
-            let members: Vec<String> =
-                members.iter().map(|(key, value)| format!("{key}:{}", go_value(value))).collect();
-            format!("map[{}]", members.join(" "))
+        Value::Object(fields) => {
+            let fields: Vec<String> =
+                fields.iter().map(|(key, value)| format!("{key}:{}", go_value(value))).collect();
+            format!("map[{}]", fields.join(" "))
         }
         plain => plain.to_string(),
     }
@@ -113,7 +115,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn in_the_words_of_the_original() {
+    fn errors_match_kapacitors() {
         for (kind, value, expected) in [
             (OptionKind::Text, json!("x"), ""),
             (
@@ -166,7 +168,7 @@ mod tests {
                  'o[0]' has invalid keys: b",
             ),
         ] {
-            assert_eq!(unfit("o", kind, &value).join("; "), expected, "{value}");
+            assert_eq!(type_errors("o", kind, &value).join("; "), expected, "{value}");
         }
     }
 }

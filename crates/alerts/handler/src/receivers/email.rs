@@ -44,10 +44,10 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
     Sender {
         kind: KIND,
-        connect: Box::new(move |services, surroundings| {
+        connect: Box::new(move |services, context| {
             let pool = Pool::new(server, &services.clients, Duration::ZERO)?;
             let compose =
-                move |delivery: &Delivery, retry: &Retry| Ok(mail.get(&surroundings.group(delivery, retry)?));
+                move |delivery: &Delivery, retry: &Retry| Ok(mail.get(&context.group(delivery, retry)?));
             email::handler(pool, services, Box::new(compose))
         }),
     }
@@ -67,10 +67,13 @@ fn server(s: &Settings<'_>) -> Server {
 
     let (host, port) = address.unwrap_or_default();
     let requires_tls = flag("require_tls").unwrap_or(true);
-    let security = match flag("force_implicit_tls").unwrap_or(port == Server::IMPLICIT_TLS_PORT) {
-        true => Security::Implicit,
-        false if requires_tls => Security::StartTls,
-        false => Security::None,
+    let has_implicit_tls = flag("force_implicit_tls").unwrap_or(port == Server::IMPLICIT_TLS_PORT);
+    let security = if has_implicit_tls {
+        Security::Implicit
+    } else if requires_tls {
+        Security::StartTls
+    } else {
+        Security::None
     };
 
     let section = if s.own.value("tls_config").is_some() {

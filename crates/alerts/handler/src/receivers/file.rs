@@ -29,11 +29,11 @@ pub fn read_with(
 
     let (routes, mut found) = Routes::read(document);
     // The message names the template's own file and line.
-    found
-        .errors
-        .iter_mut()
-        .filter(|one| one.path.first().is_some_and(|top| top == "templates"))
-        .for_each(|one| one.path.truncate(1));
+    for problem in &mut found.errors {
+        if problem.path.first().is_some_and(|top| top == "templates") {
+            problem.path.truncate(1);
+        }
+    }
 
     let findings = super::check(&routes, found);
     problems.extend(findings.errors);
@@ -46,7 +46,7 @@ pub fn parse(text: &str) -> Result<Routes, String> {
     let mut document = document(text, &mut Vec::new())?;
     document["templates"] = Value::Null;
     let (routes, Findings { errors: mut problems, .. }) = Routes::read(document);
-    problems.retain(|one| one.path.first().is_some_and(|top| top == "route"));
+    problems.retain(|problem| problem.path.first().is_some_and(|top| top == "route"));
     if problems.is_empty() { Ok(routes) } else { Err(located(text, &problems).join("\n")) }
 }
 
@@ -67,7 +67,7 @@ fn located(text: &str, problems: &[Problem]) -> Vec<String> {
     problems.into_iter().map(describe).collect()
 }
 
-/// Settings that are no secrets, but may come from files too.
+/// Settings that are not secrets, but may come from files too.
 const READ_FROM_FILES: [&str; 2] = ["chat_id", "username"];
 
 /// Replaces `password_file` and `password_env` by `password`, and so on.
@@ -81,11 +81,11 @@ fn inline_secrets(
         Value::Array(items) => {
             items.iter_mut().enumerate().map(|(at, item)| (at.to_string(), item)).collect()
         }
-        Value::Object(members) => {
+        Value::Object(fields) => {
             if path.first().is_some_and(|top| top == "global" || top == "receivers") {
-                resolve_references(members, path, secrets, problems);
+                resolve_references(fields, path, secrets, problems);
             }
-            members.iter_mut().map(|(key, member)| (key.clone(), member)).collect()
+            fields.iter_mut().map(|(key, field)| (key.clone(), field)).collect()
         }
         _ => return,
     };
@@ -98,7 +98,7 @@ fn inline_secrets(
 }
 
 fn resolve_references(
-    members: &mut Map<String, Value>,
+    fields: &mut Map<String, Value>,
     path: &[String],
     secrets: Secrets<'_>,
     problems: &mut Vec<Problem>,
@@ -113,29 +113,29 @@ fn resolve_references(
         }))
     };
 
-    for key in members.keys().cloned().collect::<Vec<_>>() {
+    for key in fields.keys().cloned().collect::<Vec<_>>() {
         let Some(setting) = key.strip_suffix("_file").or(key.strip_suffix("_env")) else { continue };
         let is_plain =
             READ_FROM_FILES.contains(&setting) && ["telegram_configs", "basic_auth"].contains(&list);
 
         // Members read the files of TLS themselves, so that certificates can be renewed.
         if is_plain || is_secret(list, setting) && !list.ends_with("tls_config") {
-            let reference = members.shift_remove(&key).unwrap_or_default();
+            let reference = fields.shift_remove(&key).unwrap_or_default();
             if let Some(reference) = reference.as_str().filter(|reference| !reference.is_empty()) {
-                members.insert(setting.to_owned(), resolve(&key, reference));
+                fields.insert(setting.to_owned(), resolve(&key, reference));
             }
         }
     }
 
     if path.iter().rev().nth(1).is_some_and(|key| key == "http_headers")
-        && let Some(Value::Array(files)) = members.shift_remove("files")
-        && let Value::Array(values) = members.entry("secrets").or_insert(json!([]))
+        && let Some(Value::Array(files)) = fields.shift_remove("files")
+        && let Value::Array(values) = fields.entry("secrets").or_insert(json!([]))
     {
         values.extend(files.iter().map(|file| resolve("files", file.as_str().unwrap_or_default())));
     }
 }
 
-/// Replaces each glob pattern by the names and texts of its files.
+/// Replaces each glob pattern by the names and contents of its files.
 fn inline_templates(
     entries: &[Value],
     directory: &Path,

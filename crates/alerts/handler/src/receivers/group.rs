@@ -1,4 +1,4 @@
-//! One attempt to notify an integration of a group: what its settings are rendered for.
+//! The context in which an integration's settings are rendered: one attempt to notify it of a group.
 
 use crate::handlers::{Retry, Services};
 use crate::links::{LABEL, Links};
@@ -13,8 +13,8 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 use template::{Marked, Origin};
 
-/// What all notifications of an integration share.
-pub(super) struct Surroundings {
+/// The context that all notifications of an integration share.
+pub(super) struct IntegrationContext {
     links: Links,
     /// `external-url`, or else the URL of this member.
     url: String,
@@ -25,7 +25,7 @@ pub(super) struct Group<'a> {
     pub notification: Notification,
     pub delivery: &'a Delivery,
     pub retry: &'a Retry,
-    surroundings: &'a Surroundings,
+    context: &'a IntegrationContext,
     data: OnceCell<Data>,
 }
 
@@ -46,15 +46,19 @@ pub(super) fn sample() -> Delivery {
     Delivery { group: Some(Arc::new(group)), ..service_test::sample() }
 }
 
-impl Surroundings {
-    pub fn new(services: &Services, send_resolved: bool) -> Surroundings {
+impl IntegrationContext {
+    pub fn new(services: &Services, send_resolved: bool) -> IntegrationContext {
         let links = services.links();
         let url = links.base().unwrap_or(services.url.trim_end_matches("/kapacitor/v1")).to_owned();
-        Surroundings { links, url, send_resolved }
+        IntegrationContext { links, url, send_resolved }
     }
 
-    pub fn sample() -> Surroundings {
-        Surroundings { links: Links::default(), url: "http://localhost".to_owned(), send_resolved: true }
+    pub fn sample() -> IntegrationContext {
+        IntegrationContext {
+            links: Links::default(),
+            url: "http://localhost".to_owned(),
+            send_resolved: true,
+        }
     }
 
     pub fn group<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Result<Group<'a>, DeliveryError> {
@@ -63,7 +67,7 @@ impl Surroundings {
             notification.ok_or_else(|| DeliveryError::retryable(FAILED, "the notification has no group"))?;
         notification.alerts.retain(|(_, alert)| self.send_resolved || alert.ends.is_none());
         notification.add_generator_urls(|key, alert| self.links.routed(key, alert));
-        Ok(Group { notification, delivery, retry, surroundings: self, data: OnceCell::new() })
+        Ok(Group { notification, delivery, retry, context: self, data: OnceCell::new() })
     }
 }
 
@@ -75,11 +79,11 @@ impl<'a> Group<'a> {
     }
 
     pub fn external_url(&self) -> &str {
-        &self.surroundings.url
+        &self.context.url
     }
 
     fn page(&self) -> Option<String> {
-        self.surroundings.links.group(&self.notification)
+        self.context.links.group(&self.notification)
     }
 
     /// The receiver has refused the full notification.
@@ -87,7 +91,7 @@ impl<'a> Group<'a> {
         self.retry.is_plain()
     }
 
-    /// What replaces the main text in the fallback, or if its template fails.
+    /// Replaces the main text in the fallback, or if its template fails.
     pub fn plain_message(&self) -> Marked {
         let link = self.page().map(|url| format!("\n{LABEL}: {url}")).unwrap_or_default();
         Marked::new(Origin::Value, &(self.delivery.event.state.message.clone() + &link))
@@ -141,6 +145,7 @@ impl<'a> Group<'a> {
         let key = |number| {
             if number == 0 { self.first_key(&version_3) } else { format!("{}-{number}", self.hash()) }
         };
-        (if self.is_resolved() { 0 } else { latest }..=latest).map(key).collect()
+        let first = if self.is_resolved() { 0 } else { latest };
+        (first..=latest).map(key).collect()
     }
 }

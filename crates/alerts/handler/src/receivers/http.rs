@@ -20,7 +20,7 @@ pub(super) struct Service {
     pub kind: &'static str,
     /// With the secrets, it identifies the receiver whose rate limit applies.
     pub url: String,
-    /// Texts that no error may show.
+    /// Strings that are redacted from errors.
     pub secrets: Vec<String>,
     pub refusal: fn(&Value) -> Option<DeliveryError>,
     pub rules: Rules,
@@ -42,9 +42,9 @@ impl Service {
         let transport = s.transport();
         Sender {
             kind,
-            connect: Box::new(move |services, surroundings| {
+            connect: Box::new(move |services, context| {
                 let request = Box::new(move |delivery: &Delivery, retry: &Retry| {
-                    request(&surroundings.group(delivery, retry)?)
+                    request(&context.group(delivery, retry)?)
                 });
                 Web { table: kind, enabled: true, tls: Tls::default(), secrets, request, refusal }
                     .connect(services, rules, transport, &url)
@@ -56,10 +56,10 @@ impl Service {
 impl Settings<'_> {
     /// The integration's `http_config`, or else the global one.
     pub fn transport(&self) -> TransportSettings {
-        let http = if self.own.value("http_config").is_some() { &self.own } else { self.global }
-            .section("http_config");
+        let parent = if self.own.value("http_config").is_some() { &self.own } else { self.global };
+        let http = parent.section("http_config");
 
-        // It only permits a protocol.
+        // Accepted and ignored: it only permits a protocol.
         http.flag("enable_http2");
         let connection = Connection {
             ignores_redirects: http.flag("follow_redirects") == Some(false),

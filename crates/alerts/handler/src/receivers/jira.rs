@@ -78,7 +78,9 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
             return (None, key);
         }
         let nested = s.with(s.own.section(key));
-        kept.extend((nested.own.flag("enable_update") == Some(false)).then_some(key));
+        if nested.own.flag("enable_update") == Some(false) {
+            kept.push(key);
+        }
         (Some(nested), "template")
     });
 
@@ -101,7 +103,7 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
         }),
         labels: Setting::all(labels.collect()).filter(|label| !label.is_empty()),
         priority: s.kept("priority", "jira.default.priority"),
-        custom: s.members("fields"),
+        custom: s.fields("fields"),
     });
     (fields, kept)
 }
@@ -109,7 +111,7 @@ fn fields(s: &Settings<'_>, takes_documents: bool) -> (Setting<Fields>, Vec<&'st
 /// A project may require some fields and lack others, so the fallback drops only those that the refusal names.
 fn without_refused(mut fields: Fields, group: &Group<'_>) -> Fields {
     let is_refused =
-        |name: &str| group.retry.refusal.as_ref().is_some_and(|why| why.contains(&format!("\"{name}\"")));
+        |name: &str| group.retry.refusal.as_ref().is_some_and(|refusal| jira::refuses_field(refusal, name));
     fields.custom.retain(|name, _| !is_refused(name));
     if is_refused("priority") {
         fields.priority.clear();
@@ -124,11 +126,8 @@ impl Search {
             jql += &format!("(resolution is EMPTY or resolution != {}) and ", json!(resolution));
         }
 
-        jql += &match self
-            .reopen_within
-            .map(|duration| duration.as_secs() / 60)
-            .filter(|minutes| is_firing && *minutes > 0)
-        {
+        let reopen_minutes = self.reopen_within.map(|duration| duration.as_secs() / 60);
+        jql += &match reopen_minutes.filter(|minutes| is_firing && *minutes > 0) {
             Some(minutes) => format!("(resolutiondate is EMPTY OR resolutiondate >= -{minutes}m)"),
             None => "statusCategory != Done".to_owned(),
         };

@@ -48,7 +48,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     } else {
         (
             body,
-            Setting::all(listed.into_iter().map(|one| attachment(&s.with(one), false)).collect())
+            Setting::all(listed.into_iter().map(|section| attachment(&s.with(section), false)).collect())
                 .unless_plain(),
         )
     };

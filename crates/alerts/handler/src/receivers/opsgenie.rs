@@ -55,11 +55,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         let remark = Remark { source: alert.source.clone(), ..Remark::default() };
         for alias in group.incident_keys(opsgenie::alias) {
             if group.is_resolved() || group.is_acknowledgement() {
-                requests.push(api.act(
-                    &alias,
-                    if group.is_resolved() { "close" } else { "acknowledge" },
-                    &remark,
-                )?);
+                let action = if group.is_resolved() { "close" } else { "acknowledge" };
+                requests.push(api.act(&alias, action, &remark)?);
                 continue;
             }
 
@@ -90,16 +87,17 @@ fn responders(s: &Settings<'_>) -> Setting<Vec<Responder>> {
             .map(|kind| kind.unwrap_or_default().to_owned()),
     });
 
-    let all = responder.map(|one| match one.r#type.as_str() {
-        "teams" => split(&one.name)
+    let all = responder.map(|responder| match responder.r#type.as_str() {
+        "teams" => split(&responder.name)
             .into_iter()
             .map(|name| Responder { name, r#type: "team".to_owned(), ..Responder::default() })
             .collect(),
-        _ => vec![one],
+        _ => vec![responder],
     });
 
-    all.filter(|one| {
-        !one.r#type.is_empty() && [&one.id, &one.name, &one.username].iter().any(|name| !name.is_empty())
+    all.filter(|responder| {
+        !responder.r#type.is_empty()
+            && [&responder.id, &responder.name, &responder.username].iter().any(|name| !name.is_empty())
     })
 }
 

@@ -35,10 +35,12 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     });
 
     Service { rules: rules(version), ..Service::new(kind, &url, &[&secret]) }.sender(s, move |group| {
-        let action = match group.is_acknowledgement() {
-            true => Action::Acknowledge,
-            false if group.is_resolved() => Action::Resolve,
-            false => Action::Trigger,
+        let action = if group.is_acknowledgement() {
+            Action::Acknowledge
+        } else if group.is_resolved() {
+            Action::Resolve
+        } else {
+            Action::Trigger
         };
         let event = event.get(group);
         let keys = group.incident_keys(|key| short_id(key, KEY_CHARS_MAX));
@@ -73,7 +75,7 @@ fn payload(s: &Settings<'_>) -> Setting<Payload> {
 
 /// The group's alerts and their numbers, with the file's details. A key of the file without a value removes the default.
 fn details(s: &Settings<'_>) -> Setting<Value> {
-    let given = s.members("details");
+    let given = s.fields("details");
     let written = s.own.value("details").cloned().unwrap_or_default();
     Setting::new(move |group| {
         let alerts = |is_firing| {

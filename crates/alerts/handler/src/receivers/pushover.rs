@@ -15,8 +15,8 @@ const URL_CHARS_MAX: usize = 512;
 pub(super) fn read(s: &Settings<'_>) -> Sender {
     let secret = s.own.required("token");
     let user_key = s.own.required("user_key");
-    let is_html = s.switch("html");
 
+    let is_html = s.switch("html");
     let is_monospace = s.switch("monospace");
     if is_html && is_monospace {
         s.own.report(&["monospace"], "it cannot be combined with html");

@@ -8,7 +8,7 @@ use crate::DeliveryError;
 use crate::markup::Markup;
 use crate::services::payload;
 use crate::services::slack::{Action, Attachment};
-use crate::web::{FAILED, Request, below, complaint};
+use crate::web::{FAILED, Request, below, error_message};
 use serde_json::{Value, json};
 
 const TITLE_CHARS_MAX: usize = 1024;
@@ -34,7 +34,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         fields: slack::fields(s, Markup::Chat, s.switch("short_fields")),
         title: s.optional("title", "rocketchat.default.title").escaped(Markup::Plain, TITLE_CHARS_MAX),
         title_link: s.text("title_link", "rocketchat.default.titlelink"),
-        actions: s.each("actions", button).filter(|one| !(one.url.is_empty() && one.msg.is_empty())),
+        actions: s.each("actions", button).filter(|button| !(button.url.is_empty() && button.msg.is_empty())),
         image_url: s.text("image_url", ""),
         thumb_url: s.text("thumb_url", ""),
     });
@@ -68,5 +68,6 @@ fn button(s: &Settings<'_>) -> Setting<Action> {
 }
 
 fn refusal(response: &Value) -> Option<DeliveryError> {
-    (response["success"] == false).then(|| DeliveryError::lasting(FAILED, complaint(response, b"no success")))
+    (response["success"] == false)
+        .then(|| DeliveryError::lasting(FAILED, error_message(response, b"no success")))
 }

@@ -44,7 +44,7 @@ impl<T: 'static> Setting<T> {
         Setting::new(move |group| change(self.get(group)))
     }
 
-    /// The fallback does without it.
+    /// Omits the setting from the fallback.
     pub fn unless_plain(self) -> Setting<T>
     where
         T: Default,

@@ -107,7 +107,7 @@ impl<'a> Settings<'a> {
         self.compile(key, source, |template| template, |template, group| template.render_marked(group.data()))
     }
 
-    /// What decides who is notified, and how urgently. The fallback keeps it.
+    /// A setting that decides who is notified, or how urgently. The fallback keeps it.
     pub fn kept(&self, key: &str, default: &str) -> Setting<String> {
         self.rendered(key, &self.source(key, default))
     }
@@ -119,8 +119,9 @@ impl<'a> Settings<'a> {
 
     /// [`Self::kept`] for a key with a fixed set of values. `None` replaces any other, which the service would refuse.
     pub fn choice(&self, key: &str, allowed: &'static [&'static str]) -> Setting<Option<&'static str>> {
-        let find =
-            move |text: String| allowed.iter().copied().find(|one| one.eq_ignore_ascii_case(text.trim()));
+        let find = move |text: String| {
+            allowed.iter().copied().find(|choice| choice.eq_ignore_ascii_case(text.trim()))
+        };
         let source = self.source(key, "");
         if !source.is_empty() && !source.contains("{{") && find(source.clone()).is_none() {
             self.own

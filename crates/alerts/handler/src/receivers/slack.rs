@@ -16,7 +16,7 @@ use std::sync::Arc;
 const APP_URL: &str = "https://slack.com/api/chat.postMessage";
 const TITLE_CHARS_MAX: usize = 1024;
 
-/// Groups whose messages are remembered. Without recoveries, nothing says when one has ended.
+/// Maximum groups whose messages are remembered. Without recoveries, their entries would never be removed.
 const POSTED_MAX: usize = 10_000;
 
 pub(super) fn read(s: &Settings<'_>) -> Sender {
@@ -37,7 +37,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         callback_id: s.text("callback_id", "slack.default.callbackid"),
         actions: s
             .each("actions", action)
-            .filter(|one| !one.text.is_empty() && (!one.url.is_empty() || !one.name.is_empty())),
+            .filter(|action| !action.text.is_empty() && (!action.url.is_empty() || !action.name.is_empty())),
         image_url: s.text("image_url", ""),
         thumb_url: s.text("thumb_url", ""),
         footer: escaped("footer", "slack.default.footer"),
@@ -53,7 +53,7 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         link_names: Setting::fixed(s.switch("link_names")).unless_plain(),
     });
 
-    let posted = s.switch("update_message").then(Posted::default);
+    let posted = s.switch("update_message").then(MessageIds::default);
     if posted.is_some() && !url.ends_with("/chat.postMessage") && url != crate::secrets::HIDDEN {
         s.own.report(&["update_message"], "it needs an app token, or chat.postMessage as api_url");
     }
@@ -92,7 +92,9 @@ pub(super) fn fields(s: &Settings<'_>, markup: Markup, are_short: bool) -> Setti
 }
 
 fn action(s: &Settings<'_>) -> Setting<Action> {
-    ["type", "text"].iter().for_each(|key| _ = s.own.required(key));
+    s.own.required("type");
+    s.own.required("text");
+
     let question = s.with(s.own.section("confirm"));
     let confirm = setting!(Confirmation {
         text: question.text("text", ""),
@@ -101,7 +103,7 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
         dismiss_text: question.text("dismiss_text", ""),
     });
 
-    // A link is no interactive button.
+    // A link is not an interactive button.
     let is_link = s.own.filled("url").is_some();
     let interactive = |key| s.text(key, "").map(move |text| if is_link { String::new() } else { text });
     setting!(Action {
@@ -118,9 +120,9 @@ fn action(s: &Settings<'_>) -> Setting<Action> {
 
 /// The channel ID and the timestamp of each group's message, for `update_message`. It is not replicated.
 #[derive(Clone, Default)]
-struct Posted(Arc<Mutex<HashMap<String, (String, String)>>>);
+struct MessageIds(Arc<Mutex<HashMap<String, (String, String)>>>);
 
-impl Posted {
+impl MessageIds {
     /// A message is known again only after a success, so a new one follows an update that has failed.
     fn request(&self, group: &Group<'_>, mut message: Message, url: &str, token: &str) -> Request {
         let key = group.notification.key.clone();
@@ -130,13 +132,15 @@ impl Posted {
 
         let mut url = url.to_owned();
         if let Some((channel, ts)) = earlier {
-            (message.channel, message.ts) = (Some(channel), ts);
+            message.channel = Some(channel);
+            message.ts = ts;
             url = url.replace("/chat.postMessage", "/chat.update");
         }
 
         message.request(&url, token).then(move |response| {
-            if let Some((channel, ts)) =
-                response["channel"].as_str().zip(response["ts"].as_str()).filter(|_| is_open)
+            if is_open
+                && let Some(channel) = response["channel"].as_str()
+                && let Some(ts) = response["ts"].as_str()
             {
                 let mut posted = posted.0.lock();
                 if posted.len() == POSTED_MAX {

@@ -1,10 +1,10 @@
 //! `sns_configs`.
 
 use super::Sender;
-use super::group::Surroundings;
+use super::group::IntegrationContext;
 use super::setting::Setting;
 use super::settings::Settings;
-use crate::handlers::{Attempt, Handler, Limits, Retry};
+use crate::handlers::{AttemptFuture, Handler, Limits, Retry};
 use crate::markup::Markup;
 use crate::services::sns::{self, Publication};
 use crate::web::{FAILED, LIMITS};
@@ -59,9 +59,9 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
 
     Sender {
         kind: "sns",
-        connect: Box::new(move |services, surroundings| {
+        connect: Box::new(move |services, context| {
             let client = services.clients.with(&connection)?;
-            Ok(Arc::new(Sns { surroundings, publication, url, account, client, last: Mutex::default() }))
+            Ok(Arc::new(Sns { context, publication, url, account, client, last: Mutex::default() }))
         }),
     }
 }
@@ -87,7 +87,7 @@ impl Account {
 }
 
 struct Sns {
-    surroundings: Surroundings,
+    context: IntegrationContext,
     publication: Setting<Publication>,
     url: Setting<String>,
     account: Account,
@@ -117,7 +117,7 @@ impl Sns {
     }
 
     fn prepare(&self, delivery: &Delivery, retry: &Retry) -> Result<(Publication, Arc<Aws>), DeliveryError> {
-        let group = self.surroundings.group(delivery, retry)?;
+        let group = self.context.group(delivery, retry)?;
         let publication = self.publication.get(&group);
         let api = self
             .api(&publication.target, self.url.get(&group))
@@ -131,7 +131,7 @@ impl Handler for Sns {
         LIMITS
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let (publication, api) = self.prepare(delivery, retry)?;
             publication.publish(&api).await

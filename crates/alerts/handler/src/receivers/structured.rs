@@ -6,12 +6,11 @@ use super::settings::Settings;
 use serde_json::{Map, Value};
 use template::{Marked, Origin};
 
-/// Makes a value of what a template has written.
+/// Converts a template's output to a value.
 type Convert = fn(&Marked, &Group<'_>) -> Value;
 
 impl Settings<'_> {
-    /// The value with all of its strings rendered, including the names of members. A template that yields nothing, or
-    /// fails, is null.
+    /// The value with all of its strings rendered, including keys. A template that yields nothing, or fails, is null.
     pub fn structured(&self, key: &str, value: &Value, convert: Convert) -> Setting<Value> {
         match value {
             Value::String(source) if source.contains("{{") => {
@@ -22,13 +21,13 @@ impl Settings<'_> {
                 Setting::all(items.iter().map(|item| self.structured(key, item, convert)).collect())
                     .map(Value::from)
             }
-            Value::Object(members) => {
-                let member = |(name, value): (&String, _)| {
+            Value::Object(fields) => {
+                let field = |(name, value): (&String, _)| {
                     (self.rendered(key, name), self.structured(key, value, convert))
                 };
-                let members: Vec<_> = members.iter().map(member).collect();
+                let fields: Vec<_> = fields.iter().map(field).collect();
                 Setting::new(move |group| {
-                    members.iter().map(|(name, value)| (name.get(group), value.get(group))).collect()
+                    fields.iter().map(|(name, value)| (name.get(group), value.get(group))).collect()
                 })
             }
             constant => Setting::fixed(constant.clone()),
@@ -36,7 +35,7 @@ impl Settings<'_> {
     }
 
     /// A mapping of [`Self::structured`] values, without the empty ones.
-    pub fn members(&self, key: &str) -> Setting<Map<String, Value>> {
+    pub fn fields(&self, key: &str) -> Setting<Map<String, Value>> {
         self.own.lenient(key).section(key).accept_all();
         // Where the defaults are not Alertmanager's, the service may have fields of type text for them.
         let convert: Convert = |text, group| match typed(text) {
@@ -44,7 +43,7 @@ impl Settings<'_> {
             value => value,
         };
         self.structured(key, self.own.value(key).unwrap_or(&Value::Null), convert).map(|value| match value {
-            Value::Object(members) => members.into_iter().filter(|(_, value)| !value.is_null()).collect(),
+            Value::Object(fields) => fields.into_iter().filter(|(_, value)| !value.is_null()).collect(),
             _ => Map::new(),
         })
     }

@@ -29,10 +29,12 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
         message_type: Setting::new(move |group| {
             let firing =
                 chosen.get(group).or(group.urgency().map(victorops::message_type)).unwrap_or("CRITICAL");
-            match group.is_acknowledgement() {
-                true => "ACKNOWLEDGEMENT".to_owned(),
-                false if group.is_resolved() => "RECOVERY".to_owned(),
-                false => firing.to_owned(),
+            if group.is_acknowledgement() {
+                "ACKNOWLEDGEMENT".to_owned()
+            } else if group.is_resolved() {
+                "RECOVERY".to_owned()
+            } else {
+                firing.to_owned()
             }
         }),
         entity_display_name: s.text("entity_display_name", "victorops.default.entity_display_name"),

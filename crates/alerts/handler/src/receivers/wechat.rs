@@ -53,7 +53,8 @@ pub(super) fn read(s: &Settings<'_>) -> Sender {
     let service = Service { refusal, rules: rules(token.clone()), ..Service::new("post", &url, &[&secret]) };
     service.sender(s, move |group| {
         let mut body = json!(recipients.get(group));
-        (body["msgtype"], body["safe"]) = (kind.into(), "0".into());
+        body["msgtype"] = kind.into();
+        body["safe"] = "0".into();
         body[kind] = json!({ "content": alert_types::clip(&content.get(group), CONTENT_BYTES_MAX) });
 
         let target = below(&url, &["message", "send"])?;

@@ -2,9 +2,9 @@
 
 use crate::charts::{Charts, FILE_NAME, MEDIA_TYPE, log_refusal};
 use crate::destination::Destination;
-use crate::handlers::{Attempt, Built, Handler, Limits, Retry, Services};
+use crate::handlers::{AttemptFuture, BuildResult, Handler, Limits, Retry, Services};
 use crate::links::LABEL;
-use crate::mail::{Pool, Refused};
+use crate::mail::{Pool, Rejections};
 use crate::markup::Markup;
 use crate::web::{FAILED, clip};
 use crate::{Cause, DeliveryError};
@@ -37,7 +37,7 @@ pub(crate) struct Mail {
 /// Makes the message of a delivery, without any effect.
 pub(crate) type Compose = Box<dyn Fn(&Delivery, &Retry) -> Result<Mail, DeliveryError> + Send + Sync>;
 
-pub(crate) fn handler(pool: Arc<Pool>, services: &Services, compose: Compose) -> Built {
+pub(crate) fn handler(pool: Arc<Pool>, services: &Services, compose: Compose) -> BuildResult {
     let server = pool.server();
     // Corrected credentials are another destination, so they need not wait for the pause after a failed login.
     let key = [KIND, &server.address(), &server.username, &server.password, &server.oauth.secret];
@@ -67,7 +67,7 @@ impl Handler for Email {
         Some(&self.destination)
     }
 
-    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> Attempt<'a> {
+    fn deliver<'a>(&'a self, delivery: &'a Delivery, retry: &'a Retry) -> AttemptFuture<'a> {
         Box::pin(async move {
             let mail = (self.compose)(delivery, retry)?;
             let from = mail.sender()?;
@@ -104,10 +104,11 @@ impl Email {
     ) -> Result<(), DeliveryError> {
         let session = self.pool.session().await?;
         let (to, unsupported): (Vec<_>, Vec<_>) =
-            to.into_iter().partition(|one| session.supports(&one.email));
+            to.into_iter().partition(|mailbox| session.supports(&mailbox.email));
         let no_utf8 =
             DeliveryError::lasting(FAILED, "the address is not ASCII, and the mail server lacks SMTPUTF8");
-        let mut refused: Refused = unsupported.into_iter().map(|one| (one.email, no_utf8.clone())).collect();
+        let mut refused: Rejections =
+            unsupported.into_iter().map(|mailbox| (mailbox.email, no_utf8.clone())).collect();
         let mut reached = retry.reached.to_vec();
         let mut pending: Vec<Address> = Vec::new();
 
@@ -129,7 +130,7 @@ impl Email {
 }
 
 /// A notification is delivered when somebody has it and no recipient is deferred.
-fn outcome(reached: Vec<String>, refused: Refused) -> Result<(), DeliveryError> {
+fn outcome(reached: Vec<String>, refused: Rejections) -> Result<(), DeliveryError> {
     let describe = |(address, error): &(Address, DeliveryError)| format!("{address}: {}", error.error);
     let why = refused.iter().map(describe).collect::<Vec<_>>().join("; ");
     if refused.iter().any(|(_, error)| error.retryable) {
@@ -151,7 +152,7 @@ impl Mail {
             .map_err(|error| DeliveryError::lasting(FAILED, format!("the sender {:?}: {error}", self.from)))
     }
 
-    /// A wrong address does not keep the others from being notified.
+    /// An invalid address does not keep the others from being notified.
     fn recipients(&self) -> Result<Vec<Mailbox>, DeliveryError> {
         let mut receivers = Vec::new();
         let mut wrong = Vec::new();
@@ -163,14 +164,15 @@ impl Mail {
         }
 
         let wrong = wrong.join(", ");
-        match (receivers.is_empty(), wrong.is_empty()) {
-            (true, true) => {
-                let why = "no recipients: name them in the handler, or in [smtp] of the configuration";
-                return Err(DeliveryError::lasting(FAILED, why));
-            }
-            (true, false) => return Err(DeliveryError::lasting(FAILED, wrong)),
-            (false, true) => {}
-            (false, false) => tracing::warn!(addresses = wrong, "invalid e-mail addresses are not notified"),
+        if receivers.is_empty() && wrong.is_empty() {
+            let why = "no recipients: name them in the handler, or in [smtp] of the configuration";
+            return Err(DeliveryError::lasting(FAILED, why));
+        }
+        if receivers.is_empty() {
+            return Err(DeliveryError::lasting(FAILED, wrong));
+        }
+        if !wrong.is_empty() {
+            tracing::warn!(addresses = wrong, "invalid e-mail addresses are not notified");
         }
         Ok(receivers)
     }
@@ -183,7 +185,7 @@ impl Mail {
         to: Vec<Mailbox>,
         chart: Option<&[u8]>,
     ) -> Result<Message, DeliveryError> {
-        // `:` may not stand in an id. Mail servers recognise a repeated message by it.
+        // Mail servers deduplicate by the message ID, which may not contain `:`.
         let id = format!("<{}@{}>", key.replace(':', "="), from.email.domain());
 
         // Clients may cache inline images by their ID, so each notification has its own.

@@ -5,7 +5,7 @@ use crate::web::{FAILED, Request, below};
 use serde_json::{Map, Value, json};
 
 pub(crate) const SUMMARY_CHARS_MAX: usize = 255;
-/// Of 32,767, leaving room for escapes.
+/// Half of Jira's 32,767, to allow for escapes.
 pub(crate) const TEXT_CHARS_MAX: usize = 16_000;
 
 #[derive(Default)]
@@ -102,6 +102,11 @@ impl Issue {
     }
 }
 
+/// Whether Jira's response, which `refusal` quotes, names a field.
+pub(crate) fn refuses_field(refusal: &str, name: &str) -> bool {
+    refusal.contains(&format!("\"{name}\""))
+}
+
 /// Jira Cloud has replaced its search.
 pub(crate) fn is_cloud(api: &str) -> bool {
     api.contains(".atlassian.")
@@ -116,8 +121,9 @@ pub(crate) fn label(id: &str) -> String {
 fn transition(url: String, name: String) -> Request {
     Request::get(&url).then(move |offered| {
         let mut offered = offered["transitions"].as_array().into_iter().flatten();
-        let found =
-            offered.find(|one| one["name"].as_str().is_some_and(|one| one.eq_ignore_ascii_case(&name)));
+        let found = offered.find(|transition| {
+            transition["name"].as_str().is_some_and(|other| other.eq_ignore_ascii_case(&name))
+        });
         let found = found
             .ok_or_else(|| DeliveryError::lasting(FAILED, format!("the issue has no transition {name:?}")))?;
         Ok(Some(Request::json(url, &json!({ "transition": { "id": found["id"] } }))))

@@ -95,8 +95,8 @@ impl Event {
             }),
         };
 
-        if let Some(members) = body.as_object_mut() {
-            members.retain(|_, value| !value.is_null());
+        if let Some(fields) = body.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
         }
         Request::json(url, &body)
     }
@@ -106,14 +106,15 @@ impl Event {
 pub(crate) fn rules(version: Version) -> Rules {
     let revise = move |status: u16, _: &Value, error: &mut DeliveryError| {
         if status == 429 || status == 403 && version == Version::One {
-            (error.retryable, error.cause) = (true, Cause::RateLimit);
+            error.retryable = true;
+            error.cause = Cause::RateLimit;
             error.retry_after.get_or_insert(RATE_LIMIT_PAUSE);
         }
     };
     Rules { serial: false, revise: Box::new(revise) }
 }
 
-/// PagerDuty asks for one in recoveries, too.
+/// PagerDuty requires a severity in recoveries too.
 pub(crate) fn severity(level: Level) -> &'static str {
     match level {
         Level::Ok | Level::Info => "info",

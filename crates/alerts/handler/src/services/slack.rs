@@ -9,8 +9,27 @@ pub(crate) const CHARS_MAX: usize = 40_000;
 
 const CONTENT_ERRORS: [&str; 4] =
     ["msg_too_long", "no_text", "invalid_attachments", "attachment_payload_limit_exceeded"];
-pub(crate) const CHANNEL_ERRORS: [&str; 4] =
+const CHANNEL_ERRORS: [&str; 4] =
     ["channel_not_found", "channel_is_archived", "is_archived", "not_in_channel"];
+
+/// Why Slack has refused a message.
+#[derive(PartialEq)]
+pub(crate) enum Refusal {
+    /// The channel does not exist, is archived, or does not include the app.
+    Channel,
+    Other,
+}
+
+impl Refusal {
+    /// Finds Slack's error code in [`crate::Retry::refusal`], which members exchange as a string.
+    pub fn classify(refusal: &str) -> Refusal {
+        if CHANNEL_ERRORS.iter().any(|code| refusal.contains(code)) {
+            Refusal::Channel
+        } else {
+            Refusal::Other
+        }
+    }
+}
 
 payload! {
     struct Message {
@@ -97,13 +116,17 @@ pub(crate) fn rules(has_other_channel: bool) -> Rules {
     Rules { serial: false, revise: Box::new(revise) }
 }
 
-/// `chat.postMessage` answers 200 whatever happened.
-pub(crate) fn refusal(answer: &Value) -> Option<DeliveryError> {
-    if answer.get("ok") != Some(&Value::Bool(false)) {
+/// `chat.postMessage` responds with 200 even after an error.
+pub(crate) fn refusal(response: &Value) -> Option<DeliveryError> {
+    if response.get("ok") != Some(&Value::Bool(false)) {
         return None;
     }
-    let error = answer.get("error").and_then(Value::as_str).unwrap_or("unknown error");
-    let passes = ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable"];
+    let error = response.get("error").and_then(Value::as_str).unwrap_or("unknown error");
+    let transient = ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable"];
     let cause = if error.starts_with("rate") { Cause::RateLimit } else { Cause::Other };
-    Some(DeliveryError { retryable: passes.contains(&error), cause, ..DeliveryError::lasting(FAILED, error) })
+    Some(DeliveryError {
+        retryable: transient.contains(&error),
+        cause,
+        ..DeliveryError::lasting(FAILED, error)
+    })
 }

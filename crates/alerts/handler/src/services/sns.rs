@@ -65,7 +65,9 @@ impl Publication {
         let subject: String =
             self.subject.trim().chars().filter(|c| !c.is_control()).take(SUBJECT_CHARS_MAX).collect();
         let mut all = vec![(kind_of(&self.target).0, self.target), ("Message", self.message)];
-        all.extend((!subject.is_empty()).then_some(("Subject", subject)));
+        if !subject.is_empty() {
+            all.push(("Subject", subject));
+        }
 
         if is_fifo {
             all.extend([

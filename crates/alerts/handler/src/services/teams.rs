@@ -7,7 +7,7 @@ use model::Level;
 use serde_json::json;
 use template::Marked;
 
-/// Teams limits a card to 28 KB of UTF-16, and a flow fails on a larger one without a response that says so.
+/// Teams limits a card to 28 KB of UTF-16, and a flow fails silently on a larger one.
 const TEXT_CHARS_MAX: usize = 10_000;
 
 #[derive(Default)]
@@ -63,13 +63,15 @@ pub(crate) fn escaped(markup: Markup, text: &Marked) -> String {
     clip(&markup.escape(text, TEXT_CHARS_MAX), TEXT_CHARS_MAX)
 }
 
-/// Keeps the lines of a text apart. A card joins them, except for those of a list.
+/// Preserves line breaks. A card joins adjacent lines, except for those of a list.
 pub(crate) fn paragraphs(text: &str) -> String {
     let mut out = String::new();
     let mut previous = None;
     for line in text.split('\n') {
         let is_separate = line.is_empty() || line.starts_with("- ") || previous == Some("");
-        out.extend(previous.map(|_| if is_separate { "\n" } else { "\n\n" }));
+        if previous.is_some() {
+            out.push_str(if is_separate { "\n" } else { "\n\n" });
+        }
         out.push_str(line);
         previous = Some(line);
     }

@@ -4,7 +4,7 @@ use crate::markup::Markup;
 use crate::web::Request;
 use serde_json::{Value, json};
 
-/// The longest message that Telegram takes.
+/// The longest message that Telegram accepts.
 pub(crate) const CHARS_MAX: usize = 4096;
 /// The longest caption of a photo, in UTF-16 code units.
 const CAPTION_UNITS_MAX: usize = 1024;

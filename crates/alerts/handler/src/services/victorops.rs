@@ -1,7 +1,7 @@
 //! VictorOps, now Splunk On-Call: a message about an entity, through its REST endpoint.
 
 use crate::DeliveryError;
-use crate::web::{FAILED, Request, below, complaint};
+use crate::web::{FAILED, Request, below, error_message};
 use model::Level;
 use serde_json::{Map, Value, json};
 
@@ -31,7 +31,7 @@ pub(crate) fn message_type(level: Level) -> &'static str {
     if level == Level::Ok { "RECOVERY" } else { level.name() }
 }
 
-pub(crate) fn refusal(answer: &Value) -> Option<DeliveryError> {
-    let failed = answer.get("result").and_then(Value::as_str) == Some("failure");
-    failed.then(|| DeliveryError::lasting(FAILED, complaint(answer, answer.to_string().as_bytes())))
+pub(crate) fn refusal(response: &Value) -> Option<DeliveryError> {
+    let failed = response.get("result").and_then(Value::as_str) == Some("failure");
+    failed.then(|| DeliveryError::lasting(FAILED, error_message(response, response.to_string().as_bytes())))
 }

@@ -154,24 +154,24 @@ impl Rig {
     }
 }
 
-/// An HTTP server that gives each request the next of its answers, and 200 after the last. An answer is a response
-/// without its leading `HTTP/1.1`, or `never`.
+/// An HTTP server that sends the given responses in order, and 200 after the last. Each is written without its leading
+/// `HTTP/1.1`, or is `never`.
 pub struct Receiver {
     pub address: SocketAddr,
     server: &'static Server,
 }
 
 impl Receiver {
-    pub fn start(answers: &[&str]) -> Receiver {
-        Receiver::on(TcpListener::bind("127.0.0.1:0").expect("a free port"), answers)
+    pub fn start(scripts: &[&str]) -> Receiver {
+        Receiver::on(TcpListener::bind("127.0.0.1:0").expect("a free port"), scripts)
     }
 
-    pub fn on(listener: TcpListener, answers: &[&str]) -> Receiver {
-        let response = |answer: &&str| match *answer {
+    pub fn on(listener: TcpListener, scripts: &[&str]) -> Receiver {
+        let response = |script: &&str| match *script {
             "never" => Response::never(),
-            answer => Response::raw(format!("HTTP/1.1 {answer}")),
+            script => Response::raw(format!("HTTP/1.1 {script}")),
         };
-        let responses: Mutex<VecDeque<Response>> = Mutex::new(answers.iter().map(response).collect());
+        let responses: Mutex<VecDeque<Response>> = Mutex::new(scripts.iter().map(response).collect());
         let next = move |_: &Request| {
             responses.lock().expect("not poisoned").pop_front().unwrap_or_else(|| Response::status(200))
         };

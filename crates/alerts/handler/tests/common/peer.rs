@@ -52,7 +52,7 @@ impl Peer {
 }
 
 impl Drop for Peer {
-    /// What it has started ends with it. Otherwise it would keep the output of the tests open.
+    /// Kills its child processes too. Otherwise they would keep the output of the tests open.
     fn drop(&mut self) {
         if let Some(id) = self.process.id() {
             // SAFETY: kill takes no pointers, and the group is the one that `start` made.
@@ -68,23 +68,23 @@ pub fn has_module(package: &str, module: &str) -> bool {
 
 /// A certificate for `localhost`, in files.
 pub struct Certificate {
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
     pub cert: String,
     pub key: String,
 }
 
 impl Certificate {
     pub fn new() -> Certificate {
-        let folder = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let names = ["localhost".to_owned(), "127.0.0.1".to_owned()];
         let signed = rcgen::generate_simple_self_signed(names).expect("a certificate");
         let file = |name: &str, text: String| {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             std::fs::write(&path, text).expect("it is written");
             path.to_str().expect("a path in UTF-8").to_owned()
         };
         let cert = file("cert", signed.cert.pem());
         let key = file("key", signed.signing_key.serialize_pem());
-        Certificate { _folder: folder, cert, key }
+        Certificate { _directory: directory, cert, key }
     }
 }

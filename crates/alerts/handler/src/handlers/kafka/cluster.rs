@@ -26,13 +26,13 @@ const PARTITIONS_AGE_MAX: Duration = Duration::from_secs(300);
 pub struct Clusters(Arc<Mutex<BTreeMap<String, Arc<Cluster>>>>);
 
 impl Clusters {
-    pub(super) fn get(&self, table: &Kafka, clients: &Clients) -> Result<Arc<Cluster>, String> {
+    pub(super) fn get(&self, section: &Kafka, clients: &Clients) -> Result<Arc<Cluster>, String> {
         let mut clusters = self.0.lock();
-        if let Some(cluster) = clusters.get(&table.id) {
+        if let Some(cluster) = clusters.get(&section.id) {
             return Ok(cluster.clone());
         }
-        let cluster = Arc::new(Cluster::new(table, clients)?);
-        clusters.insert(table.id.clone(), cluster.clone());
+        let cluster = Arc::new(Cluster::new(section, clients)?);
+        clusters.insert(section.id.clone(), cluster.clone());
         Ok(cluster)
     }
 }
@@ -40,13 +40,13 @@ impl Clusters {
 pub struct Cluster {
     /// Each attempt to send a message may take this long.
     pub timeout: Duration,
-    /// Messages that may be on their way at once.
+    /// Maximum messages in flight.
     pub messages_max: usize,
     brokers: Vec<String>,
     id: String,
     tls: Option<Arc<rustls::ClientConfig>>,
     sasl: Option<SaslConfig>,
-    /// Held while connecting, so that one message does it for all.
+    /// Held while connecting, so that concurrent messages share one connection attempt.
     connection: tokio::sync::Mutex<Option<Connection>>,
 }
 
@@ -58,36 +58,36 @@ struct Connection {
 struct Topic {
     count: i32,
     counted: Instant,
-    /// Each partition has a connection of its own to the broker that leads it.
+    /// Each partition has its own connection to its leader.
     partitions: BTreeMap<i32, Arc<PartitionClient>>,
 }
 
 impl Cluster {
-    fn new(table: &Kafka, clients: &Clients) -> Result<Cluster, String> {
+    fn new(section: &Kafka, clients: &Clients) -> Result<Cluster, String> {
         let tls = Tls {
-            ca: table.ssl_ca.clone(),
-            cert: table.ssl_cert.clone(),
-            key: table.ssl_key.clone(),
-            insecure_skip_verify: table.insecure_skip_verify,
+            ca: section.ssl_ca.clone(),
+            cert: section.ssl_cert.clone(),
+            key: section.ssl_key.clone(),
+            insecure_skip_verify: section.insecure_skip_verify,
             ..Tls::default()
         };
-        let tls = if table.use_ssl { Some(Arc::new(tls.config()?)) } else { None };
+        let tls = if section.use_ssl { Some(Arc::new(tls.config()?)) } else { None };
 
         Ok(Cluster {
-            timeout: if table.timeout.is_zero() { TIMEOUT } else { table.timeout },
-            messages_max: usize::try_from(table.batch_size)
+            timeout: if section.timeout.is_zero() { TIMEOUT } else { section.timeout },
+            messages_max: usize::try_from(section.batch_size)
                 .ok()
                 .filter(|size| *size > 0)
                 .unwrap_or(MESSAGES_MAX),
-            brokers: table.brokers.clone(),
-            id: table.id.clone(),
+            brokers: section.brokers.clone(),
+            id: section.id.clone(),
             tls,
-            sasl: sasl(table, clients)?,
+            sasl: sasl(section, clients)?,
             connection: tokio::sync::Mutex::default(),
         })
     }
 
-    /// `partition` chooses one of so many partitions.
+    /// `partition` gets the number of partitions, and chooses one.
     pub async fn send(
         &self,
         topic: &str,
@@ -148,7 +148,7 @@ impl Cluster {
     }
 
     async fn connect(&self) -> Result<Client, Error> {
-        // The deliverer tries again. It knows how long to wait, and says what is wrong.
+        // No retries here: the deliverer has its own backoff, and reports each error.
         let once = BackoffConfig { deadline: Some(Duration::ZERO), ..BackoffConfig::default() };
         let mut builder =
             ClientBuilder::new(self.brokers.clone()).client_id(self.id.as_str()).backoff_config(once);
@@ -175,23 +175,23 @@ async fn count(client: &Client, topic: &str) -> Result<i32, Error> {
     if let Some(known) = known {
         return Ok(i32::try_from(known.partitions.len()).unwrap_or(i32::MAX));
     }
-    // Who asks for a topic by name has it made, if the brokers allow that.
+    // Requesting a topic by name creates it, if the brokers allow that.
     client.partition_client(topic, 0, UnknownTopicHandling::Error).await?;
     let known = client.list_topics().await?.into_iter().find(|known| known.name == topic);
     Ok(known.map_or(1, |known| i32::try_from(known.partitions.len()).unwrap_or(i32::MAX)))
 }
 
-fn sasl(table: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> {
-    let credentials = Credentials::new(table.sasl_username.clone(), table.sasl_password.clone());
-    Ok(Some(match table.sasl_mechanism.to_uppercase().as_str() {
-        "" if table.sasl_username.is_empty() => return Ok(None),
+fn sasl(section: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> {
+    let credentials = Credentials::new(section.sasl_username.clone(), section.sasl_password.clone());
+    Ok(Some(match section.sasl_mechanism.to_uppercase().as_str() {
+        "" if section.sasl_username.is_empty() => return Ok(None),
         "" | "PLAIN" => SaslConfig::Plain(credentials),
         "SCRAM-SHA-256" => SaslConfig::ScramSha256(credentials),
         "SCRAM-SHA-512" => SaslConfig::ScramSha512(credentials),
         "OAUTHBEARER" => {
             let client = clients.get(false).map_err(|error| error.to_string())?;
-            let tokens = Arc::new(Tokens::new(grant(table), client));
-            let fixed = table.sasl_access_token.clone();
+            let tokens = Arc::new(Tokens::new(grant(section), client));
+            let fixed = section.sasl_access_token.clone();
             SaslConfig::Oauthbearer(OauthBearerCredentials {
                 callback: Arc::new(move || {
                     let tokens = tokens.clone();
@@ -201,52 +201,52 @@ fn sasl(table: &Kafka, clients: &Clients) -> Result<Option<SaslConfig>, String> 
                     })
                 }),
                 authz_id: None,
-                bearer_kvs: table.sasl_extensions.clone().into_iter().collect(),
+                bearer_kvs: section.sasl_extensions.clone().into_iter().collect(),
             })
         }
         other => return Err(format!("sasl-mechanism {other} is not available in this version of Farad")),
     }))
 }
 
-fn grant(table: &Kafka) -> Grant {
-    let service = table.sasl_oauth_service.to_lowercase();
+fn grant(section: &Kafka) -> Grant {
+    let service = section.sasl_oauth_service.to_lowercase();
     let url = match service.as_str() {
         "azuread" => {
-            format!("https://login.microsoftonline.com/{}/oauth2/v2.0/token", table.sasl_oauth_tenant_id)
+            format!("https://login.microsoftonline.com/{}/oauth2/v2.0/token", section.sasl_oauth_tenant_id)
         }
-        _ => table.sasl_oauth_token_url.clone(),
+        _ => section.sasl_oauth_token_url.clone(),
     };
 
     Grant {
         setting: "sasl-oauth-token-url",
         url,
-        id: table.sasl_oauth_client_id.clone(),
-        secret: table.sasl_oauth_client_secret.clone(),
-        scopes: table.sasl_oauth_scopes.clone(),
-        parameters: table.sasl_oauth_parameters.clone().into_iter().collect(),
+        id: section.sasl_oauth_client_id.clone(),
+        secret: section.sasl_oauth_client_secret.clone(),
+        scopes: section.sasl_oauth_scopes.clone(),
+        parameters: section.sasl_oauth_parameters.clone().into_iter().collect(),
         in_form: ["azuread", "auth0"].contains(&service.as_str()),
-        margin: table.sasl_oauth_token_expiry_margin,
+        margin: section.sasl_oauth_token_expiry_margin,
         assertion: None,
     }
 }
 
 fn failed(error: &Error) -> DeliveryError {
-    // What the broker said may be inside the error of a retry that was not made.
+    // The broker's error code may be wrapped in the client's retry error.
     let mut causes =
         std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |error| error.source());
-    let said = causes.find_map(|cause| match cause.downcast_ref()? {
+    let code = causes.find_map(|cause| match cause.downcast_ref()? {
         Error::ServerError { protocol_error, .. } => Some(*protocol_error),
         _ => None,
     });
-    let Some(said) = said else { return DeliveryError::retryable(FAILED, root_cause(error)) };
+    let Some(code) = code else { return DeliveryError::retryable(FAILED, root_cause(error)) };
 
     use ProtocolError as P;
 
-    match said {
+    match code {
         P::MessageTooLarge | P::RecordListTooLarge => {
-            DeliveryError::lasting(FAILED, said).caused_by(Cause::Content)
+            DeliveryError::lasting(FAILED, code).caused_by(Cause::Content)
         }
-        P::InvalidTopicException | P::TopicAuthorizationFailed => DeliveryError::lasting(FAILED, said),
-        _ => DeliveryError::retryable(FAILED, said),
+        P::InvalidTopicException | P::TopicAuthorizationFailed => DeliveryError::lasting(FAILED, code),
+        _ => DeliveryError::retryable(FAILED, code),
     }
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::{RwLock, SetOnce};
 
 pub(super) const FAILED: &str = "failed to post message to MQTT broker";
-/// MQTT has no longer messages. The topic takes some of it.
+/// MQTT's size limit, less an allowance for the topic.
 const BYTES_MAX: usize = 255 << 20;
 const END_WAIT: Duration = Duration::from_secs(1);
 
@@ -26,19 +26,19 @@ const END_WAIT: Duration = Duration::from_secs(1);
 pub struct Brokers(Arc<Mutex<BTreeMap<String, Arc<Broker>>>>);
 
 impl Brokers {
-    pub(super) fn get(&self, table: &Mqtt, config: &Config) -> Result<Arc<Broker>, String> {
+    pub(super) fn get(&self, section: &Mqtt, config: &Config) -> Result<Arc<Broker>, String> {
         let mut brokers = self.0.lock();
-        if let Some(broker) = brokers.get(&table.name) {
+        if let Some(broker) = brokers.get(&section.name) {
             return Ok(broker.clone());
         }
 
         let broker = Arc::new(Broker {
-            url: without_user(&table.url),
-            options: options(table, config)?,
+            url: without_user(&section.url),
+            options: options(section, config)?,
             connection: Mutex::default(),
             publishing: RwLock::default(),
         });
-        brokers.insert(table.name.clone(), broker.clone());
+        brokers.insert(section.name.clone(), broker.clone());
         Ok(broker)
     }
 }
@@ -67,7 +67,7 @@ struct End {
 }
 
 impl Broker {
-    /// Returns when the broker has the message, as far as it tells.
+    /// Returns when the broker has confirmed the message, as far as the QoS level provides for that.
     pub async fn publish(
         &self,
         topic: ValidatedTopic,
@@ -95,7 +95,7 @@ impl Broker {
 
         // MQTT 3 refuses a message by disconnecting, which fails all messages in flight. This one is at fault if it
         // also ends a new connection that carries nothing else.
-        let _alone = self.publishing.write().await;
+        let _exclusive = self.publishing.write().await;
 
         let mut disconnects = 0;
         loop {
@@ -132,7 +132,7 @@ impl Broker {
                 Ok(()) => return Ok(()),
                 Err(error) => error.to_string(),
             },
-            // A message that was given to the connection while it ended is never answered.
+            // A message that was queued while the connection closed is never acknowledged.
             end = end.wait() => return Err(end.clone()),
         };
 
@@ -160,12 +160,12 @@ impl std::fmt::Debug for Broker {
     }
 }
 
-/// Keeps the connection until it breaks. All messages that are on their way have failed then.
+/// Drives the connection until it breaks, which fails all messages in flight.
 async fn run(mut events: EventLoop, end: Arc<SetOnce<End>>) {
     let mut was_open = false;
     loop {
         if let Err(error) = events.poll().await {
-            // Before the messages fail, which look here for the reason.
+            // Set this first, because failing messages read the reason from it.
             let _ = end.set(End { why: chain(&error), was_open });
             return;
         }
@@ -174,10 +174,10 @@ async fn run(mut events: EventLoop, end: Arc<SetOnce<End>>) {
     }
 }
 
-fn options(table: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
-    let wrong = |why: &str| format!("the url {:?} in [[mqtt]] {why}", without_user(&table.url));
-    let url = Url::parse(&table.url).map_err(|error| wrong(&error.to_string()))?;
-    let id = if table.client_id.is_empty() { &table.name } else { &table.client_id };
+fn options(section: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
+    let wrong = |why: &str| format!("the url {:?} in [[mqtt]] {why}", without_user(&section.url));
+    let url = Url::parse(&section.url).map_err(|error| wrong(&error.to_string()))?;
+    let id = if section.client_id.is_empty() { &section.name } else { &section.client_id };
 
     // A broker closes the connection of a client when another one comes with its id.
     let id = if config.cluster.enabled { format!("{id}-{}", config.hostname) } else { id.clone() };
@@ -190,37 +190,37 @@ fn options(table: &Mqtt, config: &Config) -> Result<MqttOptions, String> {
         "tcp" | "mqtt" => MqttOptions::new(id, address(1883)?),
         "ssl" | "tls" | "tcps" | "mqtts" => {
             let mut options = MqttOptions::new(id, address(8883)?);
-            options.set_transport(Transport::tls_with_config(tls(table)?));
+            options.set_transport(Transport::tls_with_config(tls(section)?));
             options
         }
         "ws" => {
-            let target = rumqttc::Broker::websocket(without_user(&table.url))
+            let target = rumqttc::Broker::websocket(without_user(&section.url))
                 .map_err(|error| wrong(&error.to_string()))?;
             MqttOptions::new(id, target)
         }
-        "wss" => MqttOptions::websocket_with_tls_config(id, without_user(&table.url), tls(table)?)
+        "wss" => MqttOptions::websocket_with_tls_config(id, without_user(&section.url), tls(section)?)
             .map_err(|error| wrong(&error.to_string()))?,
         _ => return Err(wrong("must begin with tcp://, ssl://, ws:// or wss://")),
     };
 
-    if !table.username.is_empty() {
-        options.set_credentials(table.username.clone(), table.password.clone());
+    if !section.username.is_empty() {
+        options.set_credentials(section.username.clone(), section.password.clone());
     } else if !url.username().is_empty() {
         let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
         options.set_credentials(decoded(url.username()), decoded(url.password().unwrap_or_default()));
     }
 
-    // Brokers answer with short packets.
+    // Brokers send only short packets.
     options.set_max_packet_size(4096, 256 << 20);
     Ok(options)
 }
 
-fn tls(table: &Mqtt) -> Result<TlsConfiguration, String> {
+fn tls(section: &Mqtt) -> Result<TlsConfiguration, String> {
     let tls = Tls {
-        ca: table.ssl_ca.clone(),
-        cert: table.ssl_cert.clone(),
-        key: table.ssl_key.clone(),
-        insecure_skip_verify: table.insecure_skip_verify,
+        ca: section.ssl_ca.clone(),
+        cert: section.ssl_cert.clone(),
+        key: section.ssl_key.clone(),
+        insecure_skip_verify: section.insecure_skip_verify,
         ..Tls::default()
     };
     Ok(TlsConfiguration::Rustls(Arc::new(tls.config()?)))
