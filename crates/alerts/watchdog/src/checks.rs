@@ -1,7 +1,7 @@
 //! Turns what the status, the task views and the counters report into findings.
 
 use crate::counters::{Counters, Key, MemberCounts};
-use crate::finding::{Finding, Kind, REPORTER_TAG};
+use crate::finding::{Finding, FindingKind, REPORTER_TAG};
 use crate::transitions::FiringAlerts;
 use catalog::Catalog;
 use engine::Engine;
@@ -20,11 +20,17 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
         let level = if *severity == Severity::Critical { Level::Critical } else { Level::Warning };
         match subject {
             Some(Subject::MemberDown(name)) => {
-                findings.push(Finding::new(Kind::MemberDown, &[("member", name)], level, what, advice));
+                findings.push(Finding::new(
+                    FindingKind::MemberDown,
+                    &[("member", name)],
+                    level,
+                    what,
+                    advice,
+                ));
             }
             Some(Subject::DiskFailure(name)) => {
                 findings.push(Finding::new(
-                    Kind::DiskFull,
+                    FindingKind::DiskFull,
                     &[("member", name)],
                     Level::Critical,
                     what,
@@ -32,7 +38,13 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
                 ));
             }
             Some(Subject::ReplicasFailing(name)) => {
-                findings.push(Finding::new(Kind::ReplicaFailing, &[("member", name)], level, what, advice));
+                findings.push(Finding::new(
+                    FindingKind::ReplicaFailing,
+                    &[("member", name)],
+                    level,
+                    what,
+                    advice,
+                ));
             }
             Some(Subject::ShardsUnavailable) => shards.push(problem),
             None => {}
@@ -44,7 +56,7 @@ pub fn cluster(problems: &[Problem]) -> Vec<Finding> {
             shards.iter().map(|problem| (&*problem.what, &*problem.advice)).unzip();
         let what = what.join("; ");
         let advice = advice.join("; ");
-        findings.push(Finding::new(Kind::ShardsUnavailable, &[], Level::Critical, &what, &advice));
+        findings.push(Finding::new(FindingKind::ShardsUnavailable, &[], Level::Critical, &what, &advice));
     }
     findings
 }
@@ -58,7 +70,7 @@ pub async fn tasks(engine: &Engine) -> Vec<Finding> {
         let error = Some(view.error()).filter(|error| !error.is_empty())?;
         let message = format!("task {id} is failing: {error}");
         let advice = format!("kapacitor show {id}");
-        Some(Finding::new(Kind::TaskFailing, &[("task", id)], Level::Critical, &message, &advice))
+        Some(Finding::new(FindingKind::TaskFailing, &[("task", id)], Level::Critical, &message, &advice))
     });
     failing.collect()
 }
@@ -85,7 +97,7 @@ pub fn receivers(catalog: &Catalog, dropped: &mut Counters, window: Duration, no
             "check the receiver and the handler's settings; kapacitor alerts lists what was not delivered";
         // In silences, `topic` is the topic of the alert itself.
         let subject = [("source_topic", topic), ("handler", handler)];
-        Finding::new(Kind::ReceiverFailing, &subject, Level::Critical, &message, advice)
+        Finding::new(FindingKind::ReceiverFailing, &subject, Level::Critical, &message, advice)
     };
     failures.map(finding).collect()
 }
@@ -96,7 +108,7 @@ pub fn egress(engine: &Engine, me: &str) -> Vec<Finding> {
         let Problem { what, advice, .. } =
             engine::status::problems::services::unreachable(me, &address, &handlers);
         let finding = Finding::new(
-            Kind::ReceiverUnreachable,
+            FindingKind::ReceiverUnreachable,
             &[("member", me), ("address", &address)],
             Level::Warning,
             &what,
@@ -140,15 +152,17 @@ pub async fn subscriptions(
     let sources = subscribed(engine);
     if !sources.is_empty() {
         for (member, ingress) in engine.ingress_by_member().await {
-            by_member
-                .report(member, ingress.into_iter().map(|one| ((one.db.into(), one.rp.into()), one.points)));
+            by_member.report(
+                member,
+                ingress.into_iter().map(|input| ((input.db.into(), input.rp.into()), input.points)),
+            );
         }
     }
 
     received.update(sources.keys().map(|key| (key.clone(), by_member.sum(key))), now);
     let silent = sources.iter().filter_map(|(key @ (db, rp), influxdbs)| {
         let finding = Finding::new(
-            Kind::SubscriptionSilent,
+            FindingKind::SubscriptionSilent,
             &[("database", db), ("retention_policy", rp)],
             Level::Warning,
             &format!("the subscription to InfluxDB {} delivers no points of {db}.{rp}", list(influxdbs, "and")),
@@ -178,7 +192,7 @@ pub fn series(
     let active = points.iter().filter(|(key, _)| refused.is_active(key, window, now) == Some(true));
     let finding = |((db, _), _): &(Key, u64)| {
         let finding = Finding::new(
-            Kind::SeriesRefused,
+            FindingKind::SeriesRefused,
             &[("database", db)],
             Level::Critical,
             &engine::describe_series_refusal(me, db),

@@ -39,7 +39,7 @@ impl Counters {
         self.0.as_ref()?.get(key)
     }
 
-    /// Whether it has increased within `window`. `None` while it has been observed too briefly to tell.
+    /// Whether it has increased within `window`. `None` while it has been observed too briefly to decide.
     pub fn is_active(&self, key: &Key, window: Duration, now: Instant) -> Option<bool> {
         let counter = self.get(key)?;
         if now.duration_since(counter.since) >= window {

@@ -12,7 +12,7 @@ pub const REPORTER_TAG: &str = "reporter";
 const MESSAGE_BYTES_MAX: usize = 2000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FindingKind {
     MemberDown,
     DiskFull,
     ShardsUnavailable,
@@ -24,37 +24,37 @@ pub enum Kind {
     ReplicaFailing,
 }
 
-impl Kind {
-    const ALL: [Kind; 9] = [
-        Kind::ReceiverUnreachable,
-        Kind::ReplicaFailing,
-        Kind::MemberDown,
-        Kind::DiskFull,
-        Kind::ShardsUnavailable,
-        Kind::TaskFailing,
-        Kind::ReceiverFailing,
-        Kind::SubscriptionSilent,
-        Kind::SeriesRefused,
+impl FindingKind {
+    const ALL: [FindingKind; 9] = [
+        FindingKind::ReceiverUnreachable,
+        FindingKind::ReplicaFailing,
+        FindingKind::MemberDown,
+        FindingKind::DiskFull,
+        FindingKind::ShardsUnavailable,
+        FindingKind::TaskFailing,
+        FindingKind::ReceiverFailing,
+        FindingKind::SubscriptionSilent,
+        FindingKind::SeriesRefused,
     ];
 
     fn name(self) -> &'static str {
         match self {
-            Kind::MemberDown => "member-down",
-            Kind::DiskFull => "disk-full",
-            Kind::ShardsUnavailable => "shards-unavailable",
-            Kind::TaskFailing => "task-failing",
-            Kind::ReceiverFailing => "receiver-failing",
-            Kind::SubscriptionSilent => "subscription-silent",
-            Kind::SeriesRefused => "series-refused",
-            Kind::ReceiverUnreachable => "receiver-unreachable",
-            Kind::ReplicaFailing => "replica-failing",
+            FindingKind::MemberDown => "member-down",
+            FindingKind::DiskFull => "disk-full",
+            FindingKind::ShardsUnavailable => "shards-unavailable",
+            FindingKind::TaskFailing => "task-failing",
+            FindingKind::ReceiverFailing => "receiver-failing",
+            FindingKind::SubscriptionSilent => "subscription-silent",
+            FindingKind::SeriesRefused => "series-refused",
+            FindingKind::ReceiverUnreachable => "receiver-unreachable",
+            FindingKind::ReplicaFailing => "replica-failing",
         }
     }
 
     /// `None` for the alerts that others publish to the topic, such as tasks and isolated members.
-    pub fn of(id: &str, tags: &TagSet) -> Option<Kind> {
+    pub fn of(id: &str, tags: &TagSet) -> Option<FindingKind> {
         let name = tags.get(KIND_TAG).filter(|name| id.split(':').next() == Some(name))?;
-        Kind::ALL.into_iter().find(|kind| kind.name() == name)
+        FindingKind::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
 
@@ -70,7 +70,13 @@ pub struct Finding {
 
 impl Finding {
     /// The tags in `subject` distinguish it from other findings of its kind.
-    pub fn new(kind: Kind, subject: &[(&str, &str)], level: Level, message: &str, advice: &str) -> Finding {
+    pub fn new(
+        kind: FindingKind,
+        subject: &[(&str, &str)],
+        level: Level,
+        message: &str,
+        advice: &str,
+    ) -> Finding {
         let pairs: Vec<String> = subject.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let separator = if pairs.is_empty() { "" } else { ":" };
         Finding {
@@ -89,14 +95,14 @@ mod tests {
 
     #[test]
     fn only_own_alerts_are_recognized() {
-        for kind in Kind::ALL {
+        for kind in FindingKind::ALL {
             for subject in [&[][..], &[("task", "a:b"), ("handler", "h")]] {
                 let finding = Finding::new(kind, subject, Level::Critical, "", "");
-                assert_eq!(Kind::of(&finding.id, &finding.tags), Some(kind));
-                assert_eq!(Kind::of(&finding.id, &TagSet::empty()), None);
-                assert_eq!(Kind::of("cpu:nil", &finding.tags), None);
+                assert_eq!(FindingKind::of(&finding.id, &finding.tags), Some(kind));
+                assert_eq!(FindingKind::of(&finding.id, &TagSet::empty()), None);
+                assert_eq!(FindingKind::of("cpu:nil", &finding.tags), None);
             }
         }
-        assert_eq!(Kind::of("isolated:member=a", &TagSet::new([(KIND_TAG, "isolated")])), None);
+        assert_eq!(FindingKind::of("isolated:member=a", &TagSet::new([(KIND_TAG, "isolated")])), None);
     }
 }

@@ -29,10 +29,12 @@ impl Heartbeat {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let result = match is_working() {
-                true if is_withheld() => Ok(()),
-                true => self.send().await,
-                false => Err("this server accepts no writes; see /health".to_owned()),
+            let result = if !is_working() {
+                Err("this server accepts no writes; see /health".to_owned())
+            } else if is_withheld() {
+                Ok(())
+            } else {
+                self.send().await
             };
 
             if let Err(why) = result {

@@ -3,8 +3,8 @@
 
 use crate::checks;
 use crate::counters::{Counters, MemberCounts};
-use crate::finding::{Finding, Kind, REPORTER_TAG};
-use crate::transitions::{Firing, FiringAlerts, Transitions};
+use crate::finding::{Finding, FindingKind, REPORTER_TAG};
+use crate::transitions::{FiringAlert, FiringAlerts, Transitions};
 use catalog::rejoin::BUILT_IN;
 use catalog::{Catalog, Command, Duty, MemberStatus};
 use engine::Engine;
@@ -44,7 +44,7 @@ struct View {
     /// This member's name.
     me: String,
     is_owner: bool,
-    /// Without handlers nothing is raised, so that an unconfigured server shows no alerts of its own.
+    /// Without handlers nothing is raised, so that an unconfigured server shows no alerts about itself.
     has_handlers: bool,
     firing: FiringAlerts,
 }
@@ -70,12 +70,15 @@ impl View {
 
         let firing = topic.events(Level::Info).filter_map(|state| {
             let tags = topic.tags(&state.id)?;
-            Kind::of(&state.id, tags)?;
+            FindingKind::of(&state.id, tags)?;
             let is_checked_here = match tags.get(REPORTER_TAG) {
                 Some(reporter) => reporter == me || is_owner && !is_alive(reporter),
                 None => is_owner,
             };
-            Some((state.id.clone(), Firing { state: (**state).clone(), tags: tags.clone(), is_checked_here }))
+            Some((
+                state.id.clone(),
+                FiringAlert { state: (**state).clone(), tags: tags.clone(), is_checked_here },
+            ))
         });
 
         let has_handlers = !topic.handlers().is_empty();

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 const EVENTS_MAX: usize = 100;
 
 /// An alert that is firing in the topic.
-pub struct Firing {
+pub struct FiringAlert {
     pub state: EventState,
     pub tags: TagSet,
     /// This member checks its cause, and so may resolve it.
@@ -19,7 +19,7 @@ pub struct Firing {
 }
 
 /// The firing alerts by id.
-pub type FiringAlerts = BTreeMap<String, Firing>;
+pub type FiringAlerts = BTreeMap<String, FiringAlert>;
 
 /// Since when the level of each alert has differed from the topic's.
 #[derive(Default)]
@@ -71,17 +71,17 @@ impl Transitions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::finding::Kind;
+    use crate::finding::FindingKind;
     use Level::{Critical, Warning};
 
     const DELAY: Duration = Duration::from_secs(2);
 
     fn down(member: &str, level: Level) -> Finding {
-        Finding::new(Kind::MemberDown, &[("member", member)], level, "it is down", "start it")
+        Finding::new(FindingKind::MemberDown, &[("member", member)], level, "it is down", "start it")
     }
 
     fn fire(firing: &mut FiringAlerts, event: &Event, is_checked_here: bool) {
-        let alert = Firing { state: event.state.clone(), tags: event.tags.clone(), is_checked_here };
+        let alert = FiringAlert { state: event.state.clone(), tags: event.tags.clone(), is_checked_here };
         firing.insert(event.state.id.clone(), alert);
         firing.retain(|_, alert| alert.state.level != Level::Ok);
     }
