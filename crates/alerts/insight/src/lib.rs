@@ -1,4 +1,4 @@
-//! Answers two questions of on-call from what the engine records: why an alert did not fire, and which rules are noisy.
+//! Explains from the engine's records why an alert did not fire, and which rules are noisy.
 
 pub mod names;
 mod noise;
@@ -15,7 +15,7 @@ use model::Time;
 const SECOND: i64 = 1_000_000_000;
 const MINUTE: i64 = 60 * SECOND;
 
-/// What the shards of all members have recorded of a task. The request's matchers must be valid.
+/// A task's summary, gathered from the shards of all members. The request's matchers must be valid.
 pub async fn summary(engine: &Engine, request: &GetSummary) -> TaskSummary {
     gather(&engine.host, &*engine.membership, request).await
 }

@@ -1,6 +1,6 @@
-//! What users call rules, receivers and holds.
+//! The names of rules, receivers and holds that users see.
 
-use alert_types::{Labels, RECEIVER_PREFIX, Role};
+use alert_types::{Labels, ReceiverKind, Role};
 use alerting::received::RECEIVED;
 use alerting::{Alerting, Hold};
 use catalog::Task;
@@ -13,7 +13,7 @@ pub fn rule<'a>(labels: &Labels<'a>) -> &'a str {
 
 /// A handler of a topic or of a script, or an integration of the routing tree. It may no longer exist.
 pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
-    if let Some(name) = topic.strip_prefix(RECEIVER_PREFIX) {
+    if let Some(name) = ReceiverKind::of(topic).routed_name() {
         return integration(alerting, name, id)
             .map_or_else(|| name.to_owned(), |kind| format!("{name} ({kind})"));
     }
@@ -31,9 +31,9 @@ pub fn receiver(alerting: &Alerting, topic: &str, id: &str) -> String {
 /// Its kind, with a number if the receiver has several of that kind.
 fn integration(alerting: &Alerting, receiver: &str, id: &str) -> Option<String> {
     let all = alerting.tree.as_ref()?.routes.receivers.get(receiver)?;
-    let kind = &all.iter().find(|one| *one.id == *id)?.kind;
-    let same: Vec<_> = all.iter().filter(|one| one.kind == *kind).collect();
-    let number = same.iter().position(|one| *one.id == *id)? + 1;
+    let kind = &all.iter().find(|integration| *integration.id == *id)?.kind;
+    let same: Vec<_> = all.iter().filter(|integration| integration.kind == *kind).collect();
+    let number = same.iter().position(|integration| *integration.id == *id)? + 1;
     Some(if same.len() == 1 { kind.clone() } else { format!("{kind} {number}") })
 }
 

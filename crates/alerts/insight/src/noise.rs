@@ -22,7 +22,7 @@ const BRIEF_MAX: i64 = 10 * MINUTE;
 /// The extensions of the pending period whose savings are counted.
 const EXTENSIONS: [i64; 3] = [5 * MINUTE, 15 * MINUTE, 60 * MINUTE];
 
-/// A change with what came of it.
+/// A level change, and whether it was notified or acknowledged.
 #[derive(Clone, Copy)]
 struct Transition {
     time: Time,
@@ -42,15 +42,17 @@ struct Counts {
 }
 
 impl Counts {
-    /// Of one alert, whose transitions are in order.
+    /// Counts the transitions of one alert, which must be in order.
     fn of(transitions: &[Transition], period: &Range<Time>) -> Counts {
         let mut counts = Counts::default();
         let mut recovered = None;
-        for firing in transitions.split_inclusive(|one| one.to == Level::Ok) {
+        for firing in transitions.split_inclusive(|transition| transition.to == Level::Ok) {
             let first = firing[0];
             let last = firing[firing.len() - 1];
-            let notified =
-                firing.iter().filter(|one| one.is_notified && period.contains(&one.time)).count() as u64;
+            let notified = firing
+                .iter()
+                .filter(|transition| transition.is_notified && period.contains(&transition.time))
+                .count() as u64;
             let pause = recovered.replace(last.time).map(|time| first.time.saturating_sub(time));
             counts.notifications += notified;
 
@@ -65,7 +67,8 @@ impl Counts {
             }
 
             let length = last.time.saturating_sub(first.time);
-            counts.brief += u64::from(length <= BRIEF_MAX && !firing.iter().any(|one| one.is_acknowledged));
+            counts.brief +=
+                u64::from(length <= BRIEF_MAX && !firing.iter().any(|transition| transition.is_acknowledged));
             for (saved, extension) in counts.savings.iter_mut().zip(EXTENSIONS) {
                 *saved += if length <= extension { notified } else { 0 };
             }
@@ -118,7 +121,7 @@ fn transition(alerting: &Alerting, number: u64, change: &Change) -> Transition {
     let is_routed = !is_held && change.topics.iter().any(|topic| is_routed(alerting, topic));
     let lost = alerting.history.lost(number);
     let is_lost = |(topic, handler): &(Name, Name)| {
-        lost.iter().any(|one| (&one.topic, &one.handler) == (topic, handler))
+        lost.iter().any(|loss| (&loss.topic, &loss.handler) == (topic, handler))
     };
 
     Transition {

@@ -21,7 +21,7 @@ use pipeline::summary::SPAN;
 /// The worst groups, among which those of the other alert nodes for the same tags are found.
 const GROUPS_MAX: usize = 32;
 
-/// A question with the evidence.
+/// The evidence for one explanation.
 struct Case<'a> {
     view: &'a TaskView,
     task: &'a Task,
@@ -46,7 +46,7 @@ impl Case<'_> {
 
     /// The tags of the matchers that the group does not have. Other series share it.
     fn ungrouped_tags(&self) -> Vec<&str> {
-        let is_absent = |tag: &&str| self.group().is_some_and(|one| one.group.tags.get(tag).is_none());
+        let is_absent = |tag: &&str| self.group().is_some_and(|entry| entry.group.tags.get(tag).is_none());
         self.matchers.iter().map(|(tag, _)| &**tag).filter(is_absent).collect()
     }
 }
@@ -67,8 +67,8 @@ fn timed_step(stage: Stage, stop: Option<Stop>, time: Time, text: impl FnOnce(&s
 }
 
 /// Each with the name of its tag.
-pub fn tag_matchers(texts: &[String]) -> Result<Vec<(String, Matcher)>, TaskError> {
-    if texts.len() > MATCHERS_MAX {
+pub fn tag_matchers(sources: &[String]) -> Result<Vec<(String, Matcher)>, TaskError> {
+    if sources.len() > MATCHERS_MAX {
         return Err(TaskError::Invalid(format!("give at most {MATCHERS_MAX} matchers")));
     }
 
@@ -82,7 +82,7 @@ pub fn tag_matchers(texts: &[String]) -> Result<Vec<(String, Matcher)>, TaskErro
         }
         Ok((tag_of(&matcher), matcher))
     };
-    texts.iter().map(parse).collect()
+    sources.iter().map(parse).collect()
 }
 
 /// Explains what a task did with the points that match, at a time or now.
@@ -105,12 +105,12 @@ pub async fn why(engine: &Engine, id: &str, matchers: &[String], at: Option<Time
     let mut why = Why { task: id.to_owned(), at: timestamp(at), since: timestamp(now), ..Why::default() };
     if let Some(task) = view.running.as_deref().filter(|_| view.executing()) {
         // A member that has not applied an edit yet may report another script's nodes.
-        summary.groups.retain(|one| {
-            task.graph.nodes.get(one.node).is_some_and(|node| node.downcast::<Alert>().is_some())
+        summary.groups.retain(|entry| {
+            task.graph.nodes.get(entry.node).is_some_and(|node| node.downcast::<Alert>().is_some())
         });
 
-        let tags = summary.groups.first().map(|one| one.group.tags.clone());
-        summary.groups.retain(|one| Some(&one.group.tags) == tags.as_ref());
+        let tags = summary.groups.first().map(|entry| entry.group.tags.clone());
+        summary.groups.retain(|entry| Some(&entry.group.tags) == tags.as_ref());
         let since = summary.since.or(view.task.last_enabled).unwrap_or(now).clamp(now - SPAN, now);
         let gaps = crate::gaps(engine, &summary);
 
@@ -177,7 +177,7 @@ fn before_shared_group(case: &Case<'_>) -> Option<Step> {
 /// Follows the group through each alert node that has it.
 fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut Why) {
     why.notes.splice(..0, notes(case));
-    let tags = case.group().into_iter().flat_map(|one| one.group.tags.iter());
+    let tags = case.group().into_iter().flat_map(|entry| entry.group.tags.iter());
     why.group = tags.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
 
     let count = case.summary.groups.len();
@@ -200,7 +200,8 @@ fn follow_groups(case: &mut Case<'_>, alerting: &Alerting, now: Time, why: &mut 
 fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String) {
     let stopped = |step: Step| (vec![step], String::new());
     let is_alert = |node: &usize| case.task.graph.nodes[*node].downcast::<Alert>().is_some();
-    let Some(alert) = case.group().map(|one| one.node).or_else(|| (0..case.task.names.len()).find(is_alert))
+    let Some(alert) =
+        case.group().map(|entry| entry.node).or_else(|| (0..case.task.names.len()).find(is_alert))
     else {
         return stopped(step(Stage::Task, Some(Stop::NoReceiver), "The script has no alert node."));
     };
@@ -217,7 +218,7 @@ fn follow(case: &Case<'_>, alerting: &Alerting, now: Time) -> (Vec<Step>, String
         return stopped(timed_step(Stage::Task, Some(Stop::Unknown), case.since, text));
     }
 
-    let Some(group) = case.group().filter(|one| one.state != State::NoData) else {
+    let Some(group) = case.group().filter(|entry| entry.state != State::NoData) else {
         if case.group().is_none() && !case.is_complete {
             return stopped(step(
                 Stage::Input,

@@ -1,4 +1,4 @@
-//! Says how close a group came to firing.
+//! Explains how close a group came to firing.
 
 use super::{Case, step, timed_step};
 use crate::duration;

@@ -1,8 +1,8 @@
-//! Finds the alert of a group in the topics and the history, and says what became of its notifications.
+//! Finds the alert of a group in the topics and the history, and explains what became of its notifications.
 
 use super::{Case, step, timed_step};
 use crate::names;
-use alert_types::{Change, Lost, RECEIVER_PREFIX, Role};
+use alert_types::{Change, Lost, ReceiverKind, Role};
 use alerting::explain::{Explained, Receiver};
 use alerting::plan::Reason;
 use alerting::{Alert, Alerting, Hold};
@@ -55,16 +55,20 @@ impl<'a> Records<'a> {
         let is_own = |tags: &TagSet| {
             let value = |name: &str| tags.get(name).unwrap_or_default();
             let is_of_group =
-                |one: &GroupSummary| one.group.tags.iter().all(|(name, own)| value(name) == own);
+                |summary: &GroupSummary| summary.group.tags.iter().all(|(name, own)| value(name) == own);
             let mut matchers =
                 case.matchers.iter().filter(|(name, _)| case.group().is_none() || tags.get(name).is_some());
-            case.group().is_none_or(is_of_group) && matchers.all(|(name, one)| one.matches_value(value(name)))
+            case.group().is_none_or(is_of_group)
+                && matchers.all(|(name, matcher)| matcher.matches_value(value(name)))
         };
 
-        let node = case.group().map(|one| &case.task.names[one.node]);
+        let node = case.group().map(|summary| &case.task.names[summary.node]);
         let nodes = case.task.alerts.iter().filter(|alert| node.is_none_or(|node| *alert.node == **node));
-        let topics: Vec<&str> =
-            nodes.flat_map(|alert| [&alert.anonymous, &alert.named]).flatten().map(|one| &**one).collect();
+        let topics: Vec<&str> = nodes
+            .flat_map(|alert| [&alert.anonymous, &alert.named])
+            .flatten()
+            .map(|topic| &**topic)
+            .collect();
         let firing =
             topics.iter().filter_map(|topic| alerting.topics.get(topic)).flat_map(|topic| topic.firing());
         let own = firing
@@ -168,16 +172,19 @@ impl<'a> Records<'a> {
             }
 
             let name = names::receiver(self.alerting, topic, handler);
-            let mut receivers = explained.iter().flat_map(|one| &one.receivers);
-            let receiver = receivers.find(|one| (&one.topic, &one.handler.spec.id) == (topic, handler));
-            let unserved = receiver.filter(|one| one.sent.is_none_or(|sent| sent.at < change.time));
-            let pending = unserved.and_then(|one| one.pending.as_ref()).filter(|one| !one.error.is_empty());
+            let mut receivers = explained.iter().flat_map(|explanation| &explanation.receivers);
+            let receiver =
+                receivers.find(|receiver| (&receiver.topic, &receiver.handler.spec.id) == (topic, handler));
+            let unserved = receiver.filter(|receiver| receiver.sent.is_none_or(|sent| sent.at < change.time));
+            let pending = unserved
+                .and_then(|receiver| receiver.pending.as_ref())
+                .filter(|pending| !pending.error.is_empty());
             let when = if was_held { " later" } else { "" };
             steps.push(match pending {
                 Some(pending) => retried(&name, &pending.error),
                 None => step(Stage::Delivery, None, format!("It was sent{when} to {name}.")),
             });
-            steps.extend(receiver.and_then(|one| self.summary_step(one)));
+            steps.extend(receiver.and_then(|receiver| self.summary_step(receiver)));
         }
 
         if !was_held && change.topics.iter().any(|topic| names::is_routed(self.alerting, topic)) {
@@ -195,7 +202,7 @@ impl<'a> Records<'a> {
         let explained = self.alerting.explain(&alert.state.id, self.now);
         let own = explained
             .iter()
-            .filter(|one| one.alert.source.task == alert.source.task && one.alert.is_firing());
+            .filter(|topic| topic.alert.source.task == alert.source.task && topic.alert.is_firing());
         let mut steps = Vec::<Step>::new();
         let mut has_receiver = false;
 
@@ -203,7 +210,7 @@ impl<'a> Records<'a> {
             let receivers = topic
                 .receivers
                 .iter()
-                .filter(|one| !matches!(one.handler.role, Role::Route | Role::Publish(_)));
+                .filter(|receiver| !matches!(receiver.handler.role, Role::Route | Role::Publish(_)));
 
             for receiver in receivers {
                 let is_wanted = receiver.reason != Reason::Unwanted;
@@ -221,8 +228,8 @@ impl<'a> Records<'a> {
             steps.push(step(Stage::Delivery, Some(Stop::NoReceiver), self.no_receiver(alert)));
         }
 
-        let silence = explained.iter().find_map(|one| match &one.hold {
-            Some(Hold::Silenced(id)) if one.alert.source.task == alert.source.task => Some(id),
+        let silence = explained.iter().find_map(|topic| match &topic.hold {
+            Some(Hold::Silenced(id)) if topic.alert.source.task == alert.source.task => Some(id),
             _ => None,
         });
 
@@ -242,7 +249,7 @@ impl<'a> Records<'a> {
         let topic = &alert.source.topic;
         let groups =
             self.alerting.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
-        match groups.first().and_then(|((receiver, _), _)| receiver.strip_prefix(RECEIVER_PREFIX)) {
+        match groups.first().and_then(|((receiver, _), _)| ReceiverKind::of(receiver).routed_name()) {
             Some(receiver) => {
                 format!("Its route leads to the receiver {receiver}, which has no integrations.")
             }
@@ -260,7 +267,7 @@ impl<'a> Records<'a> {
         let Role::Aggregate(aggregate) = &receiver.handler.role else { return None };
         let topic = &aggregate.topic;
         let health = self.alerting.health(self.now);
-        let mut own = health.iter().filter(|((of, _), _)| *of == topic);
+        let mut own = health.iter().filter(|((name, _), _)| *name == topic);
         let failing = own.find_map(|((_, handler), health)| Some((*handler, health.error()?)));
 
         let (stop, rest) = match failing {
@@ -309,8 +316,10 @@ impl<'a> Records<'a> {
         match receiver.hold.as_ref().or(topic.hold.as_ref()) {
             Some(Hold::Silenced(id)) => return self.silenced(id, "It is held"),
             Some(hold) => {
-                let inhibiting =
-                    self.alerting.inhibiting_rule(topic.topic, alert).filter(|(one, _)| one == hold);
+                let inhibiting = self
+                    .alerting
+                    .inhibiting_rule(topic.topic, alert)
+                    .filter(|(rule_hold, _)| rule_hold == hold);
                 let source = inhibiting.map(|(_, source)| format!(": {}", source.id)).unwrap_or_default();
                 return stopped(Stop::Held, format!("It is held, because {}{source}.", names::hold(hold)));
             }
@@ -356,10 +365,8 @@ impl<'a> Records<'a> {
         let mut text = format!("{what} by the silence {id}");
         if let Some(spec) = self.alerting.holds.silences.get(id).map(|silence| &silence.spec) {
             let details = [spec.matchers.join(" "), spec.author.clone(), spec.comment.clone()];
-            text += &format!(
-                " ({})",
-                Vec::from_iter(details.into_iter().filter(|one| !one.is_empty())).join("; ")
-            );
+            let details: Vec<String> = details.into_iter().filter(|detail| !detail.is_empty()).collect();
+            text += &format!(" ({})", details.join("; "));
         }
         step(Stage::Delivery, Some(Stop::Silenced), text + ".")
     }

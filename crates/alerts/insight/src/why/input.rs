@@ -31,6 +31,11 @@ pub(super) fn before_shared_group(case: &Case<'_>, alert: usize) -> Option<Step>
     sources().next().filter(|_| is_stopped).map(|source| walk.stop_at_or_above(source.node))
 }
 
+/// Members exchange the errors of nodes as strings in their statistics, so the type is recovered here.
+fn classify_error(message: &str) -> Stop {
+    if message.contains("missing") { Stop::MissingField } else { Stop::Error }
+}
+
 impl<'a> Walk<'a> {
     fn new(case: &'a Case<'a>) -> Walk<'a> {
         let mut walk = Walk { case, emits: vec![true] };
@@ -40,7 +45,7 @@ impl<'a> Walk<'a> {
                 // It has a record of its input, and emits only events.
                 _ if walk.node(node).downcast::<Alert>().is_some() => false,
                 Some(activity) if is_silent(activity, case.at, latency) => false,
-                // What is left in a window may still be emitted.
+                // A window may still emit its remaining points.
                 Some(_) if walk.is_by_matched_tag(node) => true,
                 _ => walk.has_input(node),
             };
@@ -66,7 +71,7 @@ impl<'a> Walk<'a> {
         let Some(by) = self.case.task.operators[node].as_ref().map(|operator| &operator.by_out) else {
             return false;
         };
-        let has = |tags: &[model::Name], tag: &str| tags.iter().any(|one| **one == *tag);
+        let has = |tags: &[model::Name], tag: &str| tags.iter().any(|name| **name == *tag);
         let mut tags = self.case.matchers.iter().map(|(tag, _)| tag);
         self.case.matchers.is_empty()
             || tags.any(|tag| has(&by.tags, tag) || by.all && !has(&by.exclude, tag))
@@ -152,7 +157,7 @@ impl<'a> Walk<'a> {
         let recent = reasons.iter().filter(|reason| reason.at >= period(self.case.at).start);
         let reason = recent.max_by_key(|reason| reason.at)?;
         let why = if reason.last.is_empty() { &reason.what } else { &reason.last };
-        let stop = if why.contains("missing") { Stop::MissingField } else { Stop::Error };
+        let stop = classify_error(why);
         if let (Stop::MissingField, Some(eval)) = (stop, self.node(node).downcast::<Eval>()) {
             let expressions =
                 Vec::from_iter(eval.results().map(|(_, expr)| tick::format_expr(expr))).join(", ");
