@@ -70,17 +70,18 @@ impl Axes {
         let steps =
             [(86_400.0, "d"), (3600.0, "h"), (60.0, "min")].map(|(seconds, name)| (seconds * SECOND, name));
         let step = steps.into_iter().find(|(length, _)| span >= 4.0 * length).unwrap_or((SECOND, "s"));
-        let values =
-            chart.points().map(|(_, value)| value).chain(chart.thresholds.iter().map(|one| one.value));
+
+        let values = chart
+            .points()
+            .map(|(_, value)| value)
+            .chain(chart.thresholds.iter().map(|threshold| threshold.value));
         let values = values.filter(|value| value.is_finite()).map(drawable);
         let (low, high) =
             values.fold((f64::MAX, f64::MIN), |(low, high), value| (low.min(value), high.max(value)));
 
-        let margin = ((high - low) * 0.12).max(high.abs().max(low.abs()) * 0.01).max(if high == low {
-            0.5
-        } else {
-            1e-9
-        });
+        let magnitude = high.abs().max(low.abs());
+        let margin_min = if high == low { 0.5 } else { 1e-9 };
+        let margin = ((high - low) * 0.12).max(magnitude * 0.01).max(margin_min);
         let bottom = if low > 0.0 { (low - margin).max(0.0) } else { low - margin / 4.0 };
         Some(Axes { end, step, times: -span / step.0..0.0, values: bottom..high + margin })
     }
@@ -96,11 +97,11 @@ impl Axes {
 
     /// For an image, which must read the same in every time zone.
     pub fn time_label(&self, x: f64, chart: &Chart) -> String {
-        match x.abs() < 1e-6 {
-            true if chart.now.is_some() => "now".to_owned(),
-            true => "latest".to_owned(),
-            false => format!("−{} {}", number(-x, Unit::None), self.step.1),
+        let is_end = x.abs() < 1e-6;
+        if !is_end {
+            return format!("−{} {}", number(-x, Unit::None), self.step.1);
         }
+        if chart.now.is_some() { "now".to_owned() } else { "latest".to_owned() }
     }
 }
 

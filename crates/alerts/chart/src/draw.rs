@@ -51,6 +51,7 @@ pub fn png(chart: &Chart) -> Option<Vec<u8>> {
     let (width, height) = PNG_SIZE;
     let mut pixels = vec![u8::MAX; (width * height * 3) as usize];
     draw(chart, &BitMapBackend::with_buffer(&mut pixels, PNG_SIZE).into_drawing_area(), true)?;
+
     let mut file = Vec::new();
     let mut encoder = ::png::Encoder::new(&mut file, width, height);
     encoder.set_color(::png::ColorType::Rgb);
@@ -68,10 +69,12 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
     static FONTS: Once = Once::new();
     // Without a font, drawing text fails, and so does the chart.
     FONTS.call_once(|| drop(register_font(FONT, FontStyle::Normal, dejavu::sans::regular())));
+
     let axes = Axes::of(chart)?;
     let unit = unit_of(&chart.title);
     let width = area.dim_in_pixel().0;
     let font = |color: RGBColor| (FONT, 15).into_font().color(&color);
+
     let mut builder = ChartBuilder::on(area);
     builder.margin(8).margin_right(22).x_label_area_size(20).y_label_area_size(58);
     if is_image {
@@ -99,6 +102,7 @@ fn draw<B: DrawingBackend>(chart: &Chart, area: &DrawingArea<B, Shift>, is_image
         plot.draw_series([PathElement::new([(x, bottom), (x, top)], GRID.0)]).ok()?;
         labels += &tick.label(plot.backend_coord(&(x, bottom)));
     }
+
     let ends = chart.changes.iter().skip(1).map(|next| axes.x(next.time)).chain([0.0]);
     for (change, end) in chart.changes.iter().zip(ends) {
         let start = axes.x(change.time);

@@ -9,7 +9,7 @@ pub use draw::{png, svg};
 
 use model::{Level, Time};
 
-/// Lines that a chart can tell apart. Further ones are drawn in grey.
+/// The number of lines with distinct colors. Further ones are drawn in grey.
 pub const COLORS: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -74,6 +74,7 @@ pub struct Threshold {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Change LevelMark"]
 pub struct Change {
     pub time: Time,
     pub level: Level,
