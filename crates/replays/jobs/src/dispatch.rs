@@ -22,7 +22,7 @@ impl Jobs {
                 Err(_) => Err(transient!("it takes more than {limit:?}")),
             };
         }
-        // The response does not say whether a retry can succeed.
+        // The response does not indicate whether a retry can succeed.
         self.engine.membership.call(member, &order, limit).await?.map_err(Failure::Transient)
     }
 

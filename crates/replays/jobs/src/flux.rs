@@ -204,7 +204,8 @@ impl Jobs {
         let mut run = runs.open().find(|open| open.id == run).cloned().ok_or(FluxError::NoRun)?;
         let before = Some((run.status, run.member));
         let now = wall();
-        (run.status, run.finished) = (FluxStatus::Canceled, Some(now));
+        run.status = FluxStatus::Canceled;
+        run.finished = Some(now);
         run.log.push(FluxLog { time: now, message: "Run canceled".to_owned() });
         self.engine.propose(Command::PutFluxRun { task: id, run: run.clone(), before }).await?;
 

@@ -1,4 +1,4 @@
-//! Work that runs beside the tasks: recordings, replays, trials of changed scripts, and Flux tasks.
+//! Background jobs: recordings, replays, trials of changed scripts, and Flux tasks.
 
 mod dispatch;
 mod flux;

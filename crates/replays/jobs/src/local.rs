@@ -5,7 +5,7 @@ use crate::registry::Registry;
 use limits::{Failure, permanent};
 use model::Name;
 use parking_lot::Mutex;
-use recording::Folder;
+use recording::RecordingDirectory;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub struct Local {
     /// Limit on the total size of all files.
     pub bytes_max: u64,
     /// Set once the directory is open and its contents are registered in the catalog.
-    pub folder: OnceCell<Folder>,
+    pub directory: OnceCell<RecordingDirectory>,
     pub recordings: Arc<Registry>,
     pub replays: Arc<Registry>,
     /// By user or client address.
@@ -37,7 +37,7 @@ pub struct Local {
     /// Held while pieces are merged into a file.
     pub merges: Semaphore,
     /// The file writers of running stream recordings.
-    pub writers: Mutex<BTreeMap<Name, mpsc::Sender<ToFile>>>,
+    pub writers: Mutex<BTreeMap<Name, mpsc::Sender<WriterMessage>>>,
 }
 
 impl Local {
@@ -45,7 +45,7 @@ impl Local {
         Arc::new(Local {
             path,
             bytes_max,
-            folder: OnceCell::new(),
+            directory: OnceCell::new(),
             recordings: Arc::default(),
             replays: Arc::default(),
             trials: Arc::default(),
@@ -59,12 +59,12 @@ impl Local {
     pub async fn take_points(&self, recording: &str, points: Points) -> Result<(), Failure> {
         let writer = self.writers.lock().get(recording).cloned();
         let ended = || permanent!("the recording has ended");
-        writer.ok_or_else(ended)?.send(ToFile::Points(points)).await.map_err(|_| ended())
+        writer.ok_or_else(ended)?.send(WriterMessage::Points(points)).await.map_err(|_| ended())
     }
 
     /// The directory for the query results that replays fetch from InfluxDB.
-    pub fn live_folder(&self) -> Result<Folder, Failure> {
-        Folder::open(self.path.join(TEMPORARY_DIR)).map_err(Failure::transient)
+    pub fn temporary_directory(&self) -> Result<RecordingDirectory, Failure> {
+        RecordingDirectory::open(self.path.join(TEMPORARY_DIR)).map_err(Failure::transient)
     }
 
     pub fn stop(&self) {
@@ -75,7 +75,7 @@ impl Local {
 }
 
 /// A message to the thread that writes a file.
-pub enum ToFile {
+pub enum WriterMessage {
     Points(Points),
     /// The recording is complete. Without this message the file is discarded.
     End,

@@ -14,7 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const REASON: &str = "it was interrupted, because the members could not agree on it: start it again";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Lost {
+enum OrphanedJob {
     Recording(Name),
     Replay(Name),
 }
@@ -38,7 +38,7 @@ impl Jobs {
         }
 
         // The first call ends the jobs of the previous process.
-        self.recordings_folder().await?;
+        self.recordings_directory().await?;
 
         // A job may have just finished normally without this member having applied that yet.
         self.catch_up().await?;
@@ -46,15 +46,15 @@ impl Jobs {
             let end =
                 JobEnd { status: JobStatus::Failed, error: REASON.to_owned(), date: shard::clock::wall() };
             let command = match lost {
-                Lost::Recording(id) => Command::EndRecording { id, size: 0, end },
-                Lost::Replay(id) => Command::EndReplay { id, end, outcome: Arc::default() },
+                OrphanedJob::Recording(id) => Command::EndRecording { id, size: 0, end },
+                OrphanedJob::Replay(id) => Command::EndReplay { id, end, outcome: Arc::default() },
             };
             self.engine.propose(command).await?;
         }
         Ok(())
     }
 
-    fn lost_jobs(&self) -> BTreeSet<Lost> {
+    fn lost_jobs(&self) -> BTreeSet<OrphanedJob> {
         let catalog = self.engine.catalog();
         let me = self.engine.host.replicated.me;
         let local = &self.local;
@@ -63,12 +63,12 @@ impl Jobs {
         let recordings = catalog
             .recordings()
             .filter(|job| is_lost(job.member, job.status, local.recordings.get(&job.id).is_some()))
-            .map(|job| Lost::Recording(job.id.clone()));
+            .map(|job| OrphanedJob::Recording(job.id.clone()));
 
         let replays = catalog
             .replays()
             .filter(|job| is_lost(job.member, job.status, local.replays.get(&job.id).is_some()))
-            .map(|job| Lost::Replay(job.id.clone()));
+            .map(|job| OrphanedJob::Replay(job.id.clone()));
         recordings.chain(replays).collect()
     }
 }
@@ -82,12 +82,12 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn orphaned_jobs_fail_with_a_reason() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let data_dir = DataDir::open(dir.path()).expect("the data directory");
         let options = Options { shards: 1, workers: 1, ..Options::new(dir.path()) };
         let engine = tokio::task::block_in_place(|| Engine::open(options, data_dir)).expect("it opens");
         let jobs = Jobs::start(&engine).await;
-        jobs.recordings_folder().await.expect("a folder");
+        jobs.recordings_directory().await.expect("a directory");
 
         // Simulates jobs that were committed although their proposer saw an unknown outcome.
         let member = engine.host.replicated.me;
@@ -121,10 +121,10 @@ mod tests {
         let _made = jobs.local.recordings.begin("made", "recordings").expect("a job");
         let made = Recording { id: "made".into(), ..recording.clone() };
         for recording in [recording, other, made] {
-            engine.propose(Command::BeginRecording { recording }).await.expect("it is taken");
+            engine.propose(Command::BeginRecording { recording }).await.expect("it is accepted");
         }
 
-        engine.propose(Command::BeginReplay { replay }).await.expect("it is taken");
+        engine.propose(Command::BeginReplay { replay }).await.expect("it is accepted");
         let has_ended = || engine.catalog().replay("p").is_some_and(|replay| replay.status != status);
         test_support::until("the replay to end", has_ended).await;
 

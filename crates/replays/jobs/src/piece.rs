@@ -24,12 +24,12 @@ const LINES_BYTES_MAX: usize = 1 << 20;
 const READ_BYTES_MAX: usize = 32 << 20;
 
 /// Points, and the running task that has received them.
-pub type Received<T = Name> = (Selector, T);
+pub type TaskSelector<T = Name> = (Selector, T);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PieceRequest {
     /// The first selector that matches a measurement applies.
-    pub received: Vec<Received>,
+    pub received: Vec<TaskSelector>,
     pub shard: u32,
     /// Points whose entry has an earlier clock are skipped.
     pub since: Time,
@@ -102,7 +102,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
 
     // The series of earlier entries have been freed.
     let since = numbered_since.max(*since);
-    let mut reading = Reading { received, place, since, directory, taken, points: Vec::new(), bytes: 0 };
+    let mut reader = PieceReader { received, place, since, directory, taken, points: Vec::new(), bytes: 0 };
     let mut cursor = from.unwrap_or(Cursor { index: 0, end, ordinal: 0, chain: None });
     let mut decoder = Decoder::new();
     let mut read = 0;
@@ -111,7 +111,7 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
         let record = match record {
             Ok(record) => record,
             // The entry was just purged. The next piece starts after it.
-            Err(store::Error::Purged { .. }) => return Ok(reading.piece(Some(cursor))),
+            Err(store::Error::Purged { .. }) => return Ok(reader.piece(Some(cursor))),
             Err(error) => return Err(Failure::transient(error)),
         };
 
@@ -121,23 +121,23 @@ pub fn read(host: &Host, request: &PieceRequest) -> Result<Piece, Failure> {
 
         read += record.bytes.len();
         let mut chain = cursor.chain;
-        if let Some(entry) = reading.decode(record, &mut chain, &mut decoder)
-            && let Some(ordinal) = reading.take(&entry, cursor.ordinal)
+        if let Some(entry) = reader.decode(record, &mut chain, &mut decoder)
+            && let Some(ordinal) = reader.take(&entry, cursor.ordinal)
         {
-            return Ok(reading.piece(Some(Cursor { ordinal, ..cursor })));
+            return Ok(reader.piece(Some(Cursor { ordinal, ..cursor })));
         }
 
         cursor = Cursor { index: cursor.index + 1, ordinal: 0, chain, ..cursor };
         if read >= READ_BYTES_MAX {
-            return Ok(reading.piece(Some(cursor)));
+            return Ok(reader.piece(Some(cursor)));
         }
     }
-    Ok(reading.piece(None))
+    Ok(reader.piece(None))
 }
 
 /// A piece that is being read.
-struct Reading {
-    received: Vec<Received<Arc<Task>>>,
+struct PieceReader {
+    received: Vec<TaskSelector<Arc<Task>>>,
     /// The shard, and the number of shards.
     place: (u32, u32),
     since: Time,
@@ -148,7 +148,7 @@ struct Reading {
     bytes: usize,
 }
 
-impl Reading {
+impl PieceReader {
     fn piece(self, next: Option<Cursor>) -> Piece {
         Piece { points: self.points, next }
     }

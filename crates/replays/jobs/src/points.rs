@@ -4,7 +4,7 @@ use model::{Name, SeriesTable, SourceRun, TagSet, Time, Value};
 use pipeline::lines;
 use serde::{Deserialize, Serialize};
 
-/// Bytes of text in one message. A longer line has a message of its own.
+/// Maximum bytes of text in one message. The last line may exceed it.
 const TEXT_BYTES_MAX: usize = 1 << 20;
 
 /// A batch of points for one database and retention policy.
@@ -56,8 +56,8 @@ impl Points {
 
 /// Ordinal, run and row of all points, in the order of the write.
 pub fn in_order(runs: &[SourceRun]) -> Vec<(u32, usize, usize)> {
-    let rows = |(run, of): (usize, &SourceRun)| {
-        of.ordinals.iter().enumerate().map(move |(row, ordinal)| (*ordinal, run, row)).collect::<Vec<_>>()
+    let rows = |(run, source): (usize, &SourceRun)| {
+        source.ordinals.iter().enumerate().map(move |(row, ordinal)| (*ordinal, run, row)).collect::<Vec<_>>()
     };
     let mut order: Vec<_> = runs.iter().enumerate().flat_map(rows).collect();
     order.sort_unstable();
@@ -67,8 +67,9 @@ pub fn in_order(runs: &[SourceRun]) -> Vec<(u32, usize, usize)> {
 /// The points of a write, in its order. Also returns the number of those that cannot be recorded.
 pub fn of_write(runs: &[SourceRun], series: &SeriesTable) -> (Vec<Points>, u64) {
     let Some(first) = runs.first() else { return (Vec::new(), 0) };
-    let place = || Points { db: first.origin.db.clone(), rp: first.origin.rp.clone(), ..Points::default() };
-    let mut parts = vec![place()];
+    let new_part =
+        || Points { db: first.origin.db.clone(), rp: first.origin.rp.clone(), ..Points::default() };
+    let mut parts = vec![new_part()];
     let mut missed = 0;
     for (_, run, row) in in_order(runs) {
         let run = &runs[run];
@@ -78,7 +79,7 @@ pub fn of_write(runs: &[SourceRun], series: &SeriesTable) -> (Vec<Points>, u64) 
         let known =
             series.since(run.series[row]).first().filter(|known| known.origin.name == run.origin.name);
         if parts.last().is_some_and(Points::is_full) {
-            parts.push(place());
+            parts.push(new_part());
         }
 
         let part = parts.last_mut().expect("there is one");

@@ -20,7 +20,7 @@ use engine::TaskError;
 use limits::{Failure, transient};
 use model::{Name, Time};
 pub(crate) use past::EMPTY;
-use recording::{Folder, Kind};
+use recording::{Kind, RecordingDirectory};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -44,7 +44,7 @@ impl Jobs {
     /// Registers the recordings in this member's directory, if it exists, and ends the jobs of the previous process.
     pub(crate) async fn find_recordings(&self) {
         if (self.has_jobs() || self.local.path.exists())
-            && let Err(error) = self.recordings_folder().await
+            && let Err(error) = self.recordings_directory().await
         {
             tracing::warn!(%error, "recordings and replays cannot be used at the moment");
         }
@@ -59,20 +59,20 @@ impl Jobs {
     }
 
     /// This member's recordings directory. The first call registers its contents in the catalog.
-    pub(crate) async fn recordings_folder(&self) -> Result<&Folder, TaskError> {
+    pub(crate) async fn recordings_directory(&self) -> Result<&RecordingDirectory, TaskError> {
         self.engine.ready().await.map_err(TaskError::unavailable)?;
         let local = &self.local;
-        let opened = local.folder.get_or_try_init(|| async {
-            let folder = Folder::open(&local.path).map_err(unavailable)?;
+        let opened = local.directory.get_or_try_init(|| async {
+            let directory = RecordingDirectory::open(&local.path).map_err(unavailable)?;
             // It usually does not exist, and leftovers only waste disk space.
             let _ = std::fs::remove_dir_all(local.path.join(TEMPORARY_DIR));
-            let found = folder.list().map_err(unavailable)?.into_iter().map(found).collect::<Vec<_>>();
+            let found = directory.list().map_err(unavailable)?.into_iter().map(found).collect::<Vec<_>>();
             if self.has_jobs() || !found.is_empty() {
                 let member = self.engine.host.replicated.me;
                 let now = shard::clock::wall();
                 self.engine.propose(Command::FoundRecordings { member, found, now }).await?;
             }
-            Ok(folder)
+            Ok(directory)
         });
         opened.await
     }
@@ -85,7 +85,7 @@ impl Jobs {
     /// Newest first.
     pub async fn recordings(&self) -> Vec<RecordingView> {
         let mut recordings: Vec<Arc<Recording>> = self.engine.catalog().recordings().cloned().collect();
-        recordings.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
+        recordings.sort_by(|a, b| b.date.cmp(&a.date).then_with(|| a.id.cmp(&b.id)));
         let running = recordings.iter().filter(|recording| recording.status == JobStatus::Running);
         let known = self.progress(running.map(|recording| recording.member).collect()).await;
 
@@ -157,9 +157,9 @@ impl Jobs {
     }
 
     pub(crate) async fn delete_own_recording(&self, id: &Name) -> Result<u64, TaskError> {
-        let folder = self.recordings_folder().await?;
+        let directory = self.recordings_directory().await?;
         let deletion = async {
-            match folder.remove(id) {
+            match directory.remove(id) {
                 Ok(()) | Err(recording::Error::NotFound { .. }) => {}
                 Err(error) => return Err(unavailable(error)),
             }
@@ -201,10 +201,10 @@ impl Jobs {
         let command = Command::EndRecording { id: id.clone(), size, end };
         let _ = self.engine.membership.propose_until_applied(command).await;
         if self.engine.catalog().recording(id).is_none()
-            && let Ok(folder) = self.recordings_folder().await
+            && let Ok(directory) = self.recordings_directory().await
         {
             // It was deleted just before its file was complete.
-            let _ = folder.remove(id);
+            let _ = directory.remove(id);
         }
     }
 }

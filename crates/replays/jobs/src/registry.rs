@@ -64,7 +64,7 @@ impl Job {
         *self.stopped.borrow()
     }
 
-    /// Resolves when the job is told to stop.
+    /// Resolves when the job is asked to stop.
     pub async fn stopped(&self) {
         // The sender is alive as long as the job.
         let _ = self.stopped.subscribe().wait_for(|stopped| *stopped).await;
@@ -84,6 +84,7 @@ impl Job {
 pub struct Registry(Mutex<BTreeMap<Name, Arc<Job>>>);
 
 /// Removes the job from its registry on drop.
+#[deprecated = "RENAME Running JobGuard"]
 pub struct Running {
     pub job: Arc<Job>,
     id: Name,

@@ -25,7 +25,7 @@ use offline::plots::Plots;
 use pipeline::Shard;
 use pipeline::nodes::query::Query;
 use pipeline::task::{Restored, Task};
-use recording::{Folder, Kind, QueryReader, StreamReader};
+use recording::{Kind, QueryReader, RecordingDirectory, StreamReader};
 use replay::{Player, Recorder, Times, play_batches, play_stream};
 use shard::definition::{Definition, compile_script};
 use shard::entry::Sources;
@@ -51,7 +51,7 @@ impl ReplayView {
 }
 
 /// A task that is ready to be replayed.
-struct Prepared {
+struct PreparedReplay {
     task: Arc<Task>,
     definition: Definition,
     sources: Sources,
@@ -64,7 +64,7 @@ struct Prepared {
 }
 
 /// The outcome of a replay, with its alerts if requested.
-type Played = (Outcome, Option<Timeline>);
+type ReplayResult = (Outcome, Option<Timeline>);
 
 enum Data {
     /// An open file stays readable even if the recording is deleted.
@@ -119,7 +119,7 @@ impl Jobs {
     /// Newest first.
     pub async fn replays(&self) -> Vec<ReplayView> {
         let mut replays: Vec<Arc<Replay>> = self.engine.catalog().replays().cloned().collect();
-        replays.sort_by(|one, other| other.date.cmp(&one.date).then_with(|| one.id.cmp(&other.id)));
+        replays.sort_by(|a, b| b.date.cmp(&a.date).then_with(|| a.id.cmp(&b.id)));
         let running = replays.iter().filter(|replay| replay.status == JobStatus::Running);
         let known = self.progress(running.map(|replay| replay.member).collect()).await;
 
@@ -186,9 +186,9 @@ impl Jobs {
     /// Starts a replay on this member, which holds the recording. Returns the index of the catalog change.
     pub(crate) async fn begin_replay(&self, new: NewReplay) -> Result<u64, TaskError> {
         self.catch_up().await?;
-        let folder = self.recordings_folder().await?;
+        let directory = self.recordings_directory().await?;
         let running = self.local.replays.begin(&new.id, "replays")?;
-        let prepared = self.prepare_replay(&new, &*self.engine.stored_task(&new.task)?, folder).await?;
+        let prepared = self.prepare_replay(&new, &*self.engine.stored_task(&new.task)?, directory).await?;
         let recording = match &new.data {
             ReplayData::Recording(id) => id.as_str(),
             _ => "",
@@ -220,11 +220,11 @@ impl Jobs {
         &self,
         new: &NewReplay,
         stored: &catalog::Task,
-        folder: &Folder,
-    ) -> Result<Prepared, TaskError> {
+        directory: &RecordingDirectory,
+    ) -> Result<PreparedReplay, TaskError> {
         let data = match &new.data {
             ReplayData::Recording(id) => {
-                let file = folder.find(id).map_err(unavailable)?;
+                let file = directory.find(id).map_err(unavailable)?;
                 check_kind(&file, stored)?;
                 Data::Open(File::open(&file).map_err(unavailable)?)
             }
@@ -247,7 +247,15 @@ impl Jobs {
         let sources =
             self.engine.host.effects.read_sources(&task).await.map_err(|why| TaskError::Start(why.into()))?;
         let topics = self.topics_of_replay(&task);
-        Ok(Prepared { topics, task, definition, sources, data, timeline: None, plots: Plots::default() })
+        Ok(PreparedReplay {
+            topics,
+            task,
+            definition,
+            sources,
+            data,
+            timeline: None,
+            plots: Plots::default(),
+        })
     }
 
     /// Allows a batch task to read every database that its queries name, since a replay does not run them.
@@ -286,7 +294,7 @@ impl Jobs {
         topics
     }
 
-    async fn play(self: Arc<Self>, new: NewReplay, prepared: Prepared, running: Running) {
+    async fn play(self: Arc<Self>, new: NewReplay, prepared: PreparedReplay, running: Running) {
         let id = Name::from(new.id.as_str());
         let played = tokio::select! {
             played = self.clone().play_data(new, prepared, running.job.clone()) => played,
@@ -314,10 +322,10 @@ impl Jobs {
     async fn play_data(
         self: Arc<Self>,
         new: NewReplay,
-        prepared: Prepared,
+        prepared: PreparedReplay,
         job: Arc<Job>,
-    ) -> Result<Played, Failure> {
-        let Prepared { task, sources, topics, data, timeline, plots, .. } = prepared;
+    ) -> Result<ReplayResult, Failure> {
+        let PreparedReplay { task, sources, topics, data, timeline, plots, .. } = prepared;
         let mut shard = self.shard_of_replay(&task);
         for (node, content) in sources {
             shard.set_source(&task.id, &node, content);
@@ -326,11 +334,11 @@ impl Jobs {
         let file = match data {
             Data::Open(file) => file,
             Data::Queries(queries) => {
-                let folder = self.local.live_folder()?;
-                self.write_query_results(&folder, &new.id, &queries, &job).await?;
-                let file = folder.find(&new.id).and_then(|file| File::open(&file));
+                let directory = self.local.temporary_directory()?;
+                self.write_query_results(&directory, &new.id, &queries, &job).await?;
+                let file = directory.find(&new.id).and_then(|file| File::open(&file));
                 // The file is already open. If removal fails, the next start cleans up.
-                let _ = folder.remove(&new.id);
+                let _ = directory.remove(&new.id);
                 file.map_err(file_failure)?
             }
         };
@@ -359,13 +367,17 @@ fn check_kind(file: &recording::Recording, task: &catalog::Task) -> Result<(), T
     if kind == task.kind {
         return Ok(());
     }
-    let (id, kind, task, wanted) = (&file.id, kind.name(), &task.id, task.kind.name());
+
+    let id = &file.id;
+    let kind = kind.name();
+    let wanted = task.kind.name();
+    let task = &task.id;
     Err(TaskError::Invalid(format!(
         "{id} is a {kind} recording and {task} a {wanted} task: record for it with kapacitor record {wanted}"
     )))
 }
 
-fn play(file: File, mut player: Player<ReplayWorld>) -> Result<Played, replay::Error> {
+fn play(file: File, mut player: Player<ReplayWorld>) -> Result<ReplayResult, replay::Error> {
     let task = player.task().clone();
     match file {
         File::Stream(reader) => play_stream(*reader, &mut player)?,

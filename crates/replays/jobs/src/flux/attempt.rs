@@ -38,13 +38,13 @@ pub async fn attempt(
             _ => None,
         };
         let query = written.map_or(&sent.query, |written| &written.query);
-        let answer = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
-        let mut answer = answer.with_room(room(&clusters.answers, UNCOUNTED_RESPONSE_BYTES));
-        let Some(written) = written else { return answer.finish().await };
+        let response = cluster.flux(Flux { query, org, org_id, now: run.scheduled_for }).await?;
+        let mut response = response.with_room(room(&clusters.answers, UNCOUNTED_RESPONSE_BYTES));
+        let Some(written) = written else { return response.finish().await };
 
-        while let Some(series) = answer.next().await? {
+        while let Some(series) = response.next().await? {
             write_back::write(&cluster, &written.bucket, &series).await?;
-            answer.release();
+            response.release();
         }
         Ok(())
     };

@@ -99,7 +99,7 @@ impl Location {
     ) -> Result<Vec<FluxRun>, Error> {
         let cluster = &named.cluster;
         let task = format!("{task:016x}");
-        let answer = match self.in_org() {
+        let response = match self.in_org() {
             Some(Bucket { org, org_id, .. }) => {
                 let bucket = flux::quote(&self.bucket);
                 let measurement = flux::quote(&self.measurement);
@@ -127,15 +127,24 @@ impl Location {
                 cluster.query(&query, database).await?
             }
         };
-        let mut answer = named.limited(answer);
 
+        let mut response = named.limited(response);
         let mut runs = Vec::new();
         while runs.len() < limit
-            && let Some(series) = answer.next().await?
+            && let Some(series) = response.next().await?
         {
             runs.extend((0..series.times.len()).filter_map(|row| read_row(&series, row)));
         }
         Ok(runs)
+    }
+}
+
+/// InfluxQL reports a missing database only in the message of its result.
+fn is_missing_bucket(error: &Error) -> bool {
+    match error {
+        Error::Refused { status: 404, .. } => true,
+        Error::Query(message) => message.contains("database not found"),
+        _ => false,
     }
 }
 
@@ -250,8 +259,7 @@ pub async fn read(host: &Host, task: u64, run: Option<u64>, limit: usize) -> Res
     match tokio::time::timeout(READ_TIMEOUT, found).await {
         Ok(Ok(runs)) => Ok(runs),
         // Nothing was written yet.
-        Ok(Err(Error::Refused { status: 404, .. })) => Ok(Vec::new()),
-        Ok(Err(Error::Query(why))) if why.contains("database not found") => Ok(Vec::new()),
+        Ok(Err(error)) if is_missing_bucket(&error) => Ok(Vec::new()),
         Ok(Err(error)) => Err(failure(error)),
         Err(_) => Err(transient!("InfluxDB took longer than {READ_TIMEOUT:?}")),
     }

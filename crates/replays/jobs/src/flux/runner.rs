@@ -50,7 +50,7 @@ struct ActiveRun {
 }
 
 /// When and where a task is due.
-struct Due {
+struct DueRun {
     /// The cache key: the task's revision and its last scheduled time.
     key: (u64, Time),
     at: Time,
@@ -64,16 +64,20 @@ struct Runner {
     /// By run.
     handles: BTreeMap<u64, ActiveRun>,
     /// By task.
-    due: BTreeMap<u64, Due>,
+    due: BTreeMap<u64, DueRun>,
 }
 
 /// Runs until the engine stops.
 pub async fn run(host: Arc<Host>, membership: Arc<dyn Membership>) {
     if host.configuration.current.borrow().fluxtask.enabled {
-        let active_runs = JoinSet::new();
-        let handles = BTreeMap::new();
-        let due = BTreeMap::new();
-        Runner { host, membership, active_runs, handles, due }.work().await;
+        let mut runner = Runner {
+            host,
+            membership,
+            active_runs: JoinSet::new(),
+            handles: BTreeMap::new(),
+            due: BTreeMap::new(),
+        };
+        runner.work().await;
     }
 }
 
@@ -126,7 +130,7 @@ impl Runner {
             let is_canceled =
                 |run: &&FluxRun| run.status == FluxStatus::Canceled || run.member != Some(replicated.me);
             for run in runs.runs.values().filter(|run| !is_canceled(run)) {
-                drop(obsolete.remove(&run.id));
+                obsolete.remove(&run.id);
             }
 
             let owned = replicated.owns(&catalog, catalog::Duty::FluxTask(task.id));
@@ -138,25 +142,25 @@ impl Runner {
 
             let key = (task.revision, runs.scheduled);
             let due = known.remove(&task.id).filter(|due| due.key == key);
-            let due = due.unwrap_or_else(|| Due {
+            let due = due.unwrap_or_else(|| DueRun {
                 key,
                 at: due_at(task, runs),
                 influxdb: influxdb(&config.fluxtask, &task.flux),
             });
 
             match next(task, runs, owned.then_some(due.at), is_free, now) {
-                Next::Start(run, before) => {
+                NextStep::Start(run, before) => {
                     let task = task.clone();
                     let succeeded = runs.succeeded;
                     let influxdb = due.influxdb.clone();
                     starts.push(Start { task, run, before, succeeded, influxdb });
                 }
-                Next::At(due) => {
+                NextStep::At(due) => {
                     let until =
                         Duration::from_nanos(u64::try_from(due.saturating_sub(now)).unwrap_or_default());
                     wait = wait.min(until);
                 }
-                Next::Nothing => {}
+                NextStep::Nothing => {}
             }
 
             self.due.insert(task.id, due);
@@ -190,7 +194,7 @@ impl Runner {
     }
 }
 
-enum Next {
+enum NextStep {
     Start(FluxRun, Option<(FluxStatus, Option<MemberId>)>),
     /// A run is due at this time.
     At(Time),
@@ -213,22 +217,22 @@ fn next(
     due: Option<Time>,
     is_free: impl Fn(&FluxRun) -> bool,
     now: Time,
-) -> Next {
+) -> NextStep {
     let (free, others): (Vec<&FluxRun>, Vec<&FluxRun>) = runs.open().partition(|run| is_free(run));
     let active_runs = others.iter().filter(|run| run.status == FluxStatus::Started).count();
     if active_runs >= task.concurrency as usize {
-        return Next::Nothing;
+        return NextStep::Nothing;
     }
     if let Some(run) = free.first() {
-        return Next::Start(FluxRun::clone(run), Some((run.status, run.member)));
+        return NextStep::Start(FluxRun::clone(run), Some((run.status, run.member)));
     }
 
-    let Some(due) = due.filter(|_| task.active) else { return Next::Nothing };
+    let Some(due) = due.filter(|_| task.active) else { return NextStep::Nothing };
     if due > now {
-        return Next::At(due);
+        return NextStep::At(due);
     }
 
-    let Ok(schedule) = flux::schedule(&task.every, &task.cron) else { return Next::Nothing };
+    let Ok(schedule) = flux::schedule(&task.every, &task.cron) else { return NextStep::Nothing };
     let first = due.saturating_sub(task.offset);
     let last = now.saturating_sub(task.offset);
     let due = schedule.due(first, last, &TimeZone::UTC, true);
@@ -238,8 +242,8 @@ fn next(
         tracing::warn!(task, missed, "too many runs of a Flux task were missed: the oldest are skipped");
     }
 
-    let Some(&scheduled_for) = due.runs.first() else { return Next::Nothing };
-    Next::Start(new_run(scheduled_for, now), None)
+    let Some(&scheduled_for) = due.runs.first() else { return NextStep::Nothing };
+    NextStep::Start(new_run(scheduled_for, now), None)
 }
 
 /// Runs the script, and records the outcome in the catalog and the history.
@@ -253,11 +257,8 @@ async fn execute(
     let mut log = vec![entry(format!("Started task from script: {}", tick::quote(&task.flux)))];
     let mut attempts = 1;
     let mut backoff = ATTEMPT_BACKOFF;
-    let is_withheld = host
-        .replicated
-        .deliverer
-        .gate()
-        .withholds(Kind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
+    let gate = host.replicated.deliverer.gate();
+    let is_withheld = gate.withholds(Kind::FluxRun, || (task.name.to_string(), "a run".to_owned()));
 
     let ended = loop {
         if is_withheld {
@@ -282,7 +283,8 @@ async fn execute(
         log.push(entry(failure.into()));
     }
 
-    (run.finished, run.log) = (Some(wall()), log);
+    run.finished = Some(wall());
+    run.log = log;
     let before = Some((FluxStatus::Started, run.member));
     let command = Command::PutFluxRun { task: task.id, run: run.clone(), before };
 
@@ -332,9 +334,9 @@ mod tests {
     fn begins(task: &FluxTask, runs: &FluxRuns, owned: bool, now: i64) -> Result<i64, Option<i64>> {
         let due = owned.then(|| due_at(task, runs));
         match next(task, runs, due, |run| run.member.is_none() && owned, now * SECOND) {
-            Next::Start(run, _) => Ok(run.scheduled_for / SECOND),
-            Next::At(due) => Err(Some(due / SECOND)),
-            Next::Nothing => Err(None),
+            NextStep::Start(run, _) => Ok(run.scheduled_for / SECOND),
+            NextStep::At(due) => Err(Some(due / SECOND)),
+            NextStep::Nothing => Err(None),
         }
     }
 

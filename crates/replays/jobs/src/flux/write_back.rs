@@ -52,9 +52,11 @@ fn lines(series: &Series, begin: &mut usize) -> Result<Vec<u8>, Failure> {
             Value::Str(text) => Some((name.clone(), text.to_string())),
             _ => None,
         });
+
         let of_series = series.tags.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
         let (field, tags): (Vec<_>, Vec<_>) = of_series.chain(strings).partition(|(name, _)| name == FIELD);
         let (_, field) = field.first().ok_or_else(|| permanent!("it has no column _field"))?;
+
         let field = Name::from(field.as_str());
         let fields = [(&field, value)].into_iter();
         pipeline::lines::put(&mut lines, &series.name, &TagSet::new(tags), fields, *time)

@@ -1,7 +1,7 @@
 //! The disk space that recordings may take.
 
 use limits::{Failure, transient};
-use recording::Folder;
+use recording::RecordingDirectory;
 use std::path::{Path, PathBuf};
 
 /// Bytes that recordings leave free on their disk, which the server's own data may be on.
@@ -21,8 +21,8 @@ pub struct DiskQuota {
 
 impl DiskQuota {
     /// Fails if there is no space for a new recording.
-    pub fn new(folder: &Folder, path: &Path, bytes_max: u64) -> Result<DiskQuota, Failure> {
-        let files = folder.list().map_err(Failure::transient)?;
+    pub fn new(directory: &RecordingDirectory, path: &Path, bytes_max: u64) -> Result<DiskQuota, Failure> {
+        let files = directory.list().map_err(Failure::transient)?;
         let used: u64 = files.iter().map(|file| file.bytes).sum();
         let left = if bytes_max == 0 { u64::MAX } else { bytes_max.saturating_sub(used) };
         let mut quota = DiskQuota { path: path.to_owned(), left, bytes_max, next_check: 0 };

@@ -8,14 +8,14 @@ use super::stream::{selectors, write_point};
 use super::{RecordingView, file_failure};
 use crate::Jobs;
 use crate::messages::Order;
-use crate::piece::{PastPoint, Piece, PieceRequest, Received};
+use crate::piece::{PastPoint, Piece, PieceRequest, TaskSelector};
 use crate::registry::{self, Job};
 use catalog::{Selector, TaskKind};
 use cluster::MemberId;
 use engine::TaskError;
 use limits::{Failure, transient};
 use model::{Name, Time};
-use recording::{Folder, StreamWriter};
+use recording::{RecordingDirectory, StreamWriter};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,15 +50,15 @@ impl Jobs {
     ) -> Result<RecordingView, TaskError> {
         self.catch_up().await?;
         let received = self.received_by(task)?;
-        let (folder, id, running) = self.begin_recording(id, TaskKind::Stream).await?;
+        let (directory, id, running) = self.begin_recording(id, TaskKind::Stream).await?;
         if let Some(jobs) = self.weak.upgrade() {
-            tokio::spawn(jobs.write_past(folder, id.clone(), running, received, past));
+            tokio::spawn(jobs.write_past(directory, id.clone(), running, received, past));
         }
         self.begun_recording(&id).await
     }
 
     /// The points that a running task has received.
-    fn received_by(&self, task: &str) -> Result<Vec<Received>, TaskError> {
+    fn received_by(&self, task: &str) -> Result<Vec<TaskSelector>, TaskError> {
         self.stored_stream_task(task)?;
         let running = self.engine.host.router.task(task).ok_or_else(|| {
             TaskError::Invalid(format!(
@@ -69,13 +69,13 @@ impl Jobs {
     }
 
     /// The points of `wanted` that running tasks have received. Each measurement comes from the task that was started first.
-    pub(crate) fn received(&self, wanted: &[Selector]) -> Vec<Received> {
+    pub(crate) fn received(&self, wanted: &[Selector]) -> Vec<TaskSelector> {
         let mut tasks = self.engine.host.router.tasks().to_vec();
         let catalog = self.engine.catalog();
         tasks.sort_by_key(|task| catalog.run(&task.id).map(|run| run.revision));
         drop(catalog);
 
-        let mut received: Vec<Received> = Vec::new();
+        let mut received: Vec<TaskSelector> = Vec::new();
         for task in &tasks {
             for selector in selectors(task) {
                 for common in wanted.iter().filter_map(|wanted| wanted.common(&selector)) {
@@ -90,16 +90,16 @@ impl Jobs {
 
     async fn write_past(
         self: Arc<Self>,
-        folder: Folder,
+        directory: RecordingDirectory,
         id: Name,
         running: registry::Running,
-        received: Vec<Received>,
+        received: Vec<TaskSelector>,
         past: Duration,
     ) {
         let merged = async {
             // The semaphore is never closed.
             let _permit = self.local.merges.acquire().await;
-            self.merge_past(&folder, &id, &received, past, &running.job).await
+            self.merge_past(&directory, &id, &received, past, &running.job).await
         };
 
         let recorded = tokio::select! {
@@ -109,20 +109,20 @@ impl Jobs {
         self.end_recording(&id, recorded).await;
     }
 
-    /// Writes the file in `folder`. Returns its size, and a remark if it covers much less than `past`. The caller must hold a
+    /// Writes the file in `directory`. Returns its size, and a remark if it covers much less than `past`. The caller must hold a
     /// permit of [`crate::local::Local::merges`].
     pub(crate) async fn merge_past(
         &self,
-        folder: &Folder,
+        directory: &RecordingDirectory,
         id: &str,
-        received: &[Received],
+        received: &[TaskSelector],
         past: Duration,
         job: &Job,
     ) -> Result<(u64, String), Failure> {
         let local = &self.local;
-        let all = self.recordings_folder().await?;
+        let all = self.recordings_directory().await?;
         let mut quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
-        let mut writer = folder.record_stream(id).map_err(file_failure)?;
+        let mut writer = directory.record_stream(id).map_err(file_failure)?;
         let past = Time::try_from(past.as_nanos()).unwrap_or(Time::MAX);
         let now = shard::clock::wall();
         let requested = now.saturating_sub(past);
@@ -233,14 +233,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_recording_says_how_far_back_it_goes() {
+    fn a_recording_reports_how_far_back_it_goes() {
         let now = 10_000 * SECOND;
-        let of = |first: Option<Time>| {
+        let remark = |first: Option<Time>| {
             coverage_remark(first.map(|ago| now - ago * SECOND), now - 600 * SECOND, now)
         };
-        assert_eq!(of(Some(600)), "");
-        assert_eq!(of(Some(541)), "");
-        assert_eq!(of(Some(200)), "it goes back 3m20s only: the server has no earlier points of the task");
-        assert!(of(None).starts_with("it is empty"));
+        assert_eq!(remark(Some(600)), "");
+        assert_eq!(remark(Some(541)), "");
+        assert_eq!(
+            remark(Some(200)),
+            "it goes back 3m20s only: the server has no earlier points of the task"
+        );
+        assert!(remark(None).starts_with("it is empty"));
     }
 }

@@ -11,9 +11,9 @@ use engine::TaskError;
 use limits::{Failure, permanent};
 use model::{Name, Time};
 use pipeline::node::Influx;
-use pipeline::nodes::query::answer::Series;
+use pipeline::nodes::query::response::Series;
 use pipeline::task::Task;
-use recording::{BatchHead, BatchPoint, BatchWriter, Folder, QueryWriter, StreamWriter};
+use recording::{BatchHead, BatchPoint, BatchWriter, QueryWriter, RecordingDirectory, StreamWriter};
 use replay::past;
 use std::sync::Arc;
 
@@ -80,9 +80,9 @@ impl Jobs {
         kind: TaskKind,
         queries: Queries,
     ) -> Result<RecordingView, TaskError> {
-        let (folder, id, running) = self.begin_recording(id, kind).await?;
+        let (directory, id, running) = self.begin_recording(id, kind).await?;
         if let Some(jobs) = self.weak.upgrade() {
-            tokio::spawn(jobs.record(folder, id.clone(), running, queries));
+            tokio::spawn(jobs.record(directory, id.clone(), running, queries));
         }
         self.begun_recording(&id).await
     }
@@ -92,23 +92,29 @@ impl Jobs {
         &self,
         id: String,
         kind: TaskKind,
-    ) -> Result<(Folder, Name, Running), TaskError> {
-        let folder = self.recordings_folder().await?.clone();
+    ) -> Result<(RecordingDirectory, Name, Running), TaskError> {
+        let directory = self.recordings_directory().await?.clone();
         let id = new_id(id);
         let running = self.local.recordings.begin(&id, "recordings")?;
-        if folder.find(&id).is_ok() {
+        if directory.find(&id).is_ok() {
             return Err(TaskError::Invalid(format!("recording {id} already exists: choose another ID")));
         }
 
         let id: Name = id.as_str().into();
         let recording = self.new_recording(&id, kind);
         self.engine.propose(Command::BeginRecording { recording }).await?;
-        Ok((folder, id, running))
+        Ok((directory, id, running))
     }
 
-    async fn record(self: Arc<Self>, folder: Folder, id: Name, running: Running, queries: Queries) {
+    async fn record(
+        self: Arc<Self>,
+        directory: RecordingDirectory,
+        id: Name,
+        running: Running,
+        queries: Queries,
+    ) {
         let recorded = tokio::select! {
-            recorded = self.write_query_results(&folder, &id, &queries, &running.job) => recorded,
+            recorded = self.write_query_results(&directory, &id, &queries, &running.job) => recorded,
             () = running.job.stopped() => return,
         };
         self.end_recording(&id, recorded.map(|size| (size, String::new()))).await;
@@ -127,7 +133,7 @@ impl Jobs {
     /// Writes the query results to a file. Returns its size.
     pub(crate) async fn write_query_results(
         &self,
-        folder: &Folder,
+        directory: &RecordingDirectory,
         id: &str,
         queries: &Queries,
         job: &Job,
@@ -136,22 +142,22 @@ impl Jobs {
         let local = &self.local;
         self.check_trial(queries)?;
 
-        let all = self.recordings_folder().await?;
+        let all = self.recordings_directory().await?;
         let quota = DiskQuota::new(all, &local.path, local.bytes_max)?;
         match queries {
             Queries::Task { task, start, stop } => {
-                let writer = folder.record_batches(id, task.queries.len()).map_err(file_failure)?;
+                let writer = directory.record_batches(id, task.queries.len()).map_err(file_failure)?;
                 record_task(influx, task, (*start, *stop), Batches { writer, quota, job }).await
             }
             Queries::Query { text: query, cluster, kind: TaskKind::Batch } => {
-                let writer = folder.record_batches(id, 1).map_err(file_failure)?;
+                let writer = directory.record_batches(id, 1).map_err(file_failure)?;
                 let mut batches = Batches { writer, quota, job };
                 let what = Influx::Select { query: query.clone() };
-                batches.ask(influx, (0, false), cluster, &what, |last| last).await?;
+                batches.record(influx, (0, false), cluster, &what, |last| last).await?;
                 batches.writer.finish().map(|summary| summary.bytes).map_err(file_failure)
             }
             Queries::Query { text: query, cluster, kind: TaskKind::Stream } => {
-                let writer = folder.record_stream(id).map_err(file_failure)?;
+                let writer = directory.record_stream(id).map_err(file_failure)?;
                 record_points(influx, query, cluster, writer, quota).await
             }
         }
@@ -207,8 +213,7 @@ async fn record_task(
     for (done, (run, query)) in runs.into_iter().enumerate() {
         let past = &task.queries[query].1;
         let time = |last| Some(past.batch_time(run, last));
-        let of = (query, by_name[query]);
-        batches.ask(influx, of, past.cluster(), &past.question(run), time).await?;
+        batches.record(influx, (query, by_name[query]), past.cluster(), &past.question(run), time).await?;
         batches.job.set_done((done + 1) as f64 / count as f64);
     }
 
@@ -218,7 +223,7 @@ async fn record_task(
 impl Batches<'_> {
     /// Writes the result of a request as batches of a query, which may group by measurement. `time` derives a batch's time
     /// from that of its last point.
-    async fn ask(
+    async fn record(
         &mut self,
         influx: &Clusters,
         (query, by_name): (usize, bool),
@@ -226,7 +231,7 @@ impl Batches<'_> {
         what: &Influx,
         time: impl Fn(Option<Time>) -> Option<Time>,
     ) -> Result<(), Failure> {
-        for series in answer(influx, cluster, what).await? {
+        for series in fetch_series(influx, cluster, what).await? {
             let last = series.times.iter().max().copied();
             let head =
                 BatchHead { name: series.name.clone(), tags: series.tags.clone(), by_name, time: time(last) };
@@ -257,18 +262,18 @@ async fn record_points(
     let (db, rp) = dbrp_of(query)?;
     let series = typed::query(influx.find(cluster)?, query, (&db, &rp)).await?;
     tokio::task::block_in_place(|| {
-        let rows = |(at, of): (usize, &Series)| {
-            of.times.iter().enumerate().map(move |(row, time)| (*time, at, row)).collect::<Vec<_>>()
+        let rows = |(at, series): (usize, &Series)| {
+            series.times.iter().enumerate().map(move |(row, time)| (*time, at, row)).collect::<Vec<_>>()
         };
         let mut order: Vec<(Time, usize, usize)> = series.iter().enumerate().flat_map(rows).collect();
         order.sort_unstable();
 
         for (time, at, row) in order {
-            let of = &series[at];
-            let fields = of.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
+            let series = &series[at];
+            let fields = series.fields.iter().filter_map(|(name, column)| Some((name, column.get(row)?)));
             let mut point = Points::default();
             // Infinite numbers, for example, cannot be recorded.
-            if point.push(&of.name, &of.tags, fields, time) {
+            if point.push(&series.name, &series.tags, fields, time) {
                 point.lines().try_for_each(|line| writer.write(&db, &rp, line)).map_err(file_failure)?;
                 quota.check(writer.bytes())?;
             }
@@ -279,12 +284,12 @@ async fn record_points(
 }
 
 /// Rows without a value are omitted, as in a task's own queries.
-async fn answer(influx: &Clusters, cluster: &str, what: &Influx) -> Result<Vec<Series>, Failure> {
+async fn fetch_series(influx: &Clusters, cluster: &str, what: &Influx) -> Result<Vec<Series>, Failure> {
     let named = influx.find(cluster)?;
     let query = || async {
         // The semaphore is never closed.
         let _permit = named.queries.acquire().await;
         named.ask(what).await
     };
-    past::answer(query).await.map_err(Failure::Transient)
+    past::fetch_series(query).await.map_err(Failure::Transient)
 }

@@ -3,7 +3,7 @@
 use super::disk_space::DiskQuota;
 use super::{RecordingView, file_failure, new_id, unavailable};
 use crate::Jobs;
-use crate::local::ToFile;
+use crate::local::WriterMessage;
 use crate::messages::Order;
 use crate::registry::{Job, Running};
 use catalog::{Command, Recording, Selector, TaskKind};
@@ -25,7 +25,7 @@ const QUEUE_CAPACITY: usize = 16;
 /// Timeout for the other members to flush their last points.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(20);
 
-type Written = JoinHandle<Result<u64, Failure>>;
+type WriterHandle = JoinHandle<Result<u64, Failure>>;
 
 impl Jobs {
     /// Records the points that a task reads, whether it runs or not, until `stop`.
@@ -36,15 +36,15 @@ impl Jobs {
         stop: Time,
     ) -> Result<RecordingView, TaskError> {
         self.catch_up().await?;
-        let folder = self.recordings_folder().await?;
+        let directory = self.recordings_directory().await?;
         let id = new_id(id);
         let reads = self.selectors(&*self.stored_stream_task(task)?).await?;
         self.check_taps()?;
 
         let running = self.local.recordings.begin(&id, "recordings")?;
         let local = &self.local;
-        let quota = DiskQuota::new(folder, &local.path, local.bytes_max)?;
-        let writer = folder.record_stream(&id).map_err(unavailable)?;
+        let quota = DiskQuota::new(directory, &local.path, local.bytes_max)?;
+        let writer = directory.record_stream(&id).map_err(unavailable)?;
         let (sender, points) = mpsc::channel(QUEUE_CAPACITY);
         let id: Name = id.as_str().into();
         let recording = Recording { reads, ..self.new_recording(&id, TaskKind::Stream) };
@@ -52,7 +52,13 @@ impl Jobs {
 
         local.writers.lock().insert(id.clone(), sender);
         let applied = self.engine.propose(Command::BeginRecording { recording }).await;
-        let applied = applied.inspect_err(|_| drop(local.writers.lock().remove(&id)))?;
+        let applied = match applied {
+            Ok(applied) => applied,
+            Err(error) => {
+                local.writers.lock().remove(&id);
+                return Err(error);
+            }
+        };
 
         // After this, all members forward the points that they receive.
         self.engine.membership.settle(applied.index, Settled::InForce).await;
@@ -120,14 +126,12 @@ impl Jobs {
             }
         }
 
-        match (missed, unresponsive.is_empty()) {
-            (0, true) => String::new(),
-            (0, false) => {
-                format!("points may be missing: {} did not respond at the end", unresponsive.join(", "))
-            }
-            (missed, _) => {
-                format!("{missed} points are missing: the recording did not keep up with the writes")
-            }
+        if missed > 0 {
+            format!("{missed} points are missing: the recording did not keep up with the writes")
+        } else if unresponsive.is_empty() {
+            String::new()
+        } else {
+            format!("points may be missing: {} did not respond at the end", unresponsive.join(", "))
         }
     }
 }
@@ -145,7 +149,7 @@ async fn end(
     jobs: Weak<Jobs>,
     id: Name,
     running: Running,
-    mut written: Written,
+    mut written: WriterHandle,
     (begun, stop): (Time, Time),
 ) {
     let job = &running.job;
@@ -167,7 +171,7 @@ async fn end(
     let writer = writers.lock().remove(&id);
     if let Some(writer) = writer {
         // A writer that has dropped its receiver has failed, and returns the error.
-        let _ = writer.send(ToFile::End).await;
+        let _ = writer.send(WriterMessage::End).await;
     }
 
     let ended = match failed {
@@ -202,14 +206,14 @@ pub(super) fn write_point(writer: &mut StreamWriter, db: &str, rp: &str, line: &
 /// Writes points until the end of the recording. Returns the size of the file.
 fn write(
     mut writer: StreamWriter,
-    mut received: mpsc::Receiver<ToFile>,
+    mut received: mpsc::Receiver<WriterMessage>,
     mut quota: DiskQuota,
     job: &Job,
 ) -> Result<u64, Failure> {
     loop {
         let points = match received.blocking_recv() {
-            Some(ToFile::Points(points)) => points,
-            Some(ToFile::End) => break,
+            Some(WriterMessage::Points(points)) => points,
+            Some(WriterMessage::End) => break,
             None => return Err(permanent!("it was stopped")),
         };
         points.lines().try_for_each(|line| write_point(&mut writer, &points.db, &points.rp, line))?;

@@ -3,15 +3,16 @@
 use effects::clusters::Named;
 use limits::Failure;
 use model::{Column, Name, Value};
-use pipeline::nodes::query::answer::Series;
+use pipeline::nodes::query::response::Series;
 use replay::past;
 use std::collections::BTreeMap;
 
 /// Runs a query that reads one database and retention policy. Rows without a value are left out.
 pub async fn query(influx: &Named, text: &str, (db, rp): (&Name, &Name)) -> Result<Vec<Series>, Failure> {
     let select = influxql::parse(text).map_err(Failure::permanent)?;
-    let ask = || async { influx.cluster.query_exact(text, "").await.map(|answer| influx.limited(answer)) };
-    let mut all = past::answer(ask).await.map_err(Failure::Transient)?;
+    let send =
+        || async { influx.cluster.query_exact(text, "").await.map(|response| influx.limited(response)) };
+    let mut all = past::fetch_series(send).await.map_err(Failure::Transient)?;
     let mut integer_fields = BTreeMap::new();
     for series in &mut all {
         if !integer_fields.contains_key(&series.name) {

@@ -1,7 +1,7 @@
 //! Tries a script before it is saved. The saved script, if any, and the changed one run in turn over the same data, and their
 //! alerts are compared. No notifications are sent.
 
-use super::Prepared;
+use super::PreparedReplay;
 use crate::Jobs;
 use crate::messages::Order;
 use crate::recordings::{EMPTY, new_id};
@@ -11,7 +11,7 @@ use alerting::Alerting;
 use catalog::{Selector, Task, TaskKind};
 use engine::TaskError;
 use offline::plots::Plots;
-use recording::Folder;
+use recording::RecordingDirectory;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,8 @@ const CHANGES_MAX: usize = 2_000;
 const ID_BYTES_MAX: usize = 300;
 
 impl Comparison {
-    /// True if there was no data in the requested time range.
+    /// True if there was no data in the requested time range. Members exchange only the remark, so it is classified
+    /// here.
     pub fn is_without_data(&self) -> bool {
         self.remark.starts_with(EMPTY)
     }
@@ -47,20 +48,20 @@ impl Comparison {
 
         let mut alerts = compare(old, new);
         let mut counts = BTreeMap::new();
-        for one in alerts.iter() {
-            *counts.entry(one.difference).or_default() += 1;
+        for alert in alerts.iter() {
+            *counts.entry(alert.difference).or_default() += 1;
         }
 
-        alerts.sort_by_key(|one| one.difference == Difference::Same);
+        alerts.sort_by_key(|alert| alert.difference == Difference::Same);
         let mut changes = 0;
-        let within_limit = |one: &&Compared| {
-            changes += one.changes();
+        let within_limit = |alert: &&Compared| {
+            changes += alert.changes();
             changes <= CHANGES_MAX
         };
         alerts.truncate(alerts.iter().take_while(within_limit).count());
 
-        for one in alerts.iter_mut().filter(|one| one.id.len() > ID_BYTES_MAX) {
-            one.id = format!("{}…", alert_types::clip(&one.id, ID_BYTES_MAX));
+        for alert in alerts.iter_mut().filter(|alert| alert.id.len() > ID_BYTES_MAX) {
+            alert.id = format!("{}…", alert_types::clip(&alert.id, ID_BYTES_MAX));
         }
         Ok(Comparison { counts, alerts, ..Comparison::default() })
     }
@@ -68,7 +69,7 @@ impl Comparison {
 
 /// A recording of the points that tasks have received, removed on drop. After a crash, the next start removes it.
 struct TemporaryRecording {
-    folder: Folder,
+    directory: RecordingDirectory,
     id: String,
     /// Describes missing data.
     remark: String,
@@ -77,13 +78,13 @@ struct TemporaryRecording {
 impl Drop for TemporaryRecording {
     fn drop(&mut self) {
         // If removal fails, the next start cleans up.
-        let _ = self.folder.remove(&self.id);
+        let _ = self.directory.remove(&self.id);
     }
 }
 
 /// The values that a run records.
 #[derive(Clone, Copy)]
-enum Plotted<'n> {
+enum PlotTarget<'n> {
     Nothing,
     Alerts,
     Node(&'n str),
@@ -192,9 +193,9 @@ impl Jobs {
             }
         };
 
-        let folder = match &recorded {
-            Some(recorded) => &recorded.folder,
-            None => self.recordings_folder().await?,
+        let directory = match &recorded {
+            Some(recorded) => &recorded.directory,
+            None => self.recordings_directory().await?,
         };
 
         let replay = NewReplay {
@@ -207,11 +208,11 @@ impl Jobs {
         };
 
         let old = match &saved {
-            Some(saved) => self.alerts_of(&replay, saved, folder, Plotted::Nothing).await?.0,
+            Some(saved) => self.alerts_of(&replay, saved, directory, PlotTarget::Nothing).await?.0,
             None => Timeline::default(),
         };
-        let plotted = node.as_deref().map_or(Plotted::Alerts, Plotted::Node);
-        let (new, plots) = self.alerts_of(&replay, &changed, folder, plotted).await?;
+        let plotted = node.as_deref().map_or(PlotTarget::Alerts, PlotTarget::Node);
+        let (new, plots) = self.alerts_of(&replay, &changed, directory, plotted).await?;
         let compared = tokio::task::block_in_place(|| Comparison::of(&old, &new))?;
         let remark = recorded.as_ref().map_or_else(String::new, |recorded| recorded.remark.clone());
         Ok(Comparison { remark, plots, ..compared })
@@ -240,12 +241,12 @@ impl Jobs {
         }
 
         // The first call clears the temporary files of the previous process.
-        self.recordings_folder().await?;
+        self.recordings_directory().await?;
         let local = &self.local;
-        let folder = local.live_folder()?;
+        let directory = local.temporary_directory()?;
         let _permit = timeout(QUEUE_TIMEOUT, local.merges.acquire()).await.map_err(|_| busy())?;
-        let mut recorded = TemporaryRecording { folder, id: new_id(String::new()), remark: String::new() };
-        let merged = self.merge_past(&recorded.folder, &recorded.id, &received, past, job);
+        let mut recorded = TemporaryRecording { directory, id: new_id(String::new()), remark: String::new() };
+        let merged = self.merge_past(&recorded.directory, &recorded.id, &received, past, job);
         let merged = job.unless_stopped(merged).await.ok_or_else(stopped)?;
         recorded.remark = merged.map_err(TaskError::unavailable)?.1;
 
@@ -260,24 +261,24 @@ impl Jobs {
         &self,
         new: &NewReplay,
         task: &Task,
-        folder: &Folder,
-        plotted: Plotted<'_>,
+        directory: &RecordingDirectory,
+        plotted: PlotTarget<'_>,
     ) -> Result<(Timeline, Vec<Plot>), TaskError> {
         let jobs = self.weak.upgrade().ok_or_else(stopped)?;
         let running = self.local.replays.begin(&new.id, "replays")?;
         let job = running.job.clone();
         let _stop = StopOnDrop(job.clone());
-        let prepared = self.prepare_replay(new, task, folder).await?;
+        let prepared = self.prepare_replay(new, task, directory).await?;
         let prepared = self.engine.compile(|| self.with_probes(prepared, plotted)).await?;
         let plots = prepared.plots.clone();
         let built = prepared.task.clone();
 
         // Topics without handlers.
         let prepared =
-            Prepared { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
+            PreparedReplay { topics: Alerting::default(), timeline: Some(Timeline::default()), ..prepared };
         let played = job.unless_stopped(jobs.play_data(new.clone(), prepared, job.clone())).await;
         let (_, alerts) = played.ok_or_else(stopped)?.map_err(TaskError::invalid)?;
-        let failing = built.failing_node().filter(|_| matches!(plotted, Plotted::Alerts));
+        let failing = built.failing_node().filter(|_| matches!(plotted, PlotTarget::Alerts));
 
         if let Some(why) = failing.and_then(|node| built.stats(node).failing_reason(&built.names[node])) {
             return Err(TaskError::Invalid(why));
@@ -286,11 +287,15 @@ impl Jobs {
     }
 
     /// Builds the task again, with probes that record its values.
-    fn with_probes(&self, prepared: Prepared, plotted: Plotted<'_>) -> Result<Prepared, TaskError> {
+    fn with_probes(
+        &self,
+        prepared: PreparedReplay,
+        plotted: PlotTarget<'_>,
+    ) -> Result<PreparedReplay, TaskError> {
         let node = match plotted {
-            Plotted::Nothing => return Ok(prepared),
-            Plotted::Alerts => None,
-            Plotted::Node(name) => {
+            PlotTarget::Nothing => return Ok(prepared),
+            PlotTarget::Alerts => None,
+            PlotTarget::Node(name) => {
                 let at = prepared.task.names.iter().position(|node| **node == *name);
                 Some(at.ok_or_else(|| TaskError::Invalid(format!("the saved script has no node {name}")))?)
             }
@@ -307,7 +312,7 @@ impl Jobs {
         let plots = Plots::attach(&mut graph, node);
         let mut task = pipeline::Task::build(id, dbrps, graph, &server, 1).map_err(TaskError::Invalid)?;
         task.zone = zone;
-        Ok(Prepared { task: Arc::new(task), plots, ..prepared })
+        Ok(PreparedReplay { task: Arc::new(task), plots, ..prepared })
     }
 }
 
@@ -337,7 +342,7 @@ mod tests {
             new.change(&id, at, Level::Critical);
         }
 
-        let found = Comparison::of(&old, &new).expect("there is room");
+        let found = Comparison::of(&old, &new).expect("it is within the limits");
         assert_eq!(found.counts, BTreeMap::from([(Difference::Appears, 1), (Difference::Same, CHANGES_MAX)]));
         assert_eq!(found.alerts[0].id, format!("{}…", &long[1..]));
         assert_eq!(found.alerts.len(), CHANGES_MAX / 2, "each has a change in both");

@@ -132,9 +132,9 @@ impl World for ReplayWorld {
         self.agents.call(call, |name| Some((configured.function(name)?.clone(), configured.alive())));
     }
 
-    fn agent_answers(&mut self, input_max: usize) -> Vec<Answer> {
-        let answers = self.job.unless_stopped(self.agents.answers(input_max));
-        self.engine.runtime.block_on(answers).unwrap_or_default()
+    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
+        let responses = self.job.unless_stopped(self.agents.answers(input_max));
+        self.engine.runtime.block_on(responses).unwrap_or_default()
     }
 
     fn end_agent(&mut self, node: &str) -> Option<Answer> {
