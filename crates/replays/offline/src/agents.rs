@@ -1,4 +1,4 @@
-//! User-defined functions: a run starts agents of its own, as a server does.
+//! User-defined functions. A run starts its own agents, as a server does.
 
 use config::{Config, Environment, Search};
 use pipeline::node::{Answer, Call};
@@ -11,11 +11,12 @@ use tokio::runtime::{Builder, Runtime};
 use udf::{Function, ReplayAgents};
 
 /// By the name that scripts use.
+#[deprecated = "RENAME Configured FunctionConfigs"]
 pub type Configured = BTreeMap<String, Function>;
 
 /// Reads the functions of a `kapacitor.conf`.
 pub fn functions(path: &Path) -> Result<Configured, String> {
-    // The folders of a server do not matter here, so a file need not name them.
+    // A server's directories do not matter here, so the file need not name them.
     let environment = Environment::default();
     let home = Some(Path::new("/"));
     let search = Search { paths_at_home: true, ..Search::new(Some(path), &environment, home) };
@@ -30,8 +31,8 @@ fn runtime() -> Result<Runtime, String> {
         .map_err(|error| format!("cannot start an agent: {error}"))
 }
 
-/// Asks the agents that a script uses what they are.
-pub(crate) fn ask(configured: &Configured, script: &str) -> Functions {
+/// Fetches the descriptions of the agents that a script uses.
+pub(crate) fn describe(configured: &Configured, script: &str) -> Functions {
     let used = configured.iter().filter(|(name, _)| script.contains(&format!("@{name}")));
     let info =
         |function: &Function| runtime()?.block_on(udf::info(function)).map_err(|error| error.to_string());
@@ -57,10 +58,10 @@ impl Agents {
         self.sessions.call(call, |name| Some((self.configured.get(name)?.clone(), Arc::default())));
     }
 
-    /// Waits for the answers, but not beyond `deadline`.
-    pub fn answers(&mut self, input_max: usize, deadline: Option<Instant>) -> Vec<Answer> {
-        let answers = self.sessions.answers(input_max);
-        wait(self.runtime.as_ref(), answers, deadline).unwrap_or_default()
+    /// Waits for the agents' responses, but not beyond `deadline`.
+    pub fn responses(&mut self, input_max: usize, deadline: Option<Instant>) -> Vec<Answer> {
+        let responses = self.sessions.answers(input_max);
+        wait(self.runtime.as_ref(), responses, deadline).unwrap_or_default()
     }
 
     pub fn end(&mut self, node: &str, deadline: Option<Instant>) -> Option<Answer> {

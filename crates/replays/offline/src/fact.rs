@@ -17,7 +17,7 @@ pub struct Fact {
 /// The order in which an event is shown. Others follow.
 const ORDER: [&str; 4] = ["to", "level", "id", "message"];
 
-/// Floats may differ by this part of themselves: people do not write all digits of a third.
+/// The relative tolerance for floats, so that a test need not spell out all digits.
 const TOLERANCE: f64 = 1e-9;
 
 impl Fact {
@@ -37,14 +37,14 @@ impl Fact {
         self.values.contains_key("")
     }
 
-    /// True if `came` has the time and the values that this one names.
-    pub fn fits(&self, came: &Fact) -> bool {
+    /// True if `actual` has the time and the values that this fact specifies.
+    pub fn matches(&self, actual: &Fact) -> bool {
         let has =
-            |(name, value): (&String, &Value)| came.values.get(name).is_some_and(|own| alike(value, own));
-        self.time.is_none_or(|time| came.time == Some(time)) && self.values.iter().all(has)
+            |(name, value): (&String, &Value)| actual.values.get(name).is_some_and(|own| alike(value, own));
+        self.time.is_none_or(|time| actual.time == Some(time)) && self.values.iter().all(has)
     }
 
-    /// Only what `others` name, too, or what matters most if they name nothing.
+    /// Keeps only the values that `others` specify, or the main ones if they specify none.
     pub fn like(&self, others: &[Fact]) -> Fact {
         let mut named = others.iter().flat_map(|other| other.values.keys()).peekable();
         let names: BTreeSet<&str> = match named.peek() {
@@ -91,10 +91,10 @@ impl Display for Fact {
     }
 }
 
-fn alike(wanted: &Value, came: &Value) -> bool {
-    match (wanted, came) {
+fn alike(wanted: &Value, actual: &Value) -> bool {
+    match (wanted, actual) {
         (Value::Float(a), Value::Float(b)) => a == b || (a - b).abs() <= TOLERANCE * a.abs().max(b.abs()),
-        _ => wanted.same(came),
+        _ => wanted.same(actual),
     }
 }
 
@@ -166,16 +166,16 @@ mod tests {
     fn only_what_is_named_is_compared() {
         let tags = TagSet::new([("host", "a b"), ("dc", "x")]);
         let fields = [(Name::from("mean"), Value::Float(100.0 / 3.0)), (Name::from("n"), Value::Duration(2))];
-        let came = Fact::point("cpu", &tags, fields.iter().map(|(name, value)| (name, value.clone())), 7);
-        assert_eq!(came.to_string(), "cpu,dc=x,host=a\\ b mean=33.333333333333336,n=2i");
+        let actual = Fact::point("cpu", &tags, fields.iter().map(|(name, value)| (name, value.clone())), 7);
+        assert_eq!(actual.to_string(), "cpu,dc=x,host=a\\ b mean=33.333333333333336,n=2i");
 
-        let mut wanted = came.clone();
+        let mut wanted = actual.clone();
         wanted.values.remove(",dc");
         wanted.values.insert("=mean".to_owned(), Value::Float(33.3333333333));
-        assert!(wanted.fits(&came) && !came.fits(&wanted));
-        assert!(!Fact { time: Some(8), ..wanted.clone() }.fits(&came));
+        assert!(wanted.matches(&actual) && !actual.matches(&wanted));
+        assert!(!Fact { time: Some(8), ..wanted.clone() }.matches(&actual));
 
         wanted.values.insert("=n".to_owned(), Value::Float(2.0));
-        assert!(!wanted.fits(&came), "an integer is no float, as in scripts");
+        assert!(!wanted.matches(&actual), "an integer is not a float, as in scripts");
     }
 }

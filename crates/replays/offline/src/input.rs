@@ -16,23 +16,23 @@ use std::time::Duration;
 /// Bytes of text that enter the pipeline together.
 const CHUNK_BYTES: usize = 512 << 10;
 
-/// Bytes of a chunk without the end of a line. The parser refuses lines that are shorter.
+/// Maximum bytes of a chunk without a line end. The parser's own limit is lower.
 const LINE_BYTES_MAX: usize = 32 << 20;
 
 /// A table is read as a whole, because any row may decide how the others are read.
 const TABLE_BYTES_MAX: u64 = 256 << 20;
 
-/// Chunks that wait while the pipeline is busy.
+/// Chunks that are buffered while the pipeline is busy.
 const CHUNKS_WAITING: usize = 4;
 
-/// Time between two looks at whether the run is stopped, while there is no input.
+/// How often a run without input checks whether it has been stopped.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How much of a file has been read.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
     read: Arc<AtomicU64>,
-    /// Bytes of the file. 0 if nobody knows them.
+    /// The size of the file, or 0 if it is unknown.
     pub bytes: u64,
 }
 
@@ -51,7 +51,7 @@ pub enum Source {
         name: String,
         input: Box<dyn Read + Send>,
         progress: Progress,
-        /// More may come later, so what is there is played at once.
+        /// The input is a pipe that may block, so available lines are played immediately.
         waits: bool,
     },
     Table {
@@ -103,22 +103,24 @@ impl Source {
 
     fn of_file(file: File, name: String, bytes: u64) -> Source {
         let progress = Progress { read: Arc::default(), bytes };
-        let counted = Counted { file, read: progress.read.clone() };
-        let input =
-            Box::new(Utf8Reader::new(Unpacked { packed: Some(counted), text: Box::new(io::empty()) }));
+        let counted = CountingReader { file, read: progress.read.clone() };
+        let input = Box::new(Utf8Reader::new(DecompressingReader {
+            packed: Some(counted),
+            text: Box::new(io::empty()),
+        }));
         Source::Lines { name, input, progress, waits: bytes == 0 }
     }
 }
 
-/// The text of a file that gzip or zstd may have compressed. Its first bytes are looked at when somebody wants text: a pipe
-/// may have none for long.
-struct Unpacked {
+/// Reads a file that may be compressed with gzip or zstd. The format is detected at the first read, because a pipe may
+/// stay empty for a long time.
+struct DecompressingReader {
     /// `None` once something was read.
-    packed: Option<Counted>,
+    packed: Option<CountingReader>,
     text: Box<dyn Read + Send>,
 }
 
-impl Read for Unpacked {
+impl Read for DecompressingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if let Some(mut packed) = self.packed.take() {
             let mut magic = Vec::new();
@@ -127,22 +129,24 @@ impl Read for Unpacked {
             let is_zstd = magic.starts_with(&[0x28, 0xb5, 0x2f, 0xfd]);
             let whole = io::Cursor::new(magic).chain(packed);
 
-            self.text = match (is_gzip, is_zstd) {
-                (true, _) => Box::new(MultiGzDecoder::new(whole)),
-                (_, true) => Box::new(zstd::Decoder::new(whole)?),
-                _ => Box::new(whole),
+            self.text = if is_gzip {
+                Box::new(MultiGzDecoder::new(whole))
+            } else if is_zstd {
+                Box::new(zstd::Decoder::new(whole)?)
+            } else {
+                Box::new(whole)
             };
         }
         self.text.read(buffer)
     }
 }
 
-struct Counted {
+struct CountingReader {
     file: File,
     read: Arc<AtomicU64>,
 }
 
-impl Read for Counted {
+impl Read for CountingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.file.read(buffer)?;
         self.read.fetch_add(count as u64, Relaxed);
@@ -150,7 +154,7 @@ impl Read for Counted {
     }
 }
 
-/// Reads on a thread of its own until `stopped` is true. Chunks end with a line. With `waits` they are not filled up.
+/// Reads on a separate thread until `stopped` is true. Chunks end at a line end. With `waits`, they may be short.
 pub(crate) fn chunks(
     mut input: Box<dyn Read + Send>,
     waits: bool,
@@ -162,7 +166,7 @@ pub(crate) fn chunks(
         loop {
             let read = read_chunk(&mut *input, &mut rest, waits);
             let ends = !matches!(&read, Ok(chunk) if !chunk.is_empty());
-            // Nobody listens any more, or there is nothing more to say.
+            // The receiver has been dropped, or the input has ended.
             if sender.send(read).is_err() || ends {
                 return;
             }
@@ -233,7 +237,7 @@ mod tests {
             zstd::encode_all(&text[..], 0).expect("compressed"),
         ] {
             let (reader, mut writer) = io::pipe().expect("a pipe");
-            writer.write_all(&sent).expect("it has room");
+            writer.write_all(&sent).expect("it fits in the pipe");
             drop(writer);
 
             let Source::Lines { mut input, waits, .. } = Source::of_input(OwnedFd::from(reader).into())

@@ -1,9 +1,8 @@
 //! Runs scripts on the pipeline of the server, without a server: to test alert rules, to put files through a script, and
-//! to compare two versions of one. The clock is the time of the data, so a day passes in a moment, and always in the same
-//! way.
+//! to compare two versions of one. The clock follows the data, so runs are fast and deterministic.
 //!
-//! A [`Script`] becomes a [`Run`], which plays lines, recordings and answers of InfluxDB, and tells whoever started it what
-//! the task does ([`Happened`]). [`suite`] reads test files and runs them. [`what_if()`] returns the alerts of two versions.
+//! A [`Script`] becomes a [`Run`], which plays lines, recordings and query results, and reports each [`Observation`] to
+//! its listener. [`suite`] reads test files and runs them. [`what_if()`] returns the alerts of two versions.
 
 mod agents;
 mod export;
@@ -37,14 +36,15 @@ pub use world::{Happened, Listener, Sink, What};
 pub enum Error {
     #[error(transparent)]
     Script(#[from] ScriptError),
-    /// The data cannot be had or used. The text is the whole message.
+    /// The data is unavailable or unusable. The string is the whole message.
     #[error("{0}")]
     Data(String),
     /// A line of a file cannot be read. Those before it were played. The text is the whole message.
     #[error("{0}")]
     Line(String),
     #[error(transparent)]
-    Mistake(#[from] suite::Mistake),
+    #[deprecated = "RENAME Mistake TestFile"]
+    Mistake(#[from] suite::TestFileError),
     #[error(transparent)]
     Replay(#[from] replay::Error),
 }

@@ -13,8 +13,8 @@ macro_rules! files {
     };
 }
 
-/// The templates that suit any one measurement, and that the console's rule builder offers. The first line of a script says
-/// what it detects.
+/// The templates that suit any one measurement, and that the console's rule builder offers. The first line of a script
+/// describes what it detects.
 pub const GENERAL: Files = files!("templates" ".tick": "burn_rate" "disk_full_soon" "disk_usage" "error_ratio" "silent_host" "threshold" "week_over_week");
 
 const SPECIALIZED: Files = files!("templates" ".tick": "condition" "container_usage" "counter_ratio"
@@ -39,7 +39,7 @@ impl Set {
     }
 }
 
-/// The members of the request that defines a task of a set.
+/// The fields of the request that defines a task of a set.
 pub fn task_request(file: &str) -> Result<Map<String, Value>, String> {
     let document = files::Document::from_yaml(file).map_err(|error| error.to_string())?;
     Ok(config::task_file::read(document).values.into_iter().collect())

@@ -10,7 +10,7 @@ use crate::Fact;
 use model::{Time, Value};
 use std::str::SplitWhitespace;
 
-/// Points in one test. More is a case for `kapacitor run`.
+/// Maximum points in one test. Larger inputs need `kapacitor run`.
 pub(crate) const POINTS_MAX: usize = 1_000_000;
 
 /// Times before this are most likely meant to be seconds, or values of a series.
@@ -64,7 +64,7 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
     }
 
     let (key, rest) = cut(line, b' ', false);
-    let (fields, behind) = cut(rest.unwrap_or_default().trim_start(), b' ', true);
+    let (fields, suffix) = cut(rest.unwrap_or_default().trim_start(), b' ', true);
     refuse_gap(key, false)?;
     refuse_gap(fields, true)?;
 
@@ -72,18 +72,18 @@ pub fn expand(line: &str, clock: Clock, out: &mut Vec<Line>) -> Result<(), Strin
         return Err("the line has no fields: write it as in cpu,host=a usage=10 30s".to_owned());
     }
 
-    let behind = behind.unwrap_or_default().trim();
+    let suffix = suffix.unwrap_or_default().trim();
     // A piece without a name is a further value.
     let is_value = |field: &str| cut(field, b'=', true).1.is_none_or(is_repeated);
-    let is_series = behind.contains(' ') || pieces(fields, true).any(is_value);
+    let is_series = suffix.contains(' ') || pieces(fields, true).any(is_value);
     if is_series {
-        return Series::read(fields, behind, clock)?.expand(key, out);
+        return Series::read(fields, suffix, clock)?.expand(key, out);
     }
-    if behind.is_empty() {
+    if suffix.is_empty() {
         return Err("the line has no time: write 30s after the fields, for example".to_owned());
     }
 
-    let time = clock.time(behind)?;
+    let time = clock.time(suffix)?;
     out.push((time, format!("{key} {fields} {time}")));
     Ok(())
 }
@@ -112,8 +112,8 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
         fact.values.insert(format!(",{}", unescaped(name)), Value::str(&unescaped(value)));
     }
 
-    let mut behind = rest.unwrap_or_default().trim();
-    let (fields, time) = cut(behind, b' ', true);
+    let mut suffix = rest.unwrap_or_default().trim();
+    let (fields, time) = cut(suffix, b' ', true);
     if cut(fields, b'=', true).1.is_some() {
         for field in pieces(fields, true) {
             let (name, value) = cut(field, b'=', true);
@@ -121,11 +121,11 @@ pub fn fact(line: &str, clock: Clock) -> Result<Fact, String> {
                 value.and_then(value_from).ok_or_else(|| format!("{field:?} is not a field with a value"))?;
             fact.values.insert(format!("={}", unescaped(name)), value);
         }
-        behind = time.unwrap_or_default().trim();
+        suffix = time.unwrap_or_default().trim();
     }
 
-    if !behind.is_empty() {
-        fact.time = Some(clock.time(behind)?);
+    if !suffix.is_empty() {
+        fact.time = Some(clock.time(suffix)?);
     }
     Ok(fact)
 }
@@ -203,7 +203,7 @@ struct Series<'a> {
 }
 
 impl<'a> Series<'a> {
-    fn read(fields: &'a str, behind: &'a str, clock: Clock) -> Result<Series<'a>, String> {
+    fn read(fields: &'a str, suffix: &'a str, clock: Clock) -> Result<Series<'a>, String> {
         let mut series = Series { fields: Vec::new(), from: clock.start, every: clock.interval };
         for part in pieces(fields, true) {
             match cut(part, b'=', true) {
@@ -212,7 +212,7 @@ impl<'a> Series<'a> {
             }
         }
 
-        let mut words: SplitWhitespace<'_> = behind.split_whitespace();
+        let mut words: SplitWhitespace<'_> = suffix.split_whitespace();
         while let Some(word) = words.next() {
             match word {
                 "from" => series.from = clock.time(words.next().unwrap_or_default())?,
@@ -270,7 +270,7 @@ fn values(text: &str) -> Result<Vec<Option<String>>, String> {
     }
 
     let wrong = || format!("{text:?} is not a value: write 10, 10x5, 10+1x60 or _x3");
-    // A sign behind an exponent belongs to the number.
+    // A sign after an exponent belongs to the number.
     let is_step = |(at, sign): &(usize, char)| {
         *at > 0 && matches!(sign, '+' | '-') && !body[..*at].ends_with(['e', 'E']) && !body.starts_with('"')
     };
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_say_what_to_write() {
+    fn errors_suggest_a_fix() {
         for (line, part) in [
             ("cpu", "no fields"),
             ("cpu usage=10", "no time"),

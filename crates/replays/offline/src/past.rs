@@ -1,4 +1,4 @@
-//! Data of an InfluxDB: points for stream tasks, and answers to the queries of batch tasks.
+//! Historical data from InfluxDB: points for stream tasks, and query results for batch tasks.
 
 use crate::{Error, Run};
 use influx::{Cluster, Settings};
@@ -6,7 +6,7 @@ use model::{Name, Time};
 use pipeline::Task;
 use pipeline::lines;
 use pipeline::node::Influx;
-use pipeline::nodes::query::answer::{Recorded, Series};
+use pipeline::nodes::query::response::{Recorded, Series};
 use recording::StreamWriter;
 use replay::past;
 use std::collections::BTreeSet;
@@ -14,10 +14,10 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio::runtime::{Builder, Runtime};
 
-/// First length of the time that is asked for at once, in nanoseconds.
+/// The initial time range of one query, in nanoseconds.
 const SLICE: i64 = 60_000_000_000;
 
-/// Points in an answer below which the next time is longer, and above which it is shorter.
+/// The next time range is longer after fewer points than the first number, and shorter after more than the second.
 const POINTS: (usize, usize) = (100_000, 1_000_000);
 
 /// A time range of an InfluxDB.
@@ -45,7 +45,8 @@ impl Past {
         ))
     }
 
-    /// Records the points that the tasks read. Numbers become floats: the answers of InfluxDB do not tell integers apart.
+    /// Records the points that the tasks read. Numbers become floats, because InfluxDB's responses do not distinguish
+    /// integers.
     pub fn record(&self, tasks: &[&Arc<Task>], path: &Path) -> Result<(), Error> {
         let (runtime, cluster) = self.open()?;
         let selections: BTreeSet<Selection> = tasks
@@ -66,8 +67,8 @@ impl Past {
             let to = from.saturating_add(slice).min(self.stop);
             let mut points: Vec<(Time, usize, Vec<u8>)> = Vec::new();
             for (number, selection) in selections.iter().enumerate() {
-                let query = question(selection, from, to);
-                for series in runtime.block_on(ask(&cluster, &Influx::Select { query }))? {
+                let query = select_all(selection, from, to);
+                for series in runtime.block_on(fetch(&cluster, &Influx::Select { query }))? {
                     points.extend(lines_of(&series).map(|(time, line)| (time, number, line)));
                 }
             }
@@ -91,7 +92,7 @@ impl Past {
         writer.finish().map(drop).map_err(|error| Error::Data(error.to_string()))
     }
 
-    /// Asks what the queries of the task would have returned, and plays it.
+    /// Runs the task's queries for the time range, and plays their results.
     pub fn play_queries(&self, run: &mut Run<'_>) -> Result<(), Error> {
         let (runtime, cluster) = self.open()?;
         let player = run.player();
@@ -99,21 +100,21 @@ impl Past {
         player.end_queries()?;
 
         for (time, query) in past::runs(&task, self.start, self.stop).map_err(Error::Data)? {
-            let asked = &task.queries[query].1;
-            for series in runtime.block_on(ask(&cluster, &asked.question(time)))? {
+            let definition = &task.queries[query].1;
+            for series in runtime.block_on(fetch(&cluster, &definition.question(time)))? {
                 let last = series.times.iter().max().copied();
-                player.batch(query, &Recorded { time: asked.batch_time(time, last), series })?;
+                player.batch(query, &Recorded { time: definition.batch_time(time, last), series })?;
             }
         }
         Ok(())
     }
 }
 
-async fn ask(cluster: &Cluster, what: &Influx) -> Result<Vec<Series>, Error> {
-    past::answer(|| past::ask(cluster, what)).await.map_err(Error::Data)
+async fn fetch(cluster: &Cluster, what: &Influx) -> Result<Vec<Series>, Error> {
+    past::fetch_series(|| past::ask(cluster, what)).await.map_err(Error::Data)
 }
 
-fn question((db, rp, name): &Selection, from: Time, to: Time) -> String {
+fn select_all((db, rp, name): &Selection, from: Time, to: Time) -> String {
     let measurement = name.as_ref().map_or_else(|| "/.*/".to_owned(), |name| tick::quote(name));
     let db = tick::quote(db);
     let rp = tick::quote(rp);

@@ -18,10 +18,10 @@ const PLOTS_MAX: usize = 6;
 
 /// The plots of one run. Clones share them.
 #[derive(Clone, Default)]
-pub struct Plots(Arc<Mutex<Recorded>>);
+pub struct Plots(Arc<Mutex<PlotData>>);
 
 #[derive(Default)]
-struct Recorded {
+struct PlotData {
     /// With the names of their nodes.
     alerts: Vec<(Name, Plot)>,
     fields: Vec<Plot>,
@@ -64,7 +64,7 @@ impl Plots {
 
     /// The plots that have points, those of alerts first.
     pub fn take(&self) -> Vec<Plot> {
-        let Recorded { alerts, mut fields } = std::mem::take(&mut *self.0.lock());
+        let PlotData { alerts, mut fields } = std::mem::take(&mut *self.0.lock());
         let mut plots: Vec<Plot> = alerts.into_iter().map(|(_, plot)| plot).collect();
         plots.retain(|plot| !plot.groups.is_empty());
         fields.retain(|field| !field.groups.is_empty() && plots.iter().all(|plot| plot.title != field.title));

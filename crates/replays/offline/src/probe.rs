@@ -25,13 +25,13 @@ static KIND: Kind = Kind {
     counters: &[],
 };
 
-/// Different names of fields and tags, and different texts of one, that are remembered.
+/// Limits on the distinct field and tag names, and on the distinct strings of each, that are remembered.
 const NAMES_MAX: usize = 1000;
-const TEXTS_MAX: usize = 5;
+const STRINGS_MAX: usize = 5;
 
 /// A summary of the output of a node.
 #[derive(Debug, Default)]
-pub struct Seen {
+pub struct OutputSummary {
     pub points: u64,
     /// The first and the last time.
     pub times: Option<(Time, Time)>,
@@ -43,10 +43,10 @@ pub struct Seen {
 pub struct Range {
     /// The lowest and the highest number, each with its time.
     pub numbers: Option<[(f64, Time); 2]>,
-    /// Some numbers are no integers.
+    /// Some of the numbers are not integers.
     pub has_floats: bool,
-    /// Some of the texts.
-    pub texts: BTreeSet<String>,
+    /// A sample of the strings.
+    pub strings: BTreeSet<String>,
 }
 
 impl Range {
@@ -54,8 +54,8 @@ impl Range {
         let number = match value {
             Value::Float(number) => *number,
             Value::Int(number) | Value::Duration(number) | Value::Time(number) => *number as f64,
-            Value::Str(text) => return self.add_text(format!("'{text}'")),
-            Value::Bool(truth) => return self.add_text(truth.to_string().to_uppercase()),
+            Value::Str(text) => return self.add_string(format!("'{text}'")),
+            Value::Bool(truth) => return self.add_string(truth.to_string().to_uppercase()),
             Value::Null => return,
         };
 
@@ -69,21 +69,21 @@ impl Range {
         }
     }
 
-    fn add_text(&mut self, text: String) {
-        if self.texts.len() < TEXTS_MAX {
-            self.texts.insert(text);
+    fn add_string(&mut self, text: String) {
+        if self.strings.len() < STRINGS_MAX {
+            self.strings.insert(text);
         }
     }
 }
 
 pub struct Probe {
-    pub of: Name,
-    /// Gets each point that the node sends on.
+    pub node: Name,
+    /// Receives each point that the node emits.
     pub outbox: Option<Outbox>,
-    pub seen: Option<Arc<Mutex<Seen>>>,
+    pub summary: Option<Arc<Mutex<OutputSummary>>>,
 }
 
-/// Adds a node that reads the output of `node` and has none of its own.
+/// Adds a node that reads the output of `node` and emits nothing.
 pub fn attach(graph: &mut Graph, node: usize, definition: Box<dyn Definition>) {
     let at = graph.nodes.len();
     graph.nodes[node].children.push(at);
@@ -108,27 +108,27 @@ impl Probe {
             let tags = rows.tags.get(row, cx.series);
             if let Some(outbox) = &self.outbox {
                 let fact = Fact::point(rows.name(row), tags, rows.values(row), time);
-                outbox.lock().push(Happened { time, node: self.of.clone(), what: What::Result(fact) });
+                outbox.lock().push(Happened { time, node: self.node.clone(), what: What::Result(fact) });
             }
 
-            if let Some(seen) = &self.seen {
-                let mut seen = seen.lock();
-                seen.points += 1;
-                let (first, last) = seen.times.unwrap_or((time, time));
-                seen.times = Some((first.min(time), last.max(time)));
+            if let Some(summary) = &self.summary {
+                let mut summary = summary.lock();
+                summary.points += 1;
+                let (first, last) = summary.times.unwrap_or((time, time));
+                summary.times = Some((first.min(time), last.max(time)));
 
                 for (name, value) in rows.values(row) {
-                    seen.add(name, &value, time);
+                    summary.add(name, &value, time);
                 }
                 for (name, value) in tags {
-                    seen.add(&name.into(), &Value::str(value), time);
+                    summary.add(&name.into(), &Value::str(value), time);
                 }
             }
         }
     }
 }
 
-impl Seen {
+impl OutputSummary {
     fn add(&mut self, name: &Name, value: &Value, time: Time) {
         if self.ranges.len() < NAMES_MAX || self.ranges.contains_key(name) {
             self.ranges.entry(name.clone()).or_default().add(value, time);
@@ -142,8 +142,8 @@ impl Definition for Probe {
     }
 
     fn build(&self, _cx: &Build<'_>) -> Result<Box<dyn AnyNode>, String> {
-        let Probe { of, outbox, seen } = self;
-        Ok(Box::new(Probe { of: of.clone(), outbox: outbox.clone(), seen: seen.clone() }))
+        let Probe { node, outbox, summary } = self;
+        Ok(Box::new(Probe { node: node.clone(), outbox: outbox.clone(), summary: summary.clone() }))
     }
 }
 
@@ -154,7 +154,11 @@ impl Node for Probe {
         match &inputs[0] {
             Message::None => {}
             Message::Stream(run) => self.rows(cx, &run.rows),
-            Message::Batches(batches) => batches.iter().for_each(|batch| self.rows(cx, &batch.rows)),
+            Message::Batches(batches) => {
+                for batch in batches.iter() {
+                    self.rows(cx, &batch.rows);
+                }
+            }
         }
         Message::None
     }

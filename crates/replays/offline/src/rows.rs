@@ -5,8 +5,8 @@ use files::Document;
 use serde_json::{Map, Value};
 use std::path::Path;
 
-/// The extension of `path` says whether the text is CSV or YAML. The rows are as a server stores them: sorted, and without
-/// nulls and empty rows.
+/// The extension of `path` selects CSV or YAML. The rows are as a server stores them: sorted, and without nulls and
+/// empty rows.
 pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     let mut rows = if table::is_table(&files::extension(path)) {
         table::named_rows(text)?
@@ -15,8 +15,9 @@ pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<S
     };
 
     for (name, row) in &mut rows {
-        let is_flat =
-            |values: &Map<String, Value>| values.values().all(|one| !one.is_array() && !one.is_object());
+        let is_flat = |values: &Map<String, Value>| {
+            values.values().all(|value| !value.is_array() && !value.is_object())
+        };
         match row {
             Value::Null => {}
             Value::Object(values) if is_flat(values) => {
@@ -34,7 +35,7 @@ pub fn read(path: &Path, text: &str, warnings: &mut Vec<String>) -> Result<Map<S
 
 fn yaml(text: &str, warnings: &mut Vec<String>) -> Result<Map<String, Value>, String> {
     let mut file = Document::from_yaml(text).map_err(|error| error.to_string())?;
-    // It is usually what a failed command has left. An empty table is `{}`.
+    // An empty file is usually left by a failed command. An empty table is `{}`.
     if file.values.is_empty() && file.spelling.is_null() {
         return Err("it is empty".to_owned());
     }

@@ -1,4 +1,4 @@
-//! Runs a task once, in a shard of its own.
+//! Runs a task once, in a dedicated shard.
 
 use crate::agents::Agents;
 use crate::export::Preamble;
@@ -23,10 +23,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Points enter the shard together if they are so close, in nanoseconds, and the time at which they come matters.
+/// If arrival times matter, only points within this many nanoseconds enter the shard together.
 const TOGETHER: i64 = 10_000_000;
 
-/// Time after which a run says that it is busy with the same input.
+/// How long a run may work on the same input before it notifies its listener.
 const BUSY_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) static NEVER: AtomicBool = AtomicBool::new(false);
@@ -37,20 +37,18 @@ const YEAR: Time = 365 * 24 * 3600 * 1_000_000_000;
 /// Content for `sideload` nodes.
 #[derive(Clone, Debug, Default)]
 pub enum Places {
-    /// The folder that the script names.
+    /// The directory that the script names.
     #[default]
     Source,
+    #[deprecated = "RENAME Folder Directory"]
     Folder(PathBuf),
     /// An object of places with values, and how they were written.
-    Given {
-        values: serde_json::Value,
-        spelling: serde_json::Value,
-    },
+    Given { values: serde_json::Value, spelling: serde_json::Value },
 }
 
 #[derive(Clone)]
 pub struct Setup {
-    /// In which lambdas read the hour of a time.
+    /// The time zone in which lambdas interpret times.
     pub zone: TimeZone,
     /// The times that the points of recordings get.
     pub times: Times,
@@ -63,7 +61,7 @@ pub struct Setup {
     pub timeout: Option<Duration>,
     /// The run ends when this is true.
     pub stopped: &'static AtomicBool,
-    /// The listener is told when the run is busy with the same input for so long.
+    /// The listener is notified when the run has worked on the same input for this long.
     pub busy_max: Duration,
 }
 
@@ -143,22 +141,22 @@ impl<'s> Run<'s> {
         LinePlayer::new(self.player.task().clone(), place, precision, now, self.together_max)
     }
 
-    /// Plays a file or standard input to its end. `told` gets the number of points again and again.
+    /// Plays a file or standard input to its end. `on_progress` is called repeatedly with the number of points so far.
     pub fn play(
         &mut self,
         source: Source,
         precision: Precision,
         now: Time,
-        told: &mut dyn FnMut(u64, &Progress),
+        on_progress: &mut dyn FnMut(u64, &Progress),
     ) -> Result<(), Error> {
-        let asks = !self.player.task().queries.is_empty();
+        let is_batch = !self.player.task().queries.is_empty();
         match source {
-            Source::Stream(_) | Source::Lines { .. } | Source::Table { .. } if asks => Err(Error::Data(
+            Source::Stream(_) | Source::Lines { .. } | Source::Table { .. } if is_batch => Err(Error::Data(
                 "the script queries InfluxDB, but the data are points: record what its queries return, \
                  with kapacitor record batch"
                     .to_owned(),
             )),
-            Source::Batches(_) if !asks => {
+            Source::Batches(_) if !is_batch => {
                 Err(Error::Data("the data are query results, but the script makes no queries".to_owned()))
             }
             Source::Stream(reader) => Ok(play_stream(*reader, &mut self.player)?),
@@ -166,7 +164,7 @@ impl<'s> Run<'s> {
             Source::Table { name, text, columns } => {
                 let lines = self.table_lines(&text, &columns, precision);
                 let lines = lines.map_err(|why| Error::Line(format!("{name}: {why}")))?;
-                told(lines.len() as u64, &Progress::default());
+                on_progress(lines.len() as u64, &Progress::default());
                 self.lines(lines.join("\n").as_bytes(), now)
             }
             Source::Lines { name, input, progress, waits } => {
@@ -189,20 +187,20 @@ impl<'s> Run<'s> {
                         ));
                     }
 
-                    // It may have taken long to come.
+                    // Reset the busy timer, since waiting for input does not count.
                     self.player.progress(progress.done().unwrap_or_default());
                     if let Err(error) = lines.feed(&chunk, &mut self.player) {
-                        told(lines.points(), &progress);
+                        on_progress(lines.points(), &progress);
                         return Err(named(error));
                     }
 
-                    // What it has led to must not wait for the next one.
+                    // Report this chunk's effects before blocking on the next one.
                     self.player.progress(progress.done().unwrap_or_default());
-                    told(lines.points(), &progress);
+                    on_progress(lines.points(), &progress);
                 }
 
                 let finished = lines.finish(&mut self.player);
-                told(lines.points(), &progress);
+                on_progress(lines.points(), &progress);
                 finished.map_err(named)
             }
         }
@@ -229,8 +227,9 @@ impl<'s> Run<'s> {
         Ok(lines.into_iter().map(|(_, line)| line).collect())
     }
 
-    /// Says why the data are probably not what was meant: the script reads none of them, their times have another unit, or
-    /// they have another encoding.
+    /// Warns if the data are probably not what was meant: the script reads none of them, their times have another unit,
+    /// or they have another encoding.
+    #[deprecated = "RENAME doubt input_warning"]
     pub fn doubt(&self, precision: Precision) -> Option<String> {
         let task = self.player.task();
         if !task.queries.is_empty() {
@@ -240,29 +239,26 @@ impl<'s> Run<'s> {
         let in_1970 = precision == Precision::Nano && (1..YEAR).contains(&self.player.clock());
         let unread = nothing_read(task)
             .or_else(|| in_1970.then(|| "the timestamps are in 1970: -precision s?".to_owned()));
-        self.encoding_warning
-            .clone()
-            .into_iter()
-            .chain(unread)
-            .reduce(|first, second| format!("{first}; {second}"))
+        let warnings = self.encoding_warning.clone().into_iter().chain(unread);
+        warnings.reduce(|first, second| format!("{first}; {second}"))
     }
 
-    /// Has the nodes send on what they still hold, unless the run is stopped.
+    /// Drains the nodes' buffered points, unless the run is stopped.
     pub fn finish(self) -> Result<(), Error> {
         if self.stopped.load(Relaxed) {
             return Err(replay::Error::Stopped.into());
         }
-        self.player.finish()?.world.tell();
+        self.player.finish()?.world.flush();
         Ok(())
     }
 }
 
-/// What a `sideload` node finds. Nothing is asked over the network.
+/// Loads the content of a `sideload` node, without network access.
 fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Content, String> {
-    let folder = match (places, &node.source) {
+    let directory = match (places, &node.source) {
         (Places::Given { values, spelling }, _) => return sideload::inline(values, spelling, node),
-        (Places::Folder(folder), _) => folder.as_path(),
-        (Places::Source, nodes::Source::Folder(folder)) => Path::new(folder),
+        (Places::Folder(directory), _) => directory.as_path(),
+        (Places::Source, nodes::Source::Folder(directory)) => Path::new(directory),
         (Places::Source, nodes::Source::Table(name)) => {
             let rows = tables.map(|tables| crate::task_file::table(tables, name)).transpose()?.flatten();
             return rows.map_or(Ok(Content::default()), |rows| {
@@ -276,7 +272,7 @@ fn content(node: &Sideload, places: &Places, tables: Option<&Path>) -> Result<Co
             ));
         }
     };
-    sideload::folder(folder, node).map_err(|why| format!("{}: {why}", node.node))
+    sideload::folder(directory, node).map_err(|why| format!("{}: {why}", node.node))
 }
 
 /// The topics of the run, with the handlers of the script and those of the setup.
@@ -294,7 +290,7 @@ fn topics(task: &Task, setup: &Setup) -> Result<Alerting, Error> {
     Ok(topics)
 }
 
-/// Says what the task reads if it has got no points.
+/// Describes what the task reads, if it has received no points.
 pub(crate) fn nothing_read(task: &Task) -> Option<String> {
     if task.source_stats.collected.get() > 0 {
         return None;

@@ -1,7 +1,7 @@
 //! Scripts: read, given their variables, and compiled as a server does.
 
 use crate::agents::{self, Configured};
-use crate::probe::{Probe, Seen, attach};
+use crate::probe::{OutputSummary, Probe, attach};
 use crate::world::Outbox;
 use catalog::{Var, VarKind};
 use model::Name;
@@ -23,8 +23,8 @@ use tick::{Diagnostic, Mode, TaskType, Value};
 /// Database and retention policy of a task if neither its script nor its caller names them.
 const DBRP: (&str, &str) = ("telegraf", "autogen");
 
-/// Nodes that tell what they do in another way than by points.
-const TELLING: [&str; 9] = [
+/// Nodes whose output is a side effect rather than points.
+const SIDE_EFFECT_NODES: [&str; 9] = [
     "alert",
     "influxDBOut",
     "kapacitorLoopback",
@@ -70,30 +70,32 @@ pub struct ScriptError {
     pub diagnostic: Option<Box<Diagnostic>>,
 }
 
-/// The nodes whose output is told.
+/// The nodes whose output is reported to the listener.
 #[derive(Clone, Debug, Default)]
+#[deprecated = "RENAME Watched WatchList"]
 pub struct Watched {
     /// Names with their number, or without if there is only one of the kind.
     pub nodes: Vec<String>,
-    /// The last node of each chain, unless it tells what it does itself.
+    /// The last node of each chain, unless its side effects are already reported.
     pub leaves: bool,
     /// Remembers what reaches conditions and other nodes that may hold points back, to explain them.
     pub conditions: bool,
 }
 
 /// A task that is ready to run once.
+#[deprecated = "RENAME Prepared PreparedTask"]
 pub struct Prepared {
     pub task: Arc<Task>,
     pub(crate) functions: Arc<Configured>,
     pub(crate) tables: Option<PathBuf>,
     pub(crate) outbox: Outbox,
     /// Output of the nodes, by their index.
-    pub(crate) seen: BTreeMap<usize, Arc<Mutex<Seen>>>,
+    pub(crate) summaries: BTreeMap<usize, Arc<Mutex<OutputSummary>>>,
 }
 
 impl Script {
-    /// Reads a script, or [a task's file](Script::of_task). `FILE.md#NAME` is the block `tick NAME` of a Markdown file, so that documents can be tested. Of
-    /// several the last one counts: a reader has saved it over the others.
+    /// Reads a script, or [a task's file](Script::of_task). `FILE.md#NAME` is the block `tick NAME` of a Markdown file,
+    /// so that documents can be tested. The last block of that name is used, since a reader would have saved it last.
     pub fn read(path: &str, read: impl Fn(&str) -> io::Result<String>) -> Result<Script, String> {
         let (file, block) = match path.rsplit_once(".md#") {
             Some((file, block)) => (format!("{file}.md"), Some(block)),
@@ -154,30 +156,30 @@ impl Script {
     /// The databases and retention policies that the task reads.
     pub fn places(&self) -> Vec<(String, String)> {
         let named = tick::parse(&self.text).map(|program| tick::dbrps(&program)).unwrap_or_default();
-        match (self.dbrps.is_empty(), named.is_empty()) {
-            (false, _) => self.dbrps.clone(),
-            (true, false) => named,
-            (true, true) => vec![(DBRP.0.to_owned(), DBRP.1.to_owned())],
+        if !self.dbrps.is_empty() {
+            return self.dbrps.clone();
         }
+        if named.is_empty() { vec![(DBRP.0.to_owned(), DBRP.1.to_owned())] } else { named }
     }
 
-    /// Compiles the script and adds what watches its nodes.
+    /// Compiles the script and attaches probes to the watched nodes.
     pub fn prepare(&self, watched: &Watched) -> Result<Prepared, ScriptError> {
         let program = tick::parse(&self.text).map_err(|diagnostic| self.error(diagnostic))?;
         let task_type = tick::task_type(&program).map_err(|diagnostic| self.error(diagnostic))?;
         let mut graph = self.compile(&program, task_type)?.graph;
         let server = server(&graph);
+
         let outbox = Outbox::default();
-        let mut seen = BTreeMap::<usize, Arc<Mutex<Seen>>>::new();
-        let told = self.told(&graph, watched)?;
-        let weighed = if watched.conditions { around_conditions(&graph) } else { BTreeSet::new() };
+        let mut summaries = BTreeMap::<usize, Arc<Mutex<OutputSummary>>>::new();
+        let reported = self.reported(&graph, watched)?;
+        let summarized = if watched.conditions { around_conditions(&graph) } else { BTreeSet::new() };
 
         let names = graph.names();
-        for node in told.union(&weighed).copied().collect::<Vec<_>>() {
+        for node in reported.union(&summarized).copied().collect::<Vec<_>>() {
             let probe = Probe {
-                of: names[node].as_str().into(),
-                outbox: told.contains(&node).then(|| outbox.clone()),
-                seen: weighed.contains(&node).then(|| seen.entry(node).or_default().clone()),
+                node: names[node].as_str().into(),
+                outbox: reported.contains(&node).then(|| outbox.clone()),
+                summary: summarized.contains(&node).then(|| summaries.entry(node).or_default().clone()),
             };
             attach(&mut graph, node, Box::new(probe));
         }
@@ -189,7 +191,7 @@ impl Script {
             functions: self.functions.clone(),
             tables: self.tables.clone(),
             outbox,
-            seen,
+            summaries,
         })
     }
 
@@ -197,7 +199,7 @@ impl Script {
         let vars = values(program, &self.vars).map_err(|why| self.refused(why))?;
         let settings = deadman::Settings::default();
         let handlers = handler::inline_kinds();
-        let functions = agents::ask(&self.functions, &self.text);
+        let functions = agents::describe(&self.functions, &self.text);
         let compiled = compile_with(program, task_type, &vars, Mode::Task, &settings, &handlers, &functions);
 
         compiled.map_err(|mut diagnostic| {
@@ -208,10 +210,10 @@ impl Script {
         })
     }
 
-    fn told(&self, graph: &Graph, watched: &Watched) -> Result<BTreeSet<usize>, ScriptError> {
+    fn reported(&self, graph: &Graph, watched: &Watched) -> Result<BTreeSet<usize>, ScriptError> {
         let is_leaf = |node: &usize| {
             let node = &graph.nodes[*node];
-            node.children.is_empty() && !TELLING.contains(&node.kind.name)
+            node.children.is_empty() && !SIDE_EFFECT_NODES.contains(&node.kind.name)
         };
         let leaves = (1..graph.nodes.len()).filter(|node| watched.leaves && is_leaf(node));
         let named = watched.nodes.iter().map(|name| find(graph, name).map_err(|why| self.refused(why)));
@@ -258,7 +260,7 @@ fn server(graph: &Graph) -> Server {
     let sources = graph.nodes.iter().filter_map(|node| {
         let definition: &dyn std::any::Any = &*node.definition;
         let source = &definition.downcast_ref::<sideload::Definer>()?.source;
-        // What is no URL is the name of an endpoint.
+        // A source that is not a URL names an endpoint.
         let endpoint = Endpoint { url: "http://endpoint/".to_owned(), ..Endpoint::default() };
         (!source.contains(':')).then(|| (source.clone(), endpoint))
     });

@@ -1,4 +1,4 @@
-//! Tests for alert rules: files that give a script some data and say what it should do.
+//! Rule tests: files that give a script input and specify its expected behavior.
 
 mod align;
 mod cause;
@@ -18,10 +18,10 @@ pub use test::{List, Outcome};
 
 use std::path::{Path, PathBuf};
 
-/// A mistake in a test file. Nothing of the file is run.
+/// An error in a test file. None of its tests is run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{path}{}: {why}", place(*row, *column))]
-pub struct Mistake {
+pub struct TestFileError {
     pub path: String,
     /// Counted from 1. 0 if the whole file is meant.
     pub row: usize,
@@ -40,7 +40,7 @@ fn place(row: usize, column: usize) -> String {
 /// The endings of test files. `cpu_test.yaml` tests `cpu.tick`.
 const ENDINGS: [&str; 2] = ["_test.yaml", "_test.yml"];
 
-/// Finds the test files in folders and below them, in the order of their names. Files are taken whatever their name is.
+/// Finds the test files in directories, recursively and sorted by name. A path to a file is accepted whatever its name.
 pub fn find(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
     let mut found = Vec::new();
     for path in paths {

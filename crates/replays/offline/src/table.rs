@@ -30,7 +30,7 @@ pub struct Columns {
     pub tags: Vec<String>,
 }
 
-/// What is assumed where neither the table nor [`Columns`] says otherwise.
+/// The defaults where neither the table nor [`Columns`] specifies a value.
 pub(crate) struct Defaults<'d> {
     pub clock: Clock,
     /// Of times without an offset.
@@ -56,7 +56,7 @@ enum Role {
     Values,
 }
 
-/// True if a file's extension says that it is a table.
+/// True for the file extensions of tables.
 pub(crate) fn is_table(extension: &str) -> bool {
     matches!(extension, "csv" | "tsv")
 }

@@ -1,4 +1,4 @@
-//! Reads the file that defines a task from a template, with the template and the tables that lie beside it in a load directory.
+//! Reads the file that defines a task from a template, with the template and the tables next to it in a load directory.
 
 use crate::{Script, Watched, library, rows};
 use config::load_dir::File;
@@ -17,11 +17,11 @@ impl Script {
         let wrong = |why: &str| format!("cannot use {path}: {why}");
         let file =
             config::task_file::read(Document::from_yaml(text).map_err(|error| wrong(&error.to_string()))?);
-        let member = |name: &str| {
+        let field = |name: &str| {
             let found = file.values.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
             found.map_or(&Value::Null, |(_, value)| value)
         };
-        let template = member("template-id").as_str().ok_or_else(|| wrong("it has no template-id"))?;
+        let template = field("template-id").as_str().ok_or_else(|| wrong("it has no template-id"))?;
 
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
         let places = [directory.join("../templates"), directory.to_owned()];
@@ -47,14 +47,14 @@ impl Script {
         let pair = |pair: &Value| Some((pair["db"].as_str()?.to_owned(), pair["rp"].as_str()?.to_owned()));
         let stem = Path::new(path).file_stem().and_then(|stem| stem.to_str());
         Ok(Script {
-            task: member("id").as_str().or(stem).map(str::to_owned),
-            vars: member("vars")
+            task: field("id").as_str().or(stem).map(str::to_owned),
+            vars: field("vars")
                 .as_object()
                 .into_iter()
                 .flatten()
                 .map(|(name, var)| (name.clone(), var.clone()))
                 .collect(),
-            dbrps: member("dbrps").as_array().into_iter().flatten().filter_map(pair).collect(),
+            dbrps: field("dbrps").as_array().into_iter().flatten().filter_map(pair).collect(),
             tables: tables_beside(path),
             ..script
         })

@@ -20,17 +20,17 @@ pub fn what_if(
     setup: &Setup,
 ) -> Result<([Timeline; 2], Option<String>), Error> {
     let prepared = [old.prepare(&Watched::default())?, new.prepare(&Watched::default())?];
-    let folder =
+    let directory =
         tempfile::tempdir().map_err(|error| Error::Data(format!("no temporary directory: {error}")))?;
     let recorded;
 
     let (files, precision, past) = match data {
         Data::Files(files, precision) => (files, *precision, None),
         Data::Past(past) => {
-            // Both versions see the same points, and InfluxDB is asked once for them.
-            let streams = prepared.iter().map(|one| &one.task).filter(|task| task.queries.is_empty());
+            // Both versions see the same points, and InfluxDB is queried only once.
+            let streams = prepared.iter().map(|version| &version.task).filter(|task| task.queries.is_empty());
             let streams = streams.collect::<Vec<_>>();
-            let path = folder.path().join("points.srpl");
+            let path = directory.path().join("points.srpl");
             if !streams.is_empty() {
                 past.record(&streams, &path)?;
             }
@@ -51,21 +51,19 @@ pub fn what_if(
 
         match past.filter(|_| !prepared.task.queries.is_empty()) {
             Some(past) => past.play_queries(&mut run)?,
-            None => files.iter().try_for_each(|file| {
-                run.play(
-                    Source::open(file, &Columns::default()).map_err(Error::Data)?,
-                    precision,
-                    0,
-                    &mut |_, _| {},
-                )
-            })?,
+            None => {
+                for file in files {
+                    let source = Source::open(file, &Columns::default()).map_err(Error::Data)?;
+                    run.play(source, precision, 0, &mut |_, _| {})?;
+                }
+            }
         }
 
-        let doubt = run.doubt(precision).map(|why| format!("{}: {why}", script.path));
+        let warning = run.doubt(precision).map(|why| format!("{}: {why}", script.path));
         run.finish()?;
-        Ok((timeline, doubt))
+        Ok((timeline, warning))
     };
-    let (before, doubt) = play(&prepared[0], old)?;
+    let (before, warning) = play(&prepared[0], old)?;
     let (after, other) = play(&prepared[1], new)?;
-    Ok(([before, after], doubt.or(other)))
+    Ok(([before, after], warning.or(other)))
 }

@@ -1,4 +1,5 @@
-//! Stands where the world is for a server: tells what a task sends, and answers as a receiver that takes everything.
+//! The [`World`] of an offline run. It reports a task's side effects to a listener, and responds to every call with
+//! success.
 
 use crate::agents::Agents;
 use crate::{Fact, Setup};
@@ -18,6 +19,7 @@ use std::time::{Duration, Instant};
 
 /// Something that a task has done.
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Happened Observation"]
 pub struct Happened {
     pub time: Time,
     pub node: Name,
@@ -25,12 +27,13 @@ pub struct Happened {
 }
 
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME What TaskOutput"]
 pub enum What {
     /// An alert event. Those that another alert inhibits are left out.
     Event(Arc<Event>),
-    /// A handler is told of an event.
+    /// A handler is notified of an event.
     Delivery(Box<Delivery>),
-    /// A point that a watched node has sent on.
+    /// A point that a watched node has emitted.
     Result(Fact),
     /// Points for InfluxDB, or for the server itself.
     Written {
@@ -51,21 +54,21 @@ pub enum What {
     },
 }
 
-/// What has happened since the clock moved last.
+/// The observations since the clock last moved.
 pub type Outbox = Arc<Mutex<Vec<Happened>>>;
 
-/// Told what a run does.
+/// Receives the observations of a run.
 pub trait Listener {
     /// Called in the order of time, as far as things happen in that order. Returns false to end the run.
-    fn happened(&mut self, one: Happened) -> bool;
+    fn happened(&mut self, observation: Happened) -> bool;
 
-    /// The run has been busy with the same input for some time, and has come to `clock`.
+    /// The run has worked on the same input for a long time, and has reached `clock`.
     fn busy(&mut self, _clock: Time) {}
 }
 
 impl<F: FnMut(Happened) -> bool> Listener for F {
-    fn happened(&mut self, one: Happened) -> bool {
-        self(one)
+    fn happened(&mut self, observation: Happened) -> bool {
+        self(observation)
     }
 }
 
@@ -79,7 +82,7 @@ pub struct Watch<'s> {
     /// The run ends then.
     deadline: Option<Instant>,
     stopped: &'static AtomicBool,
-    /// The run has got its last input then, or has said that it is busy.
+    /// When the run last received input or reported that it is busy.
     busy_since: Instant,
     busy_max: Duration,
     agents: Agents,
@@ -104,12 +107,17 @@ impl<'s> Watch<'s> {
         self.outbox.lock().push(Happened { time, node: node.clone(), what });
     }
 
-    /// Tells what has happened. Returns false if nobody wants to hear more.
-    pub fn tell(&mut self) -> bool {
+    /// Passes the buffered observations to the listener. Returns false once it has ended the run.
+    pub fn flush(&mut self) -> bool {
         let mut happened = take(&mut *self.outbox.lock());
-        // The points of one moment go through one node after the other.
-        happened.sort_by_key(|one| one.time);
-        self.ended = self.ended || !happened.into_iter().all(|one| self.sink.happened(one));
+        // Observations are buffered node by node, so they are not in time order yet.
+        happened.sort_by_key(|observation| observation.time);
+        for observation in happened {
+            if self.ended {
+                break;
+            }
+            self.ended = !self.sink.happened(observation);
+        }
         !self.ended
     }
 }
@@ -121,18 +129,18 @@ impl World for Watch<'_> {
             self.sink.busy(clock);
             self.busy_since = Instant::now();
         }
-        self.tell()
+        self.flush()
             && !self.stopped.load(Relaxed)
             && self.deadline.is_none_or(|deadline| Instant::now() < deadline)
     }
 
     fn progress(&mut self, _done: f64) {
         self.busy_since = Instant::now();
-        self.tell();
+        self.flush();
     }
 
     fn log(&mut self, line: &Log) {
-        // Errors of nodes are counted, and told at the end.
+        // Errors of nodes are counted, and reported at the end.
         if line.points == 0 {
             self.happened(self.now, &line.node, What::Logged(format!("{}{}", line.message, line.pairs)));
         }
@@ -143,7 +151,7 @@ impl World for Watch<'_> {
     }
 
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
-        // Events that have waited for a handler come later than those that they are made of.
+        // A planned delivery, such as a summary, happens later than the events that it is made of.
         let event = &delivery.event;
         let time = if event.identity.shard == alert_types::NO_SHARD || delivery.id.is_planned() {
             delivery.created
@@ -192,8 +200,8 @@ impl World for Watch<'_> {
         self.agents.call(call);
     }
 
-    fn agent_answers(&mut self, input_max: usize) -> Vec<Answer> {
-        self.agents.answers(input_max, self.deadline)
+    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
+        self.agents.responses(input_max, self.deadline)
     }
 
     fn end_agent(&mut self, node: &str) -> Option<Answer> {

@@ -9,7 +9,7 @@ use std::path::Path;
 use tick::TokenKind;
 use tick::ast::BinaryOp;
 
-/// A part of a script and what comes in its place.
+/// A part of a script and its replacement.
 struct Change {
     part: Range<usize>,
     new: String,
@@ -76,7 +76,7 @@ fn run(suite: &Suite) -> Result<Vec<Outcome>, Error> {
 #[test]
 fn broken_rules_are_noticed_and_explained() {
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/examples");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut unnamed = String::new();
     let mut noticed = 0;
     let mut all = 0;
@@ -95,7 +95,7 @@ fn broken_rules_are_noticed_and_explained() {
             let suite = Suite::read(&dir.path().join("broken_test.yaml")).expect("a test file");
             all += 1;
 
-            // What does not compile is named by its place.
+            // A compile error already names its location.
             let Ok(outcomes) = run(&suite) else { continue };
             let Some(failed) = outcomes.iter().find(|outcome| !outcome.passed()) else { continue };
             noticed_here += 1;

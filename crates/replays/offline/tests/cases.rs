@@ -3,7 +3,7 @@
 //! | Block | Content |
 //! |---|---|
 //! | `file NAME` | written beforehand. Those that end with `_test.yaml` are run |
-//! | `report` | each test with its result, and mistakes |
+//! | `report` | each test with its result, and errors in test files |
 //! | `coverage`, `junit` | if the case has them |
 //! | `updated` | the last test file after `-update` |
 //!
@@ -41,13 +41,13 @@ fn read(text: &str) -> (String, Vec<Case>) {
     (head, parts.map(case).collect())
 }
 
-/// The blocks of a case with what came in place of what was expected.
+/// The blocks of a case, with the actual output instead of the expected one.
 fn run(case: &Case) -> Vec<(String, String)> {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     for (tag, text) in &case.blocks {
         if let Some(name) = tag.strip_prefix("file ") {
             let path = dir.path().join(name);
-            fs::create_dir_all(path.parent().expect("a folder")).expect("it is made");
+            fs::create_dir_all(path.parent().expect("a directory")).expect("it is made");
             fs::write(path, text).expect("it is written");
         }
     }
@@ -56,7 +56,7 @@ fn run(case: &Case) -> Vec<(String, String)> {
     let mut updated = String::new();
     let mut files = Vec::new();
     let mut coverage = Coverage::default();
-    for path in find(&[dir.path().to_owned()]).expect("a folder") {
+    for path in find(&[dir.path().to_owned()]).expect("a directory") {
         match outcomes(&path, &mut coverage) {
             Ok((suite, outcomes)) => {
                 for warning in suite.warnings.iter() {
@@ -98,9 +98,9 @@ fn outcomes(path: &Path, coverage: &mut Coverage) -> Result<(Suite, Vec<Outcome>
 
 #[test]
 fn cases() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
     let update = std::env::var_os("UPDATE").is_some();
-    for entry in fs::read_dir(folder).expect("the cases") {
+    for entry in fs::read_dir(directory).expect("the cases") {
         let path = entry.expect("a file").path();
         let (head, cases) = read(&fs::read_to_string(&path).expect("text"));
         assert!(!cases.is_empty(), "{} has no cases", path.display());

@@ -34,10 +34,10 @@ fn lines() -> Vec<String> {
 }
 
 fn shown([old, new]: &[Timeline; 2]) -> Vec<String> {
-    let one = |one: timeline::Compared| {
-        format!("{} {} {}", one.id, one.difference.name(), (one.from() - BEGIN) / SECOND)
+    let describe = |alert: timeline::Compared| {
+        format!("{} {} {}", alert.id, alert.difference.name(), (alert.from() - BEGIN) / SECOND)
     };
-    compare(old, new).into_iter().map(one).collect()
+    compare(old, new).into_iter().map(describe).collect()
 }
 
 const EXPECTED: [&str; 2] = ["a same 10", "b appears 20"];
@@ -48,8 +48,8 @@ fn compared(path: PathBuf) -> Vec<String> {
 }
 
 #[test]
-fn files_of_all_kinds_say_the_same() {
-    let dir = tempfile::tempdir().expect("a folder");
+fn all_file_formats_give_the_same_result() {
+    let dir = tempfile::tempdir().expect("a directory");
     let path = |name: &str| dir.path().join(name);
     let text = lines().join("\n");
     fs::write(path("plain.lp"), &text).expect("written");
@@ -86,7 +86,7 @@ fn test_file(dir: &Path, script: &str, rest: &str) -> String {
 /// The first point of a recording comes at the start of the test.
 #[test]
 fn recordings_are_input_of_tests() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut writer = StreamWriter::create(dir.path().join("r.srpl")).expect("a file");
     for line in lines().iter() {
         writer.write("d", "autogen", line.as_bytes()).expect("written");
@@ -116,7 +116,7 @@ fn recordings_are_input_of_tests() {
 }
 
 #[test]
-fn a_time_of_an_influxdb() {
+fn a_time_range_of_an_influxdb() {
     let Some(influxd) = Influxd::start() else { return };
     influxd.post("/query?q=CREATE%20DATABASE%20d", "");
     influxd.write("d", &lines().join("\n"));

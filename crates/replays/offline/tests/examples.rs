@@ -3,7 +3,7 @@
 use offline::suite::{Coverage, Suite, find};
 use std::path::{Path, PathBuf};
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/examples")
 }
 
@@ -11,9 +11,9 @@ fn folder() -> PathBuf {
 fn scripts_of_the_manual_do_what_it_says() {
     let mut failed = String::new();
     for path in
-        find(&[folder(), Path::new(env!("CARGO_MANIFEST_DIR")).join("library")]).expect("the examples")
+        find(&[directory(), Path::new(env!("CARGO_MANIFEST_DIR")).join("library")]).expect("the examples")
     {
-        let suite = Suite::read(&path).unwrap_or_else(|mistake| panic!("{mistake}"));
+        let suite = Suite::read(&path).unwrap_or_else(|error| panic!("{error}"));
         for case in &suite.cases {
             let outcome = suite.run(case, &mut Coverage::default()).unwrap_or_else(|error| panic!("{error}"));
             if !outcome.passed() {

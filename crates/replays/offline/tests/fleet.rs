@@ -225,7 +225,7 @@ fn the_sets_page_for_each_incident_once_and_for_nothing_else() {
     let events = events.into_inner();
     let sorted_ids = |is_wanted: fn(&model::Event) -> bool| {
         let mut ids: Vec<&str> =
-            events.iter().filter(|one| is_wanted(one)).map(|one| &*one.state.id).collect();
+            events.iter().filter(|event| is_wanted(event)).map(|event| &*event.state.id).collect();
         ids.sort_unstable();
         ids
     };

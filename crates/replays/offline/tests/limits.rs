@@ -1,4 +1,4 @@
-//! Tests that take too long, and user-defined functions, which are programs of their own.
+//! Tests that take too long, and user-defined functions, which run as separate processes.
 
 use offline::suite::{Coverage, Outcome, Suite};
 use std::fs;
@@ -8,14 +8,14 @@ use std::time::Duration;
 fn run(dir: &Path, script: &str, file: &str) -> Outcome {
     fs::write(dir.join("a.tick"), script).expect("written");
     fs::write(dir.join("a_test.yaml"), format!("script: a.tick\n{file}")).expect("written");
-    let mut suite = Suite::read(&dir.join("a_test.yaml")).unwrap_or_else(|mistake| panic!("{mistake}"));
+    let mut suite = Suite::read(&dir.join("a_test.yaml")).unwrap_or_else(|error| panic!("{error}"));
     suite.timeout = Duration::from_secs(60);
     suite.run(&suite.cases[0], &mut Coverage::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]
-fn a_test_that_takes_too_long_names_what_costs() {
-    let dir = tempfile::tempdir().expect("a folder");
+fn a_test_that_times_out_names_its_busiest_node() {
+    let dir = tempfile::tempdir().expect("a directory");
     let script = "stream\n    |from().measurement('cpu')\n    |deadman(0.0, 1u)\n";
     let file = "tests:
   - name: for ever
@@ -58,7 +58,7 @@ fn functions_run_as_on_a_server() {
     if !test_support::has_python() {
         return;
     }
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     configure(dir.path(), "python3");
     let outcome = run(dir.path(), SCRIPT, FILE);
     assert!(outcome.passed(), "{}", outcome.explain());
@@ -66,7 +66,7 @@ fn functions_run_as_on_a_server() {
 
 #[test]
 fn a_function_that_cannot_be_started_is_an_error() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     configure(dir.path(), "/no/such/program");
     fs::write(dir.path().join("a.tick"), SCRIPT).expect("written");
     fs::write(dir.path().join("a_test.yaml"), format!("script: a.tick\n{FILE}")).expect("written");

@@ -1,4 +1,4 @@
-//! Runs that last.
+//! Long runs.
 
 use model::Time;
 use offline::{Happened, Listener, Run, Script, Setup, Watched};
@@ -8,9 +8,9 @@ use std::time::Duration;
 const SECOND: Time = 1_000_000_000;
 
 /// The times at which the run was busy.
-struct Busy<'a>(&'a mut Vec<Time>);
+struct BusyTimes<'a>(&'a mut Vec<Time>);
 
-impl Listener for Busy<'_> {
+impl Listener for BusyTimes<'_> {
     fn happened(&mut self, _: Happened) -> bool {
         true
     }
@@ -26,7 +26,7 @@ fn play(setup: &Setup) -> (Vec<Time>, Result<(), offline::Error>) {
     let script = Script { path: "m.tick".into(), text, ..Script::default() };
     let prepared = script.prepare(&Watched::default()).expect("a script");
     let mut busy = Vec::new();
-    let mut run = Run::new(&prepared, &script.text, setup, Box::new(Busy(&mut busy))).expect("a run");
+    let mut run = Run::new(&prepared, &script.text, setup, Box::new(BusyTimes(&mut busy))).expect("a run");
     let played = run.lines(b"m v=1 1000000000\n", 0);
     let played = played.and_then(|()| Ok(run.player().move_clock(11 * SECOND)?));
     drop(run);
@@ -34,7 +34,7 @@ fn play(setup: &Setup) -> (Vec<Time>, Result<(), offline::Error>) {
 }
 
 #[test]
-fn a_run_tells_when_it_is_busy_with_the_same_input() {
+fn a_run_reports_when_it_is_busy_with_the_same_input() {
     let (busy, played) = play(&Setup { busy_max: Duration::ZERO, ..Setup::default() });
     assert!(played.is_ok() && busy.iter().any(|clock| (2..11).contains(&(clock / SECOND))), "{busy:?}");
     assert!(play(&Setup::default()).0.is_empty());

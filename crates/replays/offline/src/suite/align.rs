@@ -1,12 +1,12 @@
-//! Puts what was expected beside what came.
+//! Aligns the expected facts with the actual ones, as a diff does.
 
-use super::file::Of;
+use super::file::Subject;
 use super::test::List;
 use crate::Fact;
 use crate::fact::after;
 use model::Time;
 
-/// Facts that are looked ahead for a partner.
+/// How many facts ahead a match is searched for.
 const AHEAD: usize = 1000;
 
 /// Characters of a column.
@@ -18,49 +18,49 @@ const CONTEXT: usize = 2;
 /// Differences that are shown.
 const DIFFERENCES_MAX: usize = 50;
 
-/// Indexes of an expected fact and of one that came. Both are there if the two fit.
+/// The indexes of an expected and an actual fact. Both are set if the two match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
     pub expected: Option<usize>,
-    pub came: Option<usize>,
+    pub actual: Option<usize>,
 }
 
 impl Row {
-    pub fn fits(&self) -> bool {
-        self.expected.is_some() && self.came.is_some()
+    pub fn matches(&self) -> bool {
+        self.expected.is_some() && self.actual.is_some()
     }
 }
 
-/// Finds the facts that fit, in their order.
-pub(super) fn align(expected: &[Fact], came: &[Fact]) -> Vec<Row> {
+/// Pairs the matching facts, preserving their order.
+pub(super) fn align(expected: &[Fact], actual: &[Fact]) -> Vec<Row> {
     let mut rows = Vec::new();
     let mut at = 0;
     let mut to = 0;
-    while at < expected.len() || to < came.len() {
+    while at < expected.len() || to < actual.len() {
         let of_expected = expected
             .get(at)
-            .and_then(|wanted| came[to..].iter().take(AHEAD).position(|other| wanted.fits(other)));
-        let of_came = came
+            .and_then(|wanted| actual[to..].iter().take(AHEAD).position(|other| wanted.matches(other)));
+        let of_actual = actual
             .get(to)
-            .and_then(|other| expected[at..].iter().take(AHEAD).position(|wanted| wanted.fits(other)));
+            .and_then(|other| expected[at..].iter().take(AHEAD).position(|wanted| wanted.matches(other)));
 
-        let (one, other) = match (of_expected, of_came) {
+        let (takes_expected, takes_actual) = match (of_expected, of_came) {
             (Some(0), _) => (true, true),
-            // The partner that is nearer stays one.
+            // Keep the nearer match.
             (Some(skipped), Some(left_out)) => (left_out < skipped, left_out >= skipped),
             (Some(_), None) => (false, true),
             (None, Some(_)) => (true, false),
             (None, None) => {
-                let is_earlier = match (expected.get(at), came.get(to)) {
+                let is_earlier = match (expected.get(at), actual.get(to)) {
                     (Some(wanted), Some(other)) => wanted.time.is_none_or(|time| Some(time) <= other.time),
                     (wanted, _) => wanted.is_some(),
                 };
                 (is_earlier, !is_earlier)
             }
         };
-        rows.push(Row { expected: one.then_some(at), came: other.then_some(to) });
-        at += usize::from(one);
-        to += usize::from(other);
+        rows.push(Row { expected: takes_expected.then_some(at), actual: takes_actual.then_some(to) });
+        at += usize::from(takes_expected);
+        to += usize::from(takes_actual);
     }
     rows
 }
@@ -68,23 +68,23 @@ pub(super) fn align(expected: &[Fact], came: &[Fact]) -> Vec<Row> {
 struct Line {
     time: String,
     expected: String,
-    came: String,
-    fits: bool,
+    actual: String,
+    matches: bool,
 }
 
 impl List {
     /// The differences as a table on the time line.
     pub(super) fn show(&self, start: Time) -> String {
-        let name = match &self.of {
-            Of::Events => "events".to_owned(),
-            Of::Changes => "changes".to_owned(),
-            Of::Deliveries => "deliveries".to_owned(),
-            Of::Results(node) => format!("results of {node}"),
-            Of::Written(place) => format!("written to {place}"),
+        let name = match &self.subject {
+            Subject::Events => "events".to_owned(),
+            Subject::Changes => "changes".to_owned(),
+            Subject::Deliveries => "deliveries".to_owned(),
+            Subject::Results(node) => format!("results of {node}"),
+            Subject::Written(place) => format!("written to {place}"),
         };
 
         let (lines, not_shown) = self.lines(start);
-        let head = Line { time: name, expected: "expected".into(), came: "actual".into(), fits: true };
+        let head = Line { time: name, expected: "expected".into(), actual: "actual".into(), matches: true };
         let width = |cell: fn(&Line) -> &String| {
             lines.iter().chain([&head]).map(|line| cell(line).chars().count()).max().unwrap_or_default()
         };
@@ -92,14 +92,14 @@ impl List {
         let left = width(|line| &line.expected);
 
         let row = |line: &Line| {
-            let mark = if line.fits { ' ' } else { '!' };
-            let text = format!("  {mark} {:<times$}  {:<left$}  {}", line.time, line.expected, line.came);
+            let mark = if line.matches { ' ' } else { '!' };
+            let text = format!("  {mark} {:<times$}  {:<left$}  {}", line.time, line.expected, line.actual);
             text.trim_end().to_owned() + "\n"
         };
 
         let is_near = |at: usize| {
             let near = at.saturating_sub(CONTEXT)..(at + CONTEXT + 1).min(lines.len());
-            lines[near].iter().any(|line| !line.fits)
+            lines[near].iter().any(|line| !line.matches)
         };
         let mut text = row(&head);
         let mut alike = 0;
@@ -120,7 +120,7 @@ impl List {
         text
     }
 
-    /// The lines up to the last difference that is shown, and the number of rows behind it.
+    /// The lines up to the last difference that is shown, and the number of rows after it.
     fn lines(&self, start: Time) -> (Vec<Line>, usize) {
         let mut lines: Vec<Line> = Vec::new();
         let mut differences: usize = 0;
@@ -128,31 +128,33 @@ impl List {
         while differences < DIFFERENCES_MAX
             && let Some(mut row) = rows.next()
         {
-            let fits = row.fits();
-            differences += usize::from(!fits);
+            let matches = row.matches();
+            differences += usize::from(!matches);
             let time = |row: &Row| {
                 let wanted = row.expected.and_then(|at| self.expected[at].time);
-                wanted.or_else(|| row.came.and_then(|at| self.came[at].time))
+                wanted.or_else(|| row.actual.and_then(|at| self.actual[at].time))
             };
 
-            // Something else than what was expected at the same time.
+            // A missing and an unexpected fact with the same time share a line.
             let is_other = |next: &Row| {
-                !fits
-                    && !next.fits()
+                !matches
+                    && !next.matches()
                     && next.expected.is_some() != row.expected.is_some()
                     && time(next) == time(&row)
             };
 
             if let Some(next) = rows.next_if(is_other) {
-                row = Row { expected: row.expected.or(next.expected), came: row.came.or(next.came) };
+                row = Row { expected: row.expected.or(next.expected), actual: row.actual.or(next.actual) };
             }
 
             let expected = row.expected.map(|at| cell(&self.expected[at].to_string())).unwrap_or_default();
-            let came =
-                row.came.map(|at| cell(&self.came[at].like(&self.expected).to_string())).unwrap_or_default();
-            let (expected, came) = clip(expected, came);
+            let actual = row
+                .actual
+                .map(|at| cell(&self.actual[at].like(&self.expected).to_string()))
+                .unwrap_or_default();
+            let (expected, actual) = clip(expected, actual);
             let time = time(&row).map(|time| after(start, time)).unwrap_or_default();
-            lines.push(Line { time, expected, came, fits });
+            lines.push(Line { time, expected, actual, matches });
         }
         (lines, rows.count())
     }
@@ -166,17 +168,17 @@ fn left_out(alike: &mut usize) -> String {
     }
 }
 
-/// A text in one line, which cannot change what else a terminal shows.
+/// Escapes control characters, so that a cell stays on one line and cannot control the terminal.
 fn cell(text: &str) -> String {
     let shown =
         |char: char| if char.is_control() { char.escape_default().to_string() } else { char.to_string() };
     text.chars().map(shown).collect()
 }
 
-/// Cuts long texts so that their first difference can be seen.
-fn clip(expected: String, came: String) -> (String, String) {
-    let same = expected.chars().zip(came.chars()).take_while(|(one, other)| one == other).count();
-    let from = if expected.is_empty() || came.is_empty() { 0 } else { same.saturating_sub(CELL_MAX / 2) };
+/// Truncates long strings around their first difference.
+fn clip(expected: String, actual: String) -> (String, String) {
+    let same = expected.chars().zip(actual.chars()).take_while(|(a, b)| a == b).count();
+    let from = if expected.is_empty() || actual.is_empty() { 0 } else { same.saturating_sub(CELL_MAX / 2) };
     let cut = |text: String| {
         let count = text.chars().count();
         if count <= CELL_MAX {
@@ -187,7 +189,7 @@ fn clip(expected: String, came: String) -> (String, String) {
         let end = if from + CELL_MAX < count { "…" } else { "" };
         format!("{begin}{}{end}", text.chars().skip(from).take(CELL_MAX).collect::<String>())
     };
-    (cut(expected), cut(came))
+    (cut(expected), cut(actual))
 }
 
 #[cfg(test)]
@@ -204,10 +206,10 @@ mod tests {
         text.split_whitespace().map(fact).collect()
     }
 
-    fn shown(expected: &str, came: &str) -> String {
+    fn shown(expected: &str, actual: &str) -> String {
         let expected = facts(expected);
-        let came = facts(came);
-        List { of: Of::Events, rows: align(&expected, &came), expected, came }.show(0)
+        let actual = facts(actual);
+        List { subject: Subject::Events, rows: align(&expected, &actual), expected, actual }.show(0)
     }
 
     #[test]
@@ -229,9 +231,9 @@ mod tests {
     }
 
     #[test]
-    fn long_texts_show_where_they_differ() {
+    fn long_strings_show_where_they_differ() {
         let long = |end: &str| format!("{}{end}", "x".repeat(200));
-        let (expected, came) = clip(long("a"), long("b"));
-        assert!(expected.ends_with('a') && came.ends_with('b') && came.chars().count() <= CELL_MAX + 2);
+        let (expected, actual) = clip(long("a"), long("b"));
+        assert!(expected.ends_with('a') && actual.ends_with('b') && actual.chars().count() <= CELL_MAX + 2);
     }
 }

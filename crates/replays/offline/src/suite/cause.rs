@@ -1,11 +1,11 @@
-//! Finds out why a task did something else than expected: the first thing on the way of the points that explains it.
+//! Explains why a test failed, with the first finding along the points' path.
 
 use super::align::Row;
-use super::file::{Case, Of};
+use super::file::{Case, Subject};
 use super::test::{List, Outcome, line_of, place};
 use crate::fact::after;
 use crate::notation::cut;
-use crate::probe::{Range, Seen};
+use crate::probe::{OutputSummary, Range};
 use crate::run::nothing_read;
 use crate::{Fact, Happened, Prepared, What, points};
 use model::{Event, Level, Name, Time, Value};
@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tick::ast::{BinaryOp, Expr, ExprKind};
 
-/// Nodes that a cause names on the way of the points.
+/// Maximum nodes that an explanation lists on the points' path.
 const STEPS_MAX: usize = 10;
 
 /// Nodes that change the points, beside those whose work is shown.
@@ -50,7 +50,7 @@ pub(super) fn cause(
 ) -> Option<String> {
     let measurement =
         |(_, line): &'_ (Time, String)| -> usize { cut(cut(line, b' ', false).0, b',', false).0.len() };
-    let events = happened.iter().filter_map(|one| match &one.what {
+    let events = happened.iter().filter_map(|observation| match &observation.what {
         What::Event(event) => Some(&**event),
         _ => None,
     });
@@ -71,8 +71,8 @@ pub(super) fn cause(
         return Some(note.clone());
     }
 
-    let why = outcome.lists.iter().filter(|list| !list.fits()).find_map(|list| search.explain(list))?;
-    // Points of one source can be missing while those of another one come.
+    let why = outcome.lists.iter().filter(|list| !list.matches()).find_map(|list| search.explain(list))?;
+    // One source may lack points while another has them.
     let unread = (1..search.task.graph.nodes.len()).find_map(|node| search.unread(node));
     Some(match unread.filter(|unread| !why.contains(unread)) {
         Some(unread) => format!("{why}; {unread}"),
@@ -113,17 +113,17 @@ impl Search<'_> {
         self.task.graph.nodes[node].parents.iter().copied().filter(|parent| *parent > 0)
     }
 
-    fn seen(&self, node: usize) -> Option<&Arc<Mutex<Seen>>> {
-        self.prepared.seen.get(&node)
+    fn summary(&self, node: usize) -> Option<&Arc<Mutex<OutputSummary>>> {
+        self.prepared.summaries.get(&node)
     }
 
-    fn got(&self, node: usize) -> u64 {
+    fn collected(&self, node: usize) -> u64 {
         self.task.stats(node).collected.get()
     }
 
     fn is_silent(&self, node: usize) -> bool {
         let sent = self.task.stats(node).emitted.get();
-        sent == 0 || self.seen(node).is_some_and(|seen| seen.lock().points == 0)
+        sent == 0 || self.summary(node).is_some_and(|summary| summary.lock().points == 0)
     }
 
     fn alerts(&self) -> impl Iterator<Item = (usize, &Alert)> {
@@ -136,10 +136,10 @@ impl Search<'_> {
         if self.measurements.is_empty() {
             return None;
         }
-        Some(format!("{}, and the input has {}", nothing_read(self.task)?, self.has()))
+        Some(format!("{}, and the input has {}", nothing_read(self.task)?, self.input_measurements()))
     }
 
-    fn has(&self) -> String {
+    fn input_measurements(&self) -> String {
         self.measurements.iter().copied().collect::<Vec<_>>().join(", ")
     }
 
@@ -148,36 +148,41 @@ impl Search<'_> {
         let from: &From = self.definition(node).downcast_ref()?;
         let name = from.source(node).ok()?.measurement?;
         let is_unread = !self.measurements.is_empty() && !self.measurements.contains(&*name);
-        is_unread.then(|| format!("{} reads {name}, and the input has {}", self.place(node), self.has()))
+        is_unread.then(|| {
+            format!("{} reads {name}, and the input has {}", self.place(node), self.input_measurements())
+        })
     }
 
     fn explain(&self, list: &List) -> Option<String> {
-        let missing = |row: &&Row| row.came.is_none();
+        let missing = |row: &&Row| row.actual.is_none();
         let missing: Vec<&Fact> =
             list.rows.iter().filter(missing).filter_map(|row| list.expected.get(row.expected?)).collect();
         let extra: Vec<&Fact> = list
             .rows
             .iter()
             .filter(|row| row.expected.is_none())
-            .filter_map(|row| list.came.get(row.came?))
+            .filter_map(|row| list.actual.get(row.actual?))
             .collect();
 
-        match &list.of {
-            Of::Results(name) => {
+        match &list.subject {
+            Subject::Results(name) => {
                 let node = crate::script::find(&self.task.graph, name).ok()?;
                 self.unlike_results(node, &missing, &extra)
             }
-            Of::Written(_) => {
+            Subject::Written(_) => {
                 let writes = |node: &usize| {
                     matches!(self.task.graph.nodes[*node].kind.name, "influxDBOut" | "kapacitorLoopback")
                 };
                 let node = (1..self.task.graph.nodes.len()).find(writes)?;
                 self.unlike_results(self.parents(node).next()?, &missing, &extra)
             }
-            of => {
-                let told = (*of == Of::Deliveries).then(|| self.untold(&missing, &list.came)).flatten();
-                told.or_else(|| missing.iter().find_map(|fact| self.missing_event(fact)))
-                    .or_else(|| missing.iter().find_map(|fact| self.almost(fact, &extra)))
+            subject => {
+                let delivery = (*subject == Subject::Deliveries)
+                    .then(|| self.missing_delivery(&missing, &list.actual))
+                    .flatten();
+                delivery
+                    .or_else(|| missing.iter().find_map(|fact| self.missing_event(fact)))
+                    .or_else(|| missing.iter().find_map(|fact| self.near_miss(fact, &extra)))
                     .or_else(|| extra.iter().find_map(|fact| self.unwanted(self.event(fact)?)))
                     .or_else(|| missing.iter().find_map(|fact| self.condition(fact)))
             }
@@ -191,18 +196,18 @@ impl Search<'_> {
             _ => String::new(),
         };
 
-        let is_it = |event: &&&Event| {
+        let is_same = |event: &&&Event| {
             event.state.id == text("id")
                 && event.state.level.name() == text("level")
                 && Some(event.state.time) == fact.time
         };
-        self.events.iter().find(is_it).copied()
+        self.events.iter().find(is_same).copied()
     }
 
-    /// Nobody is told in the way that was expected.
-    fn untold(&self, missing: &[&Fact], came: &[Fact]) -> Option<String> {
+    /// The expected receiver got no notification.
+    fn missing_delivery(&self, missing: &[&Fact], actual: &[Fact]) -> Option<String> {
         let wanted = missing.iter().find_map(|fact| fact.values.get("to"))?;
-        if self.events.is_empty() || came.iter().any(|fact| fact.values.get("to") == Some(wanted)) {
+        if self.events.is_empty() || actual.iter().any(|fact| fact.values.get("to") == Some(wanted)) {
             return None;
         }
 
@@ -220,7 +225,7 @@ impl Search<'_> {
 
     /// An alert never reached the level that was expected, or any one if the test names none.
     fn missing_event(&self, fact: &Fact) -> Option<String> {
-        if let Some((node, _)) = self.alerts().find(|(node, _)| self.got(*node) == 0) {
+        if let Some((node, _)) = self.alerts().find(|(node, _)| self.collected(*node) == 0) {
             return self.silent(node, &mut BTreeSet::new());
         }
 
@@ -229,19 +234,19 @@ impl Search<'_> {
             .alerts()
             .flat_map(|(node, alert)| alert.rules().map(move |(level, rule)| (level, node, rule)));
         let rules: Vec<_> = rules.filter(|(level, ..)| named.is_none_or(|named| named == *level)).collect();
-        if let (true, Some(level @ (Level::Info | Level::Warning | Level::Critical))) =
-            (rules.is_empty(), named)
+        if rules.is_empty()
+            && let Some(level @ (Level::Info | Level::Warning | Level::Critical)) = named
         {
             return Some(format!("{} has no condition for {level}", self.place(self.alerts().next()?.0)));
         }
 
-        // Behind the counters of all events come those of each level.
+        // The counters of the levels start at index 2.
         let is_new =
             |level: Level, node: usize| self.task.stats(node).counters[2 + level as usize].load(Relaxed) == 0;
         let never = rules.into_iter().filter(|(level, node, _)| is_new(*level, *node));
         let (level, node, rule) = never.max_by_key(|(level, ..)| *level)?;
 
-        // Points that have a higher level say nothing about this condition.
+        // A higher level hides whether this condition held.
         let higher = Level::ALL.into_iter().filter(|higher| *higher > level && !is_new(*higher, node));
         let higher: Vec<&str> = higher.map(Level::name).collect();
         let pending =
@@ -260,20 +265,20 @@ impl Search<'_> {
         let why = self.values(rule, self.parents(node).next());
         let place = self.place(node);
         let rule = tick::format_expr(rule);
-        Some(format!("{place} never became {level}: {rule} is {when}{why}{}", self.way(node)))
+        Some(format!("{place} never became {level}: {rule} is {when}{why}{}", self.path(node)))
     }
 
-    /// An event came that is like the expected one but for its time, or for a text.
-    fn almost(&self, fact: &Fact, extra: &[&Fact]) -> Option<String> {
-        let differing = |came: &Fact| -> Vec<String> {
-            let is_other = |(name, value): &(&String, &Value)| came.values.get(*name) != Some(value);
-            let time = (fact.time.is_some() && fact.time != came.time).then(|| "time".to_owned());
+    /// An actual event differs from the expected one only in its time or its ID.
+    fn near_miss(&self, fact: &Fact, extra: &[&Fact]) -> Option<String> {
+        let differing = |actual: &Fact| -> Vec<String> {
+            let is_other = |(name, value): &(&String, &Value)| actual.values.get(*name) != Some(value);
+            let time = (fact.time.is_some() && fact.time != actual.time).then(|| "time".to_owned());
             fact.values.iter().filter(is_other).map(|(name, _)| name.clone()).chain(time).collect()
         };
 
-        extra.iter().find_map(|came| {
-            let differing = differing(came);
-            let event = self.event(came)?;
+        extra.iter().find_map(|actual| {
+            let differing = differing(actual);
+            let event = self.event(actual)?;
             let node = self.node(event)?;
             let place = self.place(node);
 
@@ -292,7 +297,7 @@ impl Search<'_> {
         })
     }
 
-    /// The tags that group what a node sends on.
+    /// The tags by which a node's output is grouped.
     fn groups(&self, node: usize) -> Option<String> {
         let by = &self.task.operators[node].as_ref()?.by_out;
         let tags = by.tags.iter().map(|tag| &**tag).collect::<Vec<_>>().join(", ");
@@ -307,7 +312,7 @@ impl Search<'_> {
     }
 
     /// The nodes up to this one that choose or change the points, and what they do.
-    fn way(&self, node: usize) -> String {
+    fn path(&self, node: usize) -> String {
         let mut above = BTreeSet::new();
         let mut open = vec![node];
         while let Some(at) = open.pop() {
@@ -319,7 +324,7 @@ impl Search<'_> {
         if steps.is_empty() { String::new() } else { format!(". On the way: {}", steps.join("; ")) }
     }
 
-    /// `window2 (line 5): 1m`. `None` for nodes that take and give on all points.
+    /// `window2 (line 5): 1m`. `None` for nodes that pass all points through.
     fn step(&self, node: usize) -> Option<String> {
         let definition = self.definition(node);
         let length = tick::duration::format_influx;
@@ -359,10 +364,10 @@ impl Search<'_> {
             return self.silent(node, &mut BTreeSet::new());
         }
         let is_other = !missing.is_empty() || !extra.is_empty();
-        is_other.then(|| format!("{} sent other points{}", self.place(node), self.way(node)))
+        is_other.then(|| format!("{} sent other points{}", self.place(node), self.path(node)))
     }
 
-    /// The first node upwards that got points and let none through. Nodes that were looked at are in `known`.
+    /// The first upstream node that received points and emitted none. `known` has the visited nodes.
     fn silent(&self, node: usize, known: &mut BTreeSet<usize>) -> Option<String> {
         if !known.insert(node) {
             return None;
@@ -383,7 +388,7 @@ impl Search<'_> {
             return Some(format!("{} passes no point: {filter} is true for none", self.place(node)));
         }
 
-        if self.got(node) == 0 || !self.is_silent(node) {
+        if self.collected(node) == 0 || !self.is_silent(node) {
             return None;
         }
 
@@ -399,28 +404,28 @@ impl Search<'_> {
                 let sent: Vec<String> = self.parents(node).map(|parent| self.sent(parent)).collect();
                 format!(" on: no points of its parents had the same time and group; {}", sent.join(", "))
             }
-            _ => format!(" on{}", self.way(node)),
+            _ => format!(" on{}", self.path(node)),
         };
-        Some(format!("{} got {} and passed none{why}", self.place(node), points(self.got(node))))
+        Some(format!("{} got {} and passed none{why}", self.place(node), points(self.collected(node))))
     }
 
     /// `sum4 (line 8) sent 2 points from 1m to 2m`.
     fn sent(&self, node: usize) -> String {
         let place = self.place(node);
-        let Some(seen) = self.seen(node) else { return place };
-        let seen = seen.lock();
-        let times = match seen.times {
+        let Some(summary) = self.summary(node) else { return place };
+        let summary = summary.lock();
+        let times = match summary.times {
             None => String::new(),
             Some((first, last)) if first == last => format!(" at {}", self.after(first)),
             Some((first, last)) => format!(" from {} to {}", self.after(first), self.after(last)),
         };
-        format!("{place} sent {}{times}", points(seen.points))
+        format!("{place} sent {}{times}", points(summary.points))
     }
 
     fn open_window(&self, node: usize) -> String {
         let always = "a window closes when a point arrives that is later than its end".to_owned();
         let window = self.definition(node).downcast_ref::<Window>().filter(|window| window.every > 0);
-        let times = self.parents(node).next().and_then(|parent| self.seen(parent)?.lock().times);
+        let times = self.parents(node).next().and_then(|parent| self.summary(parent)?.lock().times);
         match (window, times) {
             (Some(window), Some((first, last))) => {
                 let due = self.after(window.first_emit(first));
@@ -435,25 +440,28 @@ impl Search<'_> {
     fn values(&self, rule: &Expr, parent: Option<usize>) -> String {
         let mut text = String::new();
         let (Ok(lambda), Some(parent)) = (compile_lambda(rule, ""), parent) else { return text };
-        let Some(seen) = self.seen(parent) else { return text };
+        let Some(summary) = self.summary(parent) else { return text };
         for name in lambda.references() {
-            let seen = seen.lock();
-            let range = seen.ranges.get(name).map(|range| self.range(range)).unwrap_or_else(|| {
-                let names: Vec<&str> = seen.ranges.keys().map(|name| &**name).collect();
+            let summary = summary.lock();
+            let range = summary.ranges.get(name).map(|range| self.range(range)).unwrap_or_else(|| {
+                let names: Vec<&str> = summary.ranges.keys().map(|name| &**name).collect();
                 format!("is on no point; there are {}", names.join(", "))
             });
-            drop(seen);
-            // A String takes everything.
-            let _ =
-                write!(text, "; \"{name}\" {range}{}", self.cut_division(parent, name).unwrap_or_default());
+            drop(summary);
+            // Writing to a `String` cannot fail.
+            let _ = write!(
+                text,
+                "; \"{name}\" {range}{}",
+                self.integer_division(parent, name).unwrap_or_default()
+            );
         }
         text
     }
 
     fn range(&self, range: &Range) -> String {
-        let texts = range.texts.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        let strings = range.strings.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         match range.numbers {
-            None => format!("is {texts}"),
+            None => format!("is {strings}"),
             Some([low, high]) if low.0 == high.0 => format!("is always {}", low.0),
             Some([low, high]) => {
                 let first = self.after(low.1);
@@ -463,16 +471,16 @@ impl Search<'_> {
         }
     }
 
-    /// Says that a field is a quotient of integers.
-    fn cut_division(&self, node: usize, field: &str) -> Option<String> {
+    /// A hint if a field is a quotient of integers.
+    fn integer_division(&self, node: usize, field: &str) -> Option<String> {
         let mut above = std::iter::successors(Some(node), |at| self.parents(*at).next());
         let (eval, expr) = above.find_map(|at| {
             let eval: &Eval = self.definition(at).downcast_ref()?;
             eval.results().find(|(name, _)| *name == field).map(|(_, expr)| (at, expr))
         })?;
-        let seen = self.parents(eval).next().and_then(|parent| self.seen(parent))?.lock();
+        let summary = self.parents(eval).next().and_then(|parent| self.summary(parent))?.lock();
         let is_int = |name: &str| {
-            seen.ranges.get(name).is_some_and(|range| range.numbers.is_some() && !range.has_floats)
+            summary.ranges.get(name).is_some_and(|range| range.numbers.is_some() && !range.has_floats)
         };
         let left = tick::format_expr(divided_integer(expr, &is_int)?);
         Some(format!(
@@ -481,7 +489,7 @@ impl Search<'_> {
         ))
     }
 
-    /// Why there is an event that nobody expected.
+    /// Explains an unexpected event.
     fn unwanted(&self, event: &Event) -> Option<String> {
         let level = event.state.level;
         let time = self.after(event.state.time);
@@ -497,7 +505,7 @@ impl Search<'_> {
 
         let mut names: Vec<Name> = Vec::new();
         let mut rules: Vec<String> = Vec::new();
-        for (_, rule) in alert.rules().filter(|(of, _)| level == Level::Ok || *of == level) {
+        for (_, rule) in alert.rules().filter(|(rule_level, _)| level == Level::Ok || *rule_level == level) {
             let lambda = compile_lambda(rule, "").ok()?;
             names.extend(
                 lambda.references().iter().filter(|name| !names.contains(name)).cloned().collect::<Vec<_>>(),
@@ -514,18 +522,18 @@ impl Search<'_> {
         let values = if values.is_empty() { "that is always so".to_owned() } else { values.join(", ") };
         let none = if level == Level::Ok { " not" } else { "" };
         let rules = rules.join(" or ");
-        Some(format!("{place} is {level} if{none} {rules}, and at {time} {values}{}", self.way(node)))
+        Some(format!("{place} is {level} if{none} {rules}, and at {time} {values}{}", self.path(node)))
     }
 
     /// The condition of a level that the alert has had at other times.
     fn condition(&self, fact: &Fact) -> Option<String> {
         let level = level_of(fact)?;
         self.alerts().find_map(|(node, alert)| {
-            let (_, rule) = alert.rules().find(|(of, _)| *of == level)?;
+            let (_, rule) = alert.rules().find(|(rule_level, _)| *rule_level == level)?;
             let values = self.values(rule, self.parents(node).next());
             let place = self.place(node);
             let rule = tick::format_expr(rule);
-            Some(format!("{place} is {level} if {rule}{values}{}", self.way(node)))
+            Some(format!("{place} is {level} if {rule}{values}{}", self.path(node)))
         })
     }
 }

@@ -35,11 +35,11 @@ impl Coverage {
             let mut branch =
                 |text: String, taken: bool| *parts.branches.entry((line, text)).or_default() |= taken;
             if node.kind.name == "where" {
-                let points = |node| prepared.seen.get(&node).map_or(0, |seen| seen.lock().points);
-                let came = points(node.parents[0]);
-                let went = points(at);
-                branch(format!("{name} passes no point"), went > 0);
-                branch(format!("{name} drops no point"), went < came);
+                let points = |node| prepared.summaries.get(&node).map_or(0, |summary| summary.lock().points);
+                let received = points(node.parents[0]);
+                let passed = points(at);
+                branch(format!("{name} passes no point"), passed > 0);
+                branch(format!("{name} drops no point"), passed < received);
             }
 
             let definition: &dyn Any = &*node.definition;

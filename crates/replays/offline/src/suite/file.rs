@@ -1,6 +1,6 @@
 //! Reads test files.
 
-use super::Mistake;
+use super::TestFileError;
 use super::yaml::{self, Many, Record, TextOr};
 use crate::export::Preamble;
 use crate::notation::{Clock, Line, POINTS_MAX, TOO_MANY, expand, fact};
@@ -32,14 +32,14 @@ pub struct Suite {
     pub(super) handlers: Vec<(Name, HandlerSpec)>,
     pub(super) routes: Option<String>,
     pub(super) places: Places,
-    /// How long a test may take that does not say it itself.
+    /// The timeout of tests that do not set one.
     pub timeout: Duration,
     /// Any node error that a test does not expect fails it.
     pub strict: bool,
     pub cases: Vec<Case>,
     /// Everything that was read for it.
     pub files: Vec<PathBuf>,
-    /// What these files probably do not mean, each with its path.
+    /// Warnings about these files, each with its path.
     pub warnings: Vec<String>,
 }
 
@@ -54,16 +54,16 @@ pub struct Case {
     pub(super) lines: Vec<Line>,
     /// In place of points.
     pub(super) recording: Option<PathBuf>,
-    pub(super) answers: Vec<Answered>,
+    pub(super) results: Vec<QueryResult>,
     pub(super) until: Option<Time>,
     pub(super) timeout: Option<Duration>,
-    /// `None` if the test says nothing of what it expects.
-    pub(super) expected: Option<Expected>,
+    /// `None` if the test has no `expect`.
+    pub(super) expected: Option<Expectations>,
 }
 
-/// The answer to a query.
+/// The result of a query.
 #[derive(Debug)]
-pub(super) struct Answered {
+pub(super) struct QueryResult {
     pub time: Time,
     pub node: Option<String>,
     pub points: Vec<Fact>,
@@ -71,29 +71,29 @@ pub(super) struct Answered {
 }
 
 #[derive(Debug)]
-pub(super) struct Expected {
+pub(super) struct Expectations {
     pub row: usize,
-    pub lists: Vec<Wanted>,
+    pub lists: Vec<ExpectedList>,
     /// Parts of the errors that nodes report. If there is a list, even an empty one, it is exhaustive.
     pub errors: Option<Vec<String>>,
 }
 
 /// The subject of a list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Of {
+pub enum Subject {
     Events,
     /// Events that change the level of an alert.
     Changes,
     Deliveries,
-    /// Points that a node has sent on.
+    /// Points that a node has emitted.
     Results(String),
     /// Points for a database and retention policy.
     Written(String),
 }
 
 #[derive(Debug)]
-pub(super) struct Wanted {
-    pub of: Of,
+pub(super) struct ExpectedList {
+    pub subject: Subject,
     /// Start of the list.
     pub row: usize,
     pub facts: Vec<Fact>,
@@ -114,7 +114,7 @@ struct Reader<'t> {
 }
 
 impl Suite {
-    pub fn read(path: &Path) -> Result<Suite, Mistake> {
+    pub fn read(path: &Path) -> Result<Suite, TestFileError> {
         let text = read(path).map_err(|error| whole(path, format!("cannot be read: {error}")))?;
         let file: yaml::File = files::yaml::parse(&text).map_err(|error| of_yaml(path, error))?;
         let Document { spelling, warnings, .. } = Document::from_yaml(&text).unwrap_or_default();
@@ -158,12 +158,12 @@ impl Suite {
             reader.read_vars(&script, &mut case.value.vars, &spelling);
             reader.case(case.referenced, case.value)
         });
-        let cases = cases.collect::<Result<Vec<Case>, Mistake>>()?;
+        let cases = cases.collect::<Result<Vec<Case>, TestFileError>>()?;
 
         let Reader { clock, zone, files, warnings, spelling, .. } = reader;
         let places = match file.sideload {
             None => Places::Source,
-            Some(Json::String(folder)) => Places::Folder(beside(path, &folder)),
+            Some(Json::String(directory)) => Places::Folder(beside(path, &directory)),
             Some(values) => Places::Given { values, spelling: spelling["sideload"].clone() },
         };
 
@@ -187,12 +187,12 @@ impl Suite {
     }
 }
 
-/// Files that a test names are read again and again, so they are neither pipes nor endless.
+/// A test's files are read repeatedly, so they must be regular files of limited size.
 fn read(path: impl AsRef<Path>) -> io::Result<String> {
     files::read_text(path, files::BYTES_MAX)
 }
 
-/// A path in a test file, from the folder of the file.
+/// Resolves a path relative to the test file's directory.
 fn beside(file: &Path, path: &str) -> PathBuf {
     file.parent().unwrap_or(Path::new("")).join(path)
 }
@@ -203,21 +203,26 @@ fn length(text: &str) -> Result<i64, String> {
     length.ok_or_else(|| format!("{text:?} is not an interval: write 10s"))
 }
 
-fn whole(path: &Path, why: String) -> Mistake {
-    Mistake { path: path.display().to_string(), row: 0, column: 0, why }
+fn whole(path: &Path, why: String) -> TestFileError {
+    TestFileError { path: path.display().to_string(), row: 0, column: 0, why }
 }
 
-fn of_yaml(path: &Path, error: SyntaxError) -> Mistake {
-    Mistake { path: path.display().to_string(), row: error.line, column: error.column, why: error.message }
+fn of_yaml(path: &Path, error: SyntaxError) -> TestFileError {
+    TestFileError {
+        path: path.display().to_string(),
+        row: error.line,
+        column: error.column,
+        why: error.message,
+    }
 }
 
 impl Reader<'_> {
-    fn mistake(&self, row: usize, column: usize, why: String) -> Mistake {
-        Mistake { path: self.path.display().to_string(), row, column, why }
+    fn error_at(&self, row: usize, column: usize, why: String) -> TestFileError {
+        TestFileError { path: self.path.display().to_string(), row, column, why }
     }
 
-    fn at<T>(&self, place: Location, read: Result<T, String>) -> Result<T, Mistake> {
-        read.map_err(|why| self.mistake(place.line() as usize, place.column() as usize, why))
+    fn at<T>(&self, place: Location, read: Result<T, String>) -> Result<T, TestFileError> {
+        read.map_err(|why| self.error_at(place.line() as usize, place.column() as usize, why))
     }
 
     fn warn(&mut self, path: &Path, warnings: impl IntoIterator<Item = String>) {
@@ -233,15 +238,19 @@ impl Reader<'_> {
         beside(self.path, path)
     }
 
-    fn script(&mut self, file: &yaml::File) -> Result<Script, Mistake> {
+    fn script(&mut self, file: &yaml::File) -> Result<Script, TestFileError> {
         let path = self.resolve(&file.script.value).display().to_string();
         let mut script = self.at(file.script.referenced, Script::read(&path, |file| read(file)))?;
         self.files
             .push(path.rsplit_once(".md#").map_or(path.clone(), |(file, _)| format!("{file}.md")).into());
 
         // The template of a task's file.
-        self.files.extend(script.task.is_some().then(|| PathBuf::from(&script.path)));
-        let (mut vars, spelling) = (file.vars.clone(), self.spelling["vars"].clone());
+        if script.task.is_some() {
+            self.files.push(PathBuf::from(&script.path));
+        }
+
+        let mut vars = file.vars.clone();
+        let spelling = self.spelling["vars"].clone();
         self.read_vars(&script, &mut vars, &spelling);
         script.vars.extend(vars);
 
@@ -262,7 +271,7 @@ impl Reader<'_> {
 
             let pairs = match &dbrps.value {
                 Many::One(text) => pair(text).map(|pair| vec![pair]),
-                Many::List(texts) => texts.iter().map(|text| pair(&text.value)).collect(),
+                Many::List(strings) => strings.iter().map(|text| pair(&text.value)).collect(),
             };
             script.dbrps = self.at(dbrps.referenced, pairs)?;
         }
@@ -272,7 +281,7 @@ impl Reader<'_> {
     fn handlers(
         &mut self,
         files: Option<serde_saphyr::Spanned<Many<String>>>,
-    ) -> Result<Vec<(Name, HandlerSpec)>, Mistake> {
+    ) -> Result<Vec<(Name, HandlerSpec)>, TestFileError> {
         let files = files.map_or_else(Vec::new, |files| files.value.list(files.referenced));
         let mut handlers = Vec::new();
         for (place, name) in files {
@@ -293,7 +302,7 @@ impl Reader<'_> {
     }
 
     /// Reads a routing tree without its templates and secrets, and returns it as JSON.
-    fn routes(&mut self, place: Location, name: &str) -> Result<String, Mistake> {
+    fn routes(&mut self, place: Location, name: &str) -> Result<String, TestFileError> {
         let path = self.resolve(name);
         let text = self.at(place, read(&path).map_err(|error| format!("cannot read {name}: {error}")))?;
         let routes = handler::receivers::parse(&text).map_err(|why| whole(&path, why))?;
@@ -301,7 +310,7 @@ impl Reader<'_> {
         Ok(routes.document.to_string())
     }
 
-    fn case(&mut self, place: Location, case: yaml::Case) -> Result<Case, Mistake> {
+    fn case(&mut self, place: Location, case: yaml::Case) -> Result<Case, TestFileError> {
         let yaml::Case { name, vars, input, queries, until, timeout, expect } = case;
         let mut lines = Vec::new();
         let mut recording = None;
@@ -317,15 +326,15 @@ impl Reader<'_> {
         }
 
         lines.sort_by_key(|(time, _)| *time);
-        let answers = queries.into_iter().map(|query| {
+        let results = queries.into_iter().map(|query| {
             let place = query.referenced;
             let query = query.value;
             let time = self.at(query.time.referenced, self.clock.time(&query.time.value))?;
             let points = self.facts(query.result.referenced, query.result.value, true)?.0;
-            Ok(Answered { time, node: query.node, points, row: place.line() as usize })
+            Ok(QueryResult { time, node: query.node, points, row: place.line() as usize })
         });
-        let mut answers = answers.collect::<Result<Vec<_>, Mistake>>()?;
-        answers.sort_by_key(|answer| answer.time);
+        let mut results = results.collect::<Result<Vec<_>, TestFileError>>()?;
+        results.sort_by_key(|result| result.time);
 
         let until =
             until.map(|until| self.at(until.referenced, self.clock.time(&until.value))).transpose()?;
@@ -334,7 +343,7 @@ impl Reader<'_> {
         let timeout = timeout.map(|nanos| Duration::from_nanos(nanos.unsigned_abs()));
         let expected = expect.map(|expect| self.expected(expect.referenced, expect.value)).transpose()?;
         let row = place.line() as usize;
-        Ok(Case { name, row, vars, lines, recording, answers, until, timeout, expected })
+        Ok(Case { name, row, vars, lines, recording, results, until, timeout, expected })
     }
 
     /// Reads a file or a table. Returns the path of a recording.
@@ -344,7 +353,7 @@ impl Reader<'_> {
         table_of: yaml::Table,
         count: usize,
         lines: &mut Vec<Line>,
-    ) -> Result<Option<PathBuf>, Mistake> {
+    ) -> Result<Option<PathBuf>, TestFileError> {
         let yaml::Table { file, csv, measurement, tags } = table_of;
         let columns = Columns { measurement, tags };
         let name = match (file, csv) {
@@ -374,11 +383,11 @@ impl Reader<'_> {
         let read = if is_table(&extension) {
             self.rows_of(&text, &columns, lines).map_err(|why| format!("{name}: {why}"))
         } else {
-            text.lines().enumerate().filter(|(_, line)| !preamble.is_statement(line.as_bytes())).try_for_each(
-                |(row, line)| {
-                    expand(line, self.clock, lines).map_err(|why| format!("{name}:{}: {why}", row + 1))
-                },
-            )
+            let mut data =
+                text.lines().enumerate().filter(|(_, line)| !preamble.is_statement(line.as_bytes()));
+            data.try_for_each(|(row, line)| {
+                expand(line, self.clock, lines).map_err(|why| format!("{name}:{}: {why}", row + 1))
+            })
         };
         self.at(place, read.map(|()| None))
     }
@@ -396,13 +405,13 @@ impl Reader<'_> {
         if lines.len() > POINTS_MAX { Err(TOO_MANY.to_owned()) } else { Ok(()) }
     }
 
-    /// Reads the lines of a text. A mistake names the row in the file.
+    /// Reads the lines of a string. An error names the row in the file.
     fn each_line(
         &self,
         place: Location,
         text: &str,
         mut read: impl FnMut(Clock, &str) -> Result<(), String>,
-    ) -> Result<Vec<usize>, Mistake> {
+    ) -> Result<Vec<usize>, TestFileError> {
         let row = place.line() as usize;
         let column = place.column() as usize;
         let begin = self.rows.get(row - 1).copied().unwrap_or_default();
@@ -414,7 +423,7 @@ impl Reader<'_> {
             let row = first + at;
             let indent = self.rows.get(row - 1).map_or(0, |line| line.len() - line.trim_start().len());
             let column = if row == place.line() as usize { column } else { indent + 1 };
-            read(self.clock, line).map_err(|why| self.mistake(row, column, why))?;
+            read(self.clock, line).map_err(|why| self.error_at(row, column, why))?;
             rows.push(row);
         }
         Ok(rows)
@@ -424,12 +433,12 @@ impl Reader<'_> {
     fn facts(
         &self,
         place: Location,
-        texts: Many<String>,
+        strings: Many<String>,
         series: bool,
-    ) -> Result<(Vec<Fact>, Vec<usize>), Mistake> {
+    ) -> Result<(Vec<Fact>, Vec<usize>), TestFileError> {
         let mut facts = Vec::new();
         let mut rows = Vec::new();
-        for (place, text) in texts.list(place) {
+        for (place, text) in strings.list(place) {
             let mut counts = Vec::new();
             let read = self.each_line(place, &text, |clock, line| {
                 let before = facts.len();
@@ -453,13 +462,14 @@ impl Reader<'_> {
         Ok((facts, rows))
     }
 
-    fn expected(&self, place: Location, expect: TextOr<yaml::Expect>) -> Result<Expected, Mistake> {
+    fn expected(&self, place: Location, expect: TextOr<yaml::Expect>) -> Result<Expectations, TestFileError> {
         let row = place.line() as usize;
         let expect = match expect {
             TextOr::Other(expect) => expect,
             TextOr::Text(word) if word == "silence" => {
-                let silence = Wanted { of: Of::Events, row, facts: Vec::new(), rows: Vec::new() };
-                return Ok(Expected { row, lists: vec![silence], errors: None });
+                let silence =
+                    ExpectedList { subject: Subject::Events, row, facts: Vec::new(), rows: Vec::new() };
+                return Ok(Expectations { row, lists: vec![silence], errors: None });
             }
             TextOr::Text(other) => {
                 let why = format!(
@@ -470,25 +480,27 @@ impl Reader<'_> {
         };
 
         let mut lists = Vec::new();
-        for (of, records) in
-            [(Of::Events, expect.events), (Of::Changes, expect.changes), (Of::Deliveries, expect.deliveries)]
-        {
+        for (subject, records) in [
+            (Subject::Events, expect.events),
+            (Subject::Changes, expect.changes),
+            (Subject::Deliveries, expect.deliveries),
+        ] {
             let Some(records) = records else { continue };
             let row = records.referenced.line() as usize;
             let rows = records.value.iter().map(|record| record.referenced.line() as usize).collect();
-            let is_delivery = of == Of::Deliveries;
+            let is_delivery = subject == Subject::Deliveries;
             let facts = records
                 .value
                 .into_iter()
                 .map(|record| self.at(record.referenced, self.record(record.value, is_delivery)));
-            lists.push(Wanted { of, row, facts: facts.collect::<Result<_, _>>()?, rows });
+            lists.push(ExpectedList { subject, row, facts: facts.collect::<Result<_, _>>()?, rows });
         }
 
-        let results = expect.results.into_iter().map(|(node, points)| (Of::Results(node), points));
-        let written = expect.written.into_iter().map(|(place, points)| (Of::Written(place), points));
-        for (of, points) in results.chain(written) {
+        let results = expect.results.into_iter().map(|(node, points)| (Subject::Results(node), points));
+        let written = expect.written.into_iter().map(|(place, points)| (Subject::Written(place), points));
+        for (subject, points) in results.chain(written) {
             let (facts, rows) = self.facts(points.referenced, points.value, false)?;
-            lists.push(Wanted { of, row: points.referenced.line() as usize, facts, rows });
+            lists.push(ExpectedList { subject, row: points.referenced.line() as usize, facts, rows });
         }
 
         let errors = expect.errors.map(|errors| errors.value.list(errors.referenced));
@@ -496,7 +508,7 @@ impl Reader<'_> {
         if lists.is_empty() && errors.is_none() {
             return self.at(place, Err("nothing is expected: write silence if that is meant".to_owned()));
         }
-        Ok(Expected { row, lists, errors })
+        Ok(Expectations { row, lists, errors })
     }
 
     fn record(&self, record: Record, is_delivery: bool) -> Result<Fact, String> {

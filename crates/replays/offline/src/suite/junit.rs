@@ -13,7 +13,7 @@ pub fn junit(files: &[(String, Vec<Outcome>)]) -> String {
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"kapacitor test\" tests=\"{all}\" failures=\"{all_failed}\">\n"
     );
 
-    // A String takes everything.
+    // Writing to a `String` cannot fail.
     for (path, outcomes) in files {
         let path = escape(path);
         let _ = writeln!(

@@ -3,7 +3,7 @@
 use super::align::{Row, align};
 use super::cause::{busiest, cause};
 use super::coverage::Coverage;
-use super::file::{Answered, Case, Of, Suite, option};
+use super::file::{Case, QueryResult, Subject, Suite, option};
 use crate::fact::after;
 use crate::input::Source;
 use crate::notation::{Clock, fact};
@@ -13,13 +13,13 @@ use line::Precision;
 use model::{Column, Event, Level, Name, TagSet, Time, Value};
 use pipeline::Task;
 use pipeline::health::Verdict;
-use pipeline::nodes::query::answer::{Recorded, Series};
+use pipeline::nodes::query::response::{Recorded, Series};
 use replay::Times;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Things that a task may do in a test.
-const HAPPENED_MAX: usize = 1_000_000;
+/// Maximum observations in one test.
+const OBSERVATIONS_MAX: usize = 1_000_000;
 
 /// The result of a test.
 #[derive(Debug)]
@@ -39,30 +39,30 @@ pub struct Outcome {
     pub(super) start: Time,
 }
 
-/// A list of what is expected, and what came.
+/// The expected and the actual facts about one subject.
 #[derive(Debug)]
 pub struct List {
-    pub of: Of,
+    pub subject: Subject,
     pub expected: Vec<Fact>,
-    pub came: Vec<Fact>,
+    pub actual: Vec<Fact>,
     pub rows: Vec<Row>,
 }
 
 impl List {
-    pub fn fits(&self) -> bool {
-        self.rows.iter().all(Row::fits)
+    pub fn matches(&self) -> bool {
+        self.rows.iter().all(Row::matches)
     }
 }
 
 impl Outcome {
     pub fn passed(&self) -> bool {
-        self.error.is_none() && self.node_errors.is_empty() && self.lists.iter().all(List::fits)
+        self.error.is_none() && self.node_errors.is_empty() && self.lists.iter().all(List::matches)
     }
 
-    /// Says what is wrong: the differences on the time line, and their likely cause. Empty if the test has passed.
+    /// Describes the differences on the time line, and their likely cause. Empty if the test has passed.
     pub fn explain(&self) -> String {
         let mut text = String::new();
-        for list in self.lists.iter().filter(|list| !list.fits()) {
+        for list in self.lists.iter().filter(|list| !list.matches()) {
             text += &list.show(self.start);
         }
 
@@ -86,8 +86,8 @@ impl Suite {
         let mut script = self.script.clone();
         script.vars.extend(case.vars.clone());
         let wanted = || case.expected.iter().flat_map(|expected| &expected.lists);
-        let results = wanted().filter_map(|list| match &list.of {
-            Of::Results(node) => Some(node.clone()),
+        let results = wanted().filter_map(|list| match &list.subject {
+            Subject::Results(node) => Some(node.clone()),
             _ => None,
         });
         let watched = Watched { nodes: results.collect(), leaves: false, conditions: true };
@@ -95,16 +95,16 @@ impl Suite {
         let prepared = script.prepare(&watched).map_err(|wrong| match wrong.diagnostic {
             Some(_) => Error::Script(wrong),
             // A variable or a node that the test names is not in the script.
-            None => self.mistake(case.row, &wrong.message),
+            None => self.error_at(case.row, &wrong.message),
         })?;
         let (error, happened) = self.play(case, &prepared)?;
 
         coverage.add(&script, &prepared);
         let task = &prepared.task;
         let lists = wanted().map(|list| {
-            let came = came(&list.of, &happened, task, self.clock);
+            let actual = actual(&list.subject, &happened, task, self.clock);
             let expected = list.facts.clone();
-            List { rows: align(&expected, &came), of: list.of.clone(), expected, came }
+            List { rows: align(&expected, &actual), subject: list.subject.clone(), expected, actual }
         });
 
         let mut outcome = Outcome {
@@ -121,12 +121,16 @@ impl Suite {
 
         if case.expected.is_none() && outcome.error.is_none() {
             outcome.error = Some("the test says nothing of what it expects: -update fills it in".to_owned());
-            // What an update writes.
-            let came = came(&Of::Changes, &happened, task, self.clock);
-            outcome.lists =
-                vec![List { of: Of::Changes, expected: Vec::new(), rows: align(&[], &came), came }];
+            // `-update` writes this list into the file.
+            let actual = actual(&Subject::Changes, &happened, task, self.clock);
+            outcome.lists = vec![List {
+                subject: Subject::Changes,
+                expected: Vec::new(),
+                rows: align(&[], &actual),
+                actual,
+            }];
         } else if outcome.error.is_none() {
-            outcome.cause = if outcome.lists.iter().all(List::fits) {
+            outcome.cause = if outcome.lists.iter().all(List::matches) {
                 outcome.node_errors.first().cloned()
             } else {
                 cause(&script.text, &prepared, case, &outcome, &happened)
@@ -170,14 +174,14 @@ impl Suite {
             ..Setup::default()
         };
 
-        let sink = Box::new(|one: Happened| {
-            happened.push(one);
-            happened.len() < HAPPENED_MAX
+        let sink = Box::new(|observation: Happened| {
+            happened.push(observation);
+            happened.len() < OBSERVATIONS_MAX
         });
 
         let mut run = Run::new(prepared, &self.script.text, &setup, sink).map_err(|error| match error {
             Error::Data(why) if !prepared.task.sideloads.is_empty() => {
-                self.mistake(case.row, &format!("{why}; say under sideload what the script finds"))
+                self.error_at(case.row, &format!("{why}; say under sideload what the script finds"))
             }
             other => other,
         })?;
@@ -188,7 +192,7 @@ impl Suite {
             _ if begun.elapsed() >= timeout => Some(self.too_slow(prepared, timeout, clock)),
             Ok(()) => None,
             Err(Error::Replay(replay::Error::Stopped)) => {
-                Some(format!("the task does more than {HAPPENED_MAX} things: give it less input"))
+                Some(format!("the task does more than {OBSERVATIONS_MAX} things: give it less input"))
             }
             Err(Error::Replay(error)) => Some(error.to_string()),
             Err(error) => return Err(error),
@@ -196,7 +200,7 @@ impl Suite {
         Ok((error, happened))
     }
 
-    /// Says how far a test has come in its time, and what has kept it busy.
+    /// Describes how far a test got before its timeout, and its busiest node.
     fn too_slow(&self, prepared: &Prepared, timeout: Duration, clock: Time) -> String {
         format!(
             "it was ended after {timeout:?}, when the clock of the test was at {}: {}. Let less time pass, choose longer \
@@ -206,8 +210,9 @@ impl Suite {
         )
     }
 
-    fn mistake(&self, row: usize, why: &str) -> Error {
-        super::Mistake { path: self.path.display().to_string(), row, column: 0, why: why.to_owned() }.into()
+    fn error_at(&self, row: usize, why: &str) -> Error {
+        super::TestFileError { path: self.path.display().to_string(), row, column: 0, why: why.to_owned() }
+            .into()
     }
 
     fn feed(&self, case: &Case, run: &mut Run<'_>) -> Result<(), Error> {
@@ -215,37 +220,36 @@ impl Suite {
         let task = run.player().task().clone();
         if let Some(recording) = &case.recording {
             let source =
-                Source::open(recording, &Columns::default()).map_err(|why| self.mistake(case.row, &why))?;
+                Source::open(recording, &Columns::default()).map_err(|why| self.error_at(case.row, &why))?;
             run.play(source, Precision::Nano, start, &mut |_, _| {})?;
         } else {
-            match (task.queries.is_empty(), case.lines.is_empty(), case.answers.is_empty()) {
-                (false, false, _) => {
-                    return Err(self.mistake(
-                        case.row,
-                        "the script asks InfluxDB: give answers under queries, not input",
-                    ));
-                }
-                (true, _, false) => {
-                    return Err(
-                        self.mistake(case.row, "the script makes no queries: give it points under input")
-                    );
-                }
-                _ => {}
+            let is_batch = !task.queries.is_empty();
+            if is_batch && !case.lines.is_empty() {
+                let why = "the script queries InfluxDB: put the results under queries, not input";
+                return Err(self.error_at(case.row, why));
+            }
+            if !is_batch && !case.results.is_empty() {
+                let why = "the script makes no queries: give it points under input";
+                return Err(self.error_at(case.row, why));
             }
 
             run.player().move_clock(start)?;
             run.player().end_queries()?;
-            for answer in &case.answers {
+            for result in &case.results {
                 let query =
-                    query(&task, answer.node.as_deref()).map_err(|why| self.mistake(answer.row, &why))?;
-                batches(answer).iter().try_for_each(|batch| run.player().batch(query, batch))?;
+                    query(&task, result.node.as_deref()).map_err(|why| self.error_at(result.row, &why))?;
+                for batch in &batches(result) {
+                    run.player().batch(query, batch)?;
+                }
             }
 
             let lines: Vec<&str> = case.lines.iter().map(|(_, line)| line.as_str()).collect();
             run.lines(lines.join("\n").as_bytes(), start)?;
         }
 
-        case.until.map_or(Ok(()), |until| run.player().move_clock(until))?;
+        if let Some(until) = case.until {
+            run.player().move_clock(until)?;
+        }
         Ok(())
     }
 }
@@ -266,7 +270,7 @@ fn query(task: &Task, node: Option<&str>) -> Result<usize, String> {
     let names = || task.queries.iter().map(|(name, _)| &**name).collect::<Vec<_>>().join(", ");
     match node {
         None if task.queries.len() == 1 => Ok(0),
-        None => Err(format!("say which query this answers, as in node: query1; there are {}", names())),
+        None => Err(format!("name the query of this result, as in node: query1; there are {}", names())),
         Some(node) => {
             let name = named(node)?;
             let found = task.queries.iter().position(|(query, _)| *query == name);
@@ -275,10 +279,10 @@ fn query(task: &Task, node: Option<&str>) -> Result<usize, String> {
     }
 }
 
-/// The batches of an answer: one for each measurement with its tags.
-fn batches(answer: &Answered) -> Vec<Recorded> {
+/// The batches of a query result: one for each measurement and tag set.
+fn batches(result: &QueryResult) -> Vec<Recorded> {
     let mut series: BTreeMap<String, Series> = BTreeMap::new();
-    for point in &answer.points {
+    for point in &result.points {
         let text =
             |value: &Value| if let Value::Str(text) = value { text.to_string() } else { String::new() };
         let tags =
@@ -286,23 +290,23 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
         let name = point.values.get("").map(text).unwrap_or_default();
         let tags = TagSet::new(tags);
 
-        let one = series.entry(format!("{name}\n{tags:?}")).or_insert_with(|| Series {
+        let batch = series.entry(format!("{name}\n{tags:?}")).or_insert_with(|| Series {
             name: name.as_str().into(),
             tags,
             ..Series::default()
         });
-        let row = one.times.len();
+        let row = batch.times.len();
 
-        one.times.push(point.time.unwrap_or(answer.time));
+        batch.times.push(point.time.unwrap_or(result.time));
         for (name, value) in
             point.values.iter().filter_map(|(name, value)| Some((name.strip_prefix('=')?, value)))
         {
-            let at = one.fields.binary_search_by(|(own, _)| (**own).cmp(name)).unwrap_or_else(|at| {
-                one.fields.insert(at, (name.into(), Column::default()));
+            let at = batch.fields.binary_search_by(|(own, _)| (**own).cmp(name)).unwrap_or_else(|at| {
+                batch.fields.insert(at, (name.into(), Column::default()));
                 at
             });
-            one.fields[at].1.pad(row);
-            one.fields[at].1.push(value.clone());
+            batch.fields[at].1.pad(row);
+            batch.fields[at].1.push(value.clone());
         }
     }
 
@@ -311,51 +315,53 @@ fn batches(answer: &Answered) -> Vec<Recorded> {
         for (_, column) in series.fields.iter_mut() {
             column.pad(rows);
         }
-        Recorded { time: answer.time, series }
+        Recorded { time: result.time, series }
     };
     series.into_values().map(recorded).collect()
 }
 
-/// What came of the things that a list is about.
-pub(super) fn came(of: &Of, happened: &[Happened], task: &Task, clock: Clock) -> Vec<Fact> {
+/// The actual facts about a subject.
+pub(super) fn actual(subject: &Subject, happened: &[Happened], task: &Task, clock: Clock) -> Vec<Fact> {
     let events = || {
-        happened.iter().filter_map(|one| match &one.what {
+        happened.iter().filter_map(|observation| match &observation.what {
             What::Event(event) => Some(&**event),
             _ => None,
         })
     };
 
-    match of {
-        Of::Events => events().map(of_event).collect(),
-        Of::Changes => {
+    match subject {
+        Subject::Events => events().map(of_event).collect(),
+        Subject::Changes => {
             let mut levels: BTreeMap<&str, Level> = BTreeMap::new();
             let changes = events().filter(|event| {
                 levels.insert(&event.state.id, event.state.level).unwrap_or_default() != event.state.level
             });
             changes.map(of_event).collect()
         }
-        Of::Deliveries => happened
+        Subject::Deliveries => happened
             .iter()
-            .filter_map(|one| match &one.what {
-                What::Delivery(delivery) => Some(Fact { time: Some(one.time), ..of_delivery(delivery) }),
+            .filter_map(|observation| match &observation.what {
+                What::Delivery(delivery) => {
+                    Some(Fact { time: Some(observation.time), ..of_delivery(delivery) })
+                }
                 _ => None,
             })
             .collect(),
-        Of::Results(node) => {
+        Subject::Results(node) => {
             // The script could not have been prepared without the node.
             let name: Option<Name> =
                 script::find(&task.graph, node).ok().map(|node| task.names[node].clone());
-            let results = happened.iter().filter(|one| Some(&one.node) == name.as_ref());
-            let result = |one: &Happened| match &one.what {
+            let results = happened.iter().filter(|observation| Some(&observation.node) == name.as_ref());
+            let result = |observation: &Happened| match &observation.what {
                 What::Result(fact) => Some(fact.clone()),
                 _ => None,
             };
             results.filter_map(result).collect()
         }
-        Of::Written(place) => {
+        Subject::Written(place) => {
             let mut facts = Vec::new();
-            for one in happened {
-                if let What::Written { to, precision, lines } = &one.what
+            for observation in happened {
+                if let What::Written { to, precision, lines } = &observation.what
                     && to == place
                 {
                     facts.extend(lines.lines().filter_map(|line| written(line, *precision, clock)));
@@ -389,7 +395,7 @@ fn of_event(event: &Event) -> Fact {
 
 fn of_delivery(delivery: &Delivery) -> Fact {
     let mut fact = of_event(&delivery.event);
-    let receiver = delivery.topic.strip_prefix(alert_types::RECEIVER_PREFIX);
+    let receiver = alert_types::ReceiverKind::of(&delivery.topic).routed_name();
     let named = [("to", receiver.unwrap_or(&delivery.handler.kind)), ("topic", &*delivery.topic)];
     fact.values.extend(named.map(|(name, text)| (name.to_owned(), Value::str(text))));
     fact.values.extend(delivery.handler.options.iter().map(|(name, value)| option(name, value)));

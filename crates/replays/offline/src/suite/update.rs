@@ -1,17 +1,17 @@
-//! Rewrites what tests expect to what came. Lines that are right stay as they are, with their comments.
+//! Rewrites the expectations of tests to match the actual results. Correct lines stay as they are, with their comments.
 
-use super::file::{Of, Suite, Wanted};
+use super::file::{ExpectedList, Subject, Suite};
 use super::test::{List, Outcome};
 use crate::Fact;
 use crate::fact::after;
 use model::{Time, Value};
 use std::collections::BTreeMap;
 
-/// Words that YAML takes for something else than a text.
+/// Words that YAML does not read as strings.
 const WORDS: [&str; 10] = ["true", "false", "yes", "no", "on", "off", "null", "~", "y", "n"];
 
 impl Suite {
-    /// Whether a new text is another than that of the file.
+    /// Whether `text` differs from the file's content.
     pub fn differs(&self, text: &str) -> bool {
         text.trim_end() != self.text.trim_end()
     }
@@ -34,14 +34,14 @@ impl Suite {
                     let mut lists: Vec<_> = expected.lists.iter().zip(&outcome.lists).collect();
                     lists.sort_by_key(|(wanted, _)| wanted.row);
 
-                    let differing = lists.into_iter().rev().filter(|(_, list)| !list.fits());
-                    let done = differing.map(|(wanted, list)| {
-                        // Lists of an alias stand where others use them, too.
+                    let mut differing = lists.into_iter().rev().filter(|(_, list)| !list.matches());
+                    let is_edited = differing.all(|(wanted, list)| {
+                        // A list behind a YAML alias is shared with other tests, so it cannot be edited in place.
                         let is_own = wanted.rows.first().is_some_and(|first| *first > expected.row);
-                        is_own.then(|| edit(&mut edited, wanted, list, self.clock.start))?
+                        is_own && edit(&mut edited, wanted, list, self.clock.start).is_some()
                     });
 
-                    if done.collect::<Option<Vec<()>>>().is_some() {
+                    if is_edited {
                         lines = edited;
                     } else if let Some(key) =
                         key_before(&lines, expected.row, "expect").filter(|key| key + 1 >= case.row)
@@ -57,7 +57,7 @@ impl Suite {
                             whole(&outcome.lists, depth, self.clock.start).into_iter().chain(errors),
                         );
 
-                        // It may be the first key of the test, behind the dash.
+                        // It may be the first key of the test, after the dash.
                         lines[key].replace_range(..depth, &old[..depth]);
                         if let Some(anchor) = old.split_whitespace().find(|word| word.starts_with('&')) {
                             lines[key] += &format!(" {anchor}");
@@ -97,18 +97,18 @@ fn end_of_block(lines: &[String], key: usize, depth: usize) -> usize {
     end - empty
 }
 
-/// Changes a list that has each item on lines of its own. Returns `None` for others.
-fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> Option<()> {
+/// Edits a list whose items are on separate lines. Returns `None` for other layouts.
+fn edit(lines: &mut Vec<String>, wanted: &ExpectedList, list: &List, start: Time) -> Option<()> {
     let first = *wanted.rows.first()?;
-    let name = match &wanted.of {
-        Of::Events => "events",
-        Of::Changes => "changes",
-        Of::Deliveries => "deliveries",
-        Of::Results(name) | Of::Written(name) => name,
+    let name = match &wanted.subject {
+        Subject::Events => "events",
+        Subject::Changes => "changes",
+        Subject::Deliveries => "deliveries",
+        Subject::Results(name) | Subject::Written(name) => name,
     };
     let key = key_before(lines, first, name)?;
 
-    if key + 1 >= first || !wanted.rows.is_sorted_by(|one, other| one < other) {
+    if key + 1 >= first || !wanted.rows.is_sorted_by(|a, b| a < b) {
         return None;
     }
 
@@ -117,18 +117,18 @@ fn edit(lines: &mut Vec<String>, wanted: &Wanted, list: &List, start: Time) -> O
     let end = |item: usize| {
         let row = wanted.rows[item];
         let limit = wanted.rows.get(item + 1).map_or(lines.len(), |next| next - 1);
-        let goes_on = |line: &&String| is_list && !line.trim().is_empty() && indent(line) > depth;
-        row + lines[row..limit].iter().take_while(goes_on).count()
+        let is_continuation = |line: &&String| is_list && !line.trim().is_empty() && indent(line) > depth;
+        row + lines[row..limit].iter().take_while(is_continuation).count()
     };
 
     // Comments belong to what follows.
     let own = |item: usize| item.checked_sub(1).map_or(key + 1, end)..end(item);
     let mut body: Vec<String> = Vec::new();
     for row in &list.rows {
-        match (row.expected, row.came) {
+        match (row.expected, row.actual) {
             (Some(item), Some(_)) => body.extend_from_slice(&lines[own(item)]),
-            (None, Some(came)) => {
-                let text = written(&list.came[came], &list.expected, start, is_list);
+            (None, Some(actual)) => {
+                let text = written(&list.actual[actual], &list.expected, start, is_list);
                 body.push(format!("{}{}{text}", " ".repeat(depth), if is_list { "- " } else { "" }));
             }
             (_, None) => {}
@@ -152,12 +152,12 @@ fn whole(lists: &[List], depth: usize, start: Time) -> Vec<String> {
     let mut out = vec![line(0, "expect:")];
     let mut groups: BTreeMap<&str, Vec<(Option<&str>, &List)>> = BTreeMap::new();
     for list in lists {
-        let (group, name) = match &list.of {
-            Of::Events => ("events", None),
-            Of::Changes => ("changes", None),
-            Of::Deliveries => ("deliveries", None),
-            Of::Results(name) => ("results", Some(name.as_str())),
-            Of::Written(name) => ("written", Some(name.as_str())),
+        let (group, name) = match &list.subject {
+            Subject::Events => ("events", None),
+            Subject::Changes => ("changes", None),
+            Subject::Deliveries => ("deliveries", None),
+            Subject::Results(name) => ("results", Some(name.as_str())),
+            Subject::Written(name) => ("written", Some(name.as_str())),
         };
         groups.entry(group).or_default().push((name, list));
     }
@@ -169,16 +169,16 @@ fn whole(lists: &[List], depth: usize, start: Time) -> Vec<String> {
 
         for (name, list) in lists {
             let (name, more) = name.map_or((group, 2), |name| (name, 4));
-            let none = if list.came.is_empty() { " []" } else { "" };
+            let none = if list.actual.is_empty() { " []" } else { "" };
             out.push(line(more, &format!("{}:{none}", quoted(name, false))));
             let item = |fact| line(more + 2, &format!("- {}", written(fact, &list.expected, start, true)));
-            out.extend(list.came.iter().map(item));
+            out.extend(list.actual.iter().map(item));
         }
     }
     out
 }
 
-/// A fact as an item of a list. `like` are others, which tell what is of interest.
+/// Formats a fact as a list item, with the keys that the facts in `like` use.
 fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
     let time = fact
         .time
@@ -215,7 +215,7 @@ fn written(fact: &Fact, like: &[Fact], start: Time, is_yaml: bool) -> String {
     format!("{{{}}}", parts.join(", "))
 }
 
-/// A text as YAML has it, within braces or on a line.
+/// Quotes a string for YAML if necessary, within braces or on a line.
 fn quoted(text: &str, in_braces: bool) -> String {
     let is_plain = text.starts_with(|first: char| first.is_alphanumeric() || first == '/')
         && !text.ends_with([' ', ':'])
@@ -225,9 +225,11 @@ fn quoted(text: &str, in_braces: bool) -> String {
         && text.parse::<f64>().is_err()
         && !WORDS.contains(&text.to_lowercase().as_str());
 
-    match text.chars().any(char::is_control) {
-        true => serde_json::Value::from(text).to_string(),
-        false if is_plain => text.to_owned(),
-        false => format!("'{}'", text.replace('\'', "''")),
+    if text.chars().any(char::is_control) {
+        serde_json::Value::from(text).to_string()
+    } else if is_plain {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', "''"))
     }
 }

@@ -1,4 +1,4 @@
-//! The form of a test file, with the places of what may be wrong in it.
+//! The schema of a test file, with source locations for errors.
 
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer, StrDeserializer};
@@ -12,7 +12,7 @@ use std::marker::PhantomData;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct File {
-    /// A path, from the folder of the test file.
+    /// A path relative to the test file's directory.
     #[serde(alias = "template")]
     pub script: Spanned<String>,
     #[serde(default)]
@@ -22,7 +22,7 @@ pub struct File {
     pub handlers: Option<Spanned<Many<String>>>,
     /// A routing tree.
     pub routes: Option<Spanned<String>>,
-    /// What `sideload` nodes find: a folder, or places with values.
+    /// The content for `sideload` nodes: a directory, or paths with values.
     pub sideload: Option<Value>,
     /// A `kapacitor.conf` with user-defined functions.
     pub config: Option<Spanned<String>>,
@@ -41,7 +41,7 @@ pub struct Case {
     pub input: Option<Spanned<Many<TextOr<Table>>>>,
     #[serde(default)]
     pub queries: Vec<Spanned<Query>>,
-    /// The clock goes on to this time after the input.
+    /// The clock advances to this time after the input.
     pub until: Option<Spanned<String>>,
     /// How long the test may take.
     pub timeout: Option<Spanned<String>>,
@@ -60,7 +60,7 @@ pub struct Table {
     pub tags: Vec<String>,
 }
 
-/// The answer to a query.
+/// The result of a query.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Query {
@@ -85,7 +85,7 @@ pub struct Expect {
     pub errors: Option<Spanned<Many<String>>>,
 }
 
-/// An event, or that somebody is told of it. Only what is named is compared.
+/// An expected event or delivery. Only the given keys are compared.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Record {
@@ -111,8 +111,8 @@ impl<T> Many<T> {
     /// All of them with their places. `at` is that of the whole.
     pub fn list(self, at: Location) -> Vec<(Location, T)> {
         match self {
-            Many::One(one) => vec![(at, one)],
-            Many::List(list) => list.into_iter().map(|one| (one.referenced, one.value)).collect(),
+            Many::One(item) => vec![(at, item)],
+            Many::List(list) => list.into_iter().map(|item| (item.referenced, item.value)).collect(),
         }
     }
 }

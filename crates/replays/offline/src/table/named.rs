@@ -33,7 +33,7 @@ pub(crate) fn named_rows(text: &str) -> Result<Map<String, Value>, String> {
         {
             let key = Some(&table.header[column]).filter(|key| !key.is_empty());
             let key = key.ok_or_else(|| wrong("a value is in a column without a name"))?;
-            let mark = numeric.iter().position(|one| *one == column).map(|at| marks[at]);
+            let mark = numeric.iter().position(|other| *other == column).map(|at| marks[at]);
             values.insert(key_name(key), mark.map_or_else(|| text_value(cell), |mark| number(cell, mark)));
         }
 

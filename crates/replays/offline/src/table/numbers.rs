@@ -61,7 +61,7 @@ impl<'t> Evidence<'t> {
             match (value(cell, Point), value(cell, Comma)) {
                 (Some(_), None) => evidence.point = evidence.point.or(Some((line, cell))),
                 (None, Some(_)) => evidence.comma = evidence.comma.or(Some((line, cell))),
-                (one, other) if one != other => evidence.ambiguous.push((line, cell)),
+                (with_point, with_comma) if with_point != with_comma => evidence.ambiguous.push((line, cell)),
                 _ => {}
             }
         }
@@ -72,7 +72,8 @@ impl<'t> Evidence<'t> {
 /// The decimal mark of each numeric column. A column that does not reveal its mark has that of the others.
 pub(super) fn decimal_marks(table: &Table, columns: &[usize]) -> Result<Vec<DecimalMark>, String> {
     let all: Vec<Evidence<'_>> = columns.iter().map(|column| Evidence::of(table, *column)).collect();
-    let others = (all.iter().any(|one| one.point.is_some()), all.iter().any(|one| one.comma.is_some()));
+    let others =
+        (all.iter().any(|column| column.point.is_some()), all.iter().any(|column| column.comma.is_some()));
     let mark = |evidence: &Evidence<'_>| match (evidence.point, evidence.comma, others) {
         (Some((line, point)), Some((other_line, comma)), _) => Err(format!(
             "line {other_line} has {comma:?} with a decimal comma, but line {line} has {point:?} with a decimal point: use \

@@ -115,7 +115,7 @@ fn strings_and_the_output_of_influx() {
 }
 
 #[test]
-fn errors_say_why() {
+fn errors_name_their_cause() {
     for (text, expected) in [
         (
             "time,host,v\n0s,a,\"97,5\"\n10s,a,\"1,234.5\"\n",
