@@ -14,7 +14,7 @@ use std::io::{self, BufWriter, IntoInnerError, Read, Seek, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-/// More queries than a task has. Each takes some 100 KB while it is read.
+/// More queries than a task has. Each needs about 100 KB while it is read.
 const QUERIES_MAX: usize = 1000;
 
 /// The content of an entry that is to be read.
@@ -67,14 +67,14 @@ fn io_error(error: rawzip::Error) -> io::Error {
     }
 }
 
-/// The compressed text of an entry that is being written. It has a file of its own, without a name, because
-/// only the last entry of an archive can grow.
+/// The compressed text of an entry that is being written. It is kept in an unnamed temporary file, because only the
+/// last entry of an archive can grow.
 #[derive(Debug)]
 pub(crate) struct Spool(BufWriter<CrcWriter<DeflateEncoder<File>>>);
 
 impl Spool {
-    pub(crate) fn create(folder: &Path) -> io::Result<Spool> {
-        let encoder = DeflateEncoder::new(tempfile::tempfile_in(folder)?, Compression::fast());
+    pub(crate) fn create(directory: &Path) -> io::Result<Spool> {
+        let encoder = DeflateEncoder::new(tempfile::tempfile_in(directory)?, Compression::fast());
         Ok(Spool(BufWriter::with_capacity(BUFFER_BYTES, CrcWriter::new(encoder))))
     }
 
@@ -95,6 +95,7 @@ pub(crate) fn pack(output: impl Write, spools: impl Iterator<Item = Spool>) -> i
         let descriptor = DataDescriptorOutput::new(spool.crc().sum(), spool.get_ref().total_in());
         let mut packed = spool.into_inner().finish()?;
         packed.rewind()?;
+
         let name = index.to_string();
         let entry = archive.new_file(name.as_str()).compression_method(CompressionMethod::DEFLATE);
         let (mut entry, _) = entry.start().map_err(io_error)?;

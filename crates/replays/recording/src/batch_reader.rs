@@ -148,7 +148,7 @@ impl QueryReader {
         Ok(Some(BatchHead { name: head.name.into(), tags, by_name: head.byname, time }))
     }
 
-    /// Returns the text of the current batch's points, and takes the bracket after them.
+    /// Returns the text of the current batch's points, and consumes the bracket after them.
     fn read_points_ahead(&mut self) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         while self.input.peek()? != Some(b']') {

@@ -51,7 +51,7 @@ pub struct QueryWriter {
 impl QueryWriter {
     fn create(file: &PartialFile) -> Result<QueryWriter> {
         let target = file.target().to_owned();
-        match Spool::create(file.folder()) {
+        match Spool::create(file.directory()) {
             Ok(output) => Ok(QueryWriter { output, target, points: 0, text: Vec::new() }),
             Err(source) => Err(Error::io("create", &target, source)),
         }
@@ -84,7 +84,7 @@ impl QueryWriter {
         self.points
     }
 
-    /// Compressed size so far. It lags behind, because many points are compressed at once.
+    /// Compressed size so far. It lags behind, because points are buffered before compression.
     pub fn bytes(&self) -> u64 {
         self.output.bytes()
     }
@@ -136,7 +136,7 @@ fn put_object<'a, T>(
     out.push(b'}');
 }
 
-/// Appends a value. A float always gets a fraction or an exponent, which tells it from an integer.
+/// Appends a value. A float always gets a fraction or an exponent, which distinguishes it from an integer.
 fn put_value(out: &mut Vec<u8>, value: &Value) {
     let start = out.len();
     json::value(out, value);

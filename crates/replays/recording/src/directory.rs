@@ -1,4 +1,4 @@
-//! The folder that holds recordings, where each file is named by its recording's ID.
+//! The directory that holds recordings, where each file is named by its recording's ID.
 
 use crate::error::{Error, Result};
 use crate::partial::remove_leftovers;
@@ -8,7 +8,7 @@ use std::io::{self, Read, Seek};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// With its ending, a name of this length fits into a file system.
+/// With its extension, a name of this length is within the file system's limit.
 const ID_BYTES_MAX: usize = 250;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub enum Kind {
 impl Kind {
     const ALL: [Kind; 2] = [Kind::Stream, Kind::Batch];
 
-    fn ending(self) -> &'static str {
+    fn extension(self) -> &'static str {
         match self {
             Kind::Stream => ".srpl",
             Kind::Batch => ".brpl",
@@ -48,9 +48,9 @@ impl Kind {
 
         let reason = match Kind::ALL.into_iter().find(|kind| kind.magic() == magic) {
             Some(kind) if kind == self => return Ok(file),
-            Some(kind) => format!("its content is that of a {} file; give it that ending", kind.ending()),
+            Some(kind) => format!("its content is that of a {} file; give it that ending", kind.extension()),
             None if magic.is_empty() => "it is empty; record again".to_owned(),
-            None => format!("its content is not that of a {} file; copy it again", self.ending()),
+            None => format!("its content is not that of a {} file; copy it again", self.extension()),
         };
         Err(Error::damaged(path, "at its start", reason))
     }
@@ -71,30 +71,30 @@ impl Recording {
     fn at(path: PathBuf) -> Option<Recording> {
         let name = path.file_name()?.to_str()?;
         let (id, kind) =
-            Kind::ALL.into_iter().find_map(|kind| Some((name.strip_suffix(kind.ending())?, kind)))?;
+            Kind::ALL.into_iter().find_map(|kind| Some((name.strip_suffix(kind.extension())?, kind)))?;
         let metadata = fs::metadata(&path).ok().filter(|metadata| is_id(id) && metadata.is_file())?;
         let id = id.to_owned();
         Some(Recording { id, kind, bytes: metadata.len(), modified: metadata.modified().ok()?, path })
     }
 }
 
-/// Returns false for names that lead out of the folder, and for those of hidden files.
+/// Returns false for names that escape the directory, and for those of hidden files.
 fn is_id(id: &str) -> bool {
     (1..=ID_BYTES_MAX).contains(&id.len()) && !id.starts_with('.') && !id.contains(['/', '\0'])
 }
 
 #[derive(Clone, Debug)]
-pub struct Folder {
+pub struct RecordingDirectory {
     path: PathBuf,
 }
 
-impl Folder {
-    /// Creates the folder if it is missing, and removes the partial files that a crash left there.
-    pub fn open(path: impl Into<PathBuf>) -> Result<Folder> {
+impl RecordingDirectory {
+    /// Creates the directory if it is missing, and removes the partial files that a crash left there.
+    pub fn open(path: impl Into<PathBuf>) -> Result<RecordingDirectory> {
         let path = path.into();
         let opened = fs::create_dir_all(&path).and_then(|()| remove_leftovers(&path));
         opened.map_err(|source| Error::io("open the directory", &path, source))?;
-        Ok(Folder { path })
+        Ok(RecordingDirectory { path })
     }
 
     /// The newest first.
@@ -114,8 +114,8 @@ impl Folder {
         let [stream, batch] = Kind::ALL.map(|kind| Recording::at(self.path_of(id, kind)));
         match (stream, batch) {
             (Some(recording), None) | (None, Some(recording)) => Ok(recording),
-            (None, None) => Err(Error::NotFound { id: id.to_owned(), folder: self.path.clone() }),
-            (Some(_), Some(_)) => Err(Error::Ambiguous { id: id.to_owned(), folder: self.path.clone() }),
+            (None, None) => Err(Error::NotFound { id: id.to_owned(), directory: self.path.clone() }),
+            (Some(_), Some(_)) => Err(Error::Ambiguous { id: id.to_owned(), directory: self.path.clone() }),
         }
     }
 
@@ -144,6 +144,6 @@ impl Folder {
     }
 
     fn path_of(&self, id: &str, kind: Kind) -> PathBuf {
-        self.path.join(format!("{id}{}", kind.ending()))
+        self.path.join(format!("{id}{}", kind.extension()))
     }
 }

@@ -1,4 +1,4 @@
-//! The ways in which recordings fail. Each message says what the operator can do.
+//! Errors of recordings. Each message includes advice for the operator.
 
 use std::fmt::Display;
 use std::io;
@@ -22,12 +22,12 @@ pub enum Error {
     BadPoint { reason: &'static str },
     #[error("{id:?} cannot name a recording: use 1 to 250 bytes, no slash, and no dot at the beginning")]
     BadId { id: String },
-    #[error("there is no recording {id:?} in {}", folder.display())]
-    NotFound { id: String, folder: PathBuf },
+    #[error("there is no recording {id:?} in {}", directory.display())]
+    NotFound { id: String, directory: PathBuf },
     #[error("the recording {} exists already: remove it, or choose another ID", path.display())]
     Exists { path: PathBuf },
-    #[error("{} has both a stream and a batch recording {id:?}: rename one of the files", folder.display())]
-    Ambiguous { id: String, folder: PathBuf },
+    #[error("{} has both a stream and a batch recording {id:?}: rename one of the files", directory.display())]
+    Ambiguous { id: String, directory: PathBuf },
 }
 
 impl Error {

@@ -4,8 +4,8 @@
 //! and line protocol with the time in nanoseconds.
 //!
 //! A batch recording (`.brpl`) is a zip archive. It has an entry for each query of the task, which holds the
-//! batches as JSON objects. The entries are in the reverse of the script's order. Farad's batches say so with the member
-//! `"reversed":true`; those with `"integers":true` alone are from a release that wrote the script's order.
+//! batches as JSON objects. The entries are in the reverse of the script's order. Farad's batches indicate that with
+//! `"reversed":true`; those with only `"integers":true` are from a release that wrote the script's order.
 //!
 //! Farad reads some recordings better than Kapacitor:
 //!
@@ -13,13 +13,13 @@
 //! * A point may have up to 32 MB. Kapacitor stops without an error at the first line of 64 KB or more.
 //! * Integers in batches stay integers if Farad recorded them. Farad marks such a batch with the member
 //!   `"integers":true`, and gives every float a fraction or an exponent. Kapacitor ignores the mark and reads
-//!   every number as a float. Its own recordings do not tell 3 from 3.0, so all their numbers are floats.
+//!   every number as a float. Its own recordings do not distinguish 3 from 3.0, so all their numbers are floats.
 
 mod archive;
 mod batch_reader;
 mod batch_writer;
+mod directory;
 mod error;
-mod folder;
 mod objects;
 mod partial;
 mod stream_reader;
@@ -27,8 +27,8 @@ mod stream_writer;
 
 pub use batch_reader::QueryReader;
 pub use batch_writer::{BatchWriter, QueryWriter};
+pub use directory::{Kind, Recording, RecordingDirectory};
 pub use error::{Error, Result};
-pub use folder::{Folder, Kind, Recording};
 pub use stream_reader::{StreamPoint, StreamReader};
 pub use stream_writer::StreamWriter;
 
@@ -37,7 +37,7 @@ use model::{Name, TagSet, Time, Value};
 /// Longest text of one point, in bytes: twice the longest line that a write may have.
 const POINT_BYTES_MAX: usize = 32 << 20;
 
-/// Bytes of text that are compressed at once.
+/// Bytes of text that are buffered before compression.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// The size of a recording that is complete.
@@ -57,7 +57,7 @@ pub struct BatchHead {
     pub tags: TagSet,
     /// True if the query groups by measurement.
     pub by_name: bool,
-    /// End of the batch. `None` if it was not recorded; then the last point tells it.
+    /// End of the batch. `None` if it was not recorded; the time of the last point is then used.
     pub time: Option<Time>,
 }
 

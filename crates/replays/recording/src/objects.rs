@@ -19,7 +19,7 @@ impl<R: BufRead> Objects<R> {
         self.bytes_read
     }
 
-    /// Skips white space and commas. Returns the byte after them without taking it, or `None` at the end.
+    /// Skips white space and commas. Returns the next byte without consuming it, or `None` at the end.
     pub(crate) fn peek(&mut self) -> io::Result<Option<u8>> {
         loop {
             let chunk = self.input.fill_buf()?;
@@ -38,7 +38,7 @@ impl<R: BufRead> Objects<R> {
         }
     }
 
-    /// Takes the next byte, which must be `expected`.
+    /// Consumes the next byte, which must be `expected`.
     pub(crate) fn expect(&mut self, expected: u8) -> io::Result<()> {
         match self.peek()? {
             Some(byte) if byte == expected => {

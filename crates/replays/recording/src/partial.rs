@@ -1,4 +1,4 @@
-//! Files that get their name when they are complete, so that nobody finds half a recording.
+//! Files that are renamed into place when complete, so that a partial recording is never visible.
 
 use crate::error::{Error, Result};
 use std::ffi::OsStr;
@@ -10,7 +10,7 @@ use tempfile::NamedTempFile;
 const PREFIX: &str = ".recording-";
 const SUFFIX: &str = ".partial";
 
-/// A recording under a temporary name in the folder where it will stay. Dropping it removes the file.
+/// A recording under a temporary name in its final directory. Dropping it removes the file.
 #[derive(Debug)]
 pub(crate) struct PartialFile {
     file: NamedTempFile,
@@ -20,8 +20,9 @@ pub(crate) struct PartialFile {
 impl PartialFile {
     pub(crate) fn create(target: PathBuf) -> Result<PartialFile> {
         let create = || {
-            let file = tempfile::Builder::new().prefix(PREFIX).suffix(SUFFIX).tempfile_in(folder(&target))?;
-            // Tells `remove_leftovers` that somebody still writes.
+            let file =
+                tempfile::Builder::new().prefix(PREFIX).suffix(SUFFIX).tempfile_in(directory(&target))?;
+            // The lock keeps `remove_leftovers` from deleting a file that is still being written.
             file.as_file().lock()?;
             Ok(file)
         };
@@ -36,8 +37,8 @@ impl PartialFile {
         &self.target
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        folder(&self.target)
+    pub(crate) fn directory(&self) -> &Path {
+        directory(&self.target)
     }
 
     /// Bytes written so far.
@@ -56,7 +57,7 @@ impl PartialFile {
             file.as_file().sync_all()?;
             let size = file.as_file().metadata()?.len();
             file.persist(&target)?;
-            File::open(folder(&target))?.sync_all()?;
+            File::open(directory(&target))?.sync_all()?;
             Ok(size)
         };
         publish().map_err(|source| Error::io("finish", &target, source))
@@ -73,13 +74,13 @@ impl Write for PartialFile {
     }
 }
 
-fn folder(target: &Path) -> &Path {
-    target.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+fn directory(target: &Path) -> &Path {
+    target.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Removes the partial files of processes that have ended. A file that cannot be removed only takes space.
-pub(crate) fn remove_leftovers(folder: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+pub(crate) fn remove_leftovers(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let is_partial = |name: &str| name.starts_with(PREFIX) && name.ends_with(SUFFIX);
         if path.file_name().and_then(OsStr::to_str).is_some_and(is_partial)

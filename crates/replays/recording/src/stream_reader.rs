@@ -81,8 +81,8 @@ impl StreamReader {
 
     /// Appends the next line and a newline to `text`. Returns false at the end of the recording.
     fn read_line(&mut self) -> Result<bool> {
-        let room = POINT_BYTES_MAX + 1 - self.text.len();
-        let read = (&mut self.input).take(room as u64).read_until(b'\n', &mut self.text);
+        let remaining = POINT_BYTES_MAX + 1 - self.text.len();
+        let read = (&mut self.input).take(remaining as u64).read_until(b'\n', &mut self.text);
         let read = read.map_err(|source| Error::reading(&self.path, self.place(), source))?;
         if self.text.len() > POINT_BYTES_MAX {
             return Err(self.damaged("a point has more than 32 MB; see if a quote is missing"));

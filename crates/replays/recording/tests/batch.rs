@@ -1,4 +1,4 @@
-//! Batch recordings: what is written comes back, and so does what Kapacitor wrote.
+//! Batch recordings: round trips, and files that Kapacitor wrote.
 
 use crate::files;
 use model::{TagSet, Value};
@@ -53,9 +53,9 @@ fn batch() -> impl Strategy<Value = Batch> {
 
 proptest! {
     #[test]
-    fn batches_come_back(queries in prop::collection::vec(prop::collection::vec(batch(), 0..4), 0..4)) {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.brpl");
+    fn batches_round_trip(queries in prop::collection::vec(prop::collection::vec(batch(), 0..4), 0..4)) {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.brpl");
         let mut writer = BatchWriter::create(&path, queries.len()).unwrap();
         // The queries take turns.
         for turn in 0..4 {
@@ -82,7 +82,7 @@ fn point_at(time: i64, tags: &TagSet, fields: &[(&str, Value)]) -> BatchPoint {
 /// Kapacitor writes floats without a fraction as if they were integers.
 #[test]
 fn reads_what_others_wrote() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let [host_a, host_b] = ["a", "b"].map(|host| TagSet::new([("host", host)]));
     let second = 1_000_000_000;
     let start = 1_444_000_000 * second;
@@ -96,7 +96,7 @@ fn reads_what_others_wrote() {
 
     let up = point_at(start, &TagSet::empty(), &[("up", Value::Bool(true))]);
     assert_eq!(
-        read(&files::write("batches.brpl", folder.path())),
+        read(&files::write("batches.brpl", directory.path())),
         [
             vec![],
             vec![(head(&TagSet::empty(), false, None), vec![up])],
@@ -107,8 +107,8 @@ fn reads_what_others_wrote() {
 
 #[test]
 fn next_batch_skips_points() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = files::write("batches.brpl", folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let path = files::write("batches.brpl", directory.path());
     let mut query = QueryReader::open_all(path).unwrap().remove(2);
     assert!(query.next_batch().unwrap().is_some());
     assert!(query.next_point().unwrap().is_some());

@@ -1,4 +1,4 @@
-//! Files that are no recordings, or no longer: each gives an error that names the file and the place.
+//! Invalid and damaged recordings: each gives an error that names the file and the position.
 
 use crate::files;
 use flate2::Compression;
@@ -33,8 +33,8 @@ fn read(path: &Path) -> Result<String, Error> {
 }
 
 fn read_bytes(name: &str, bytes: &[u8]) -> Result<String, String> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join(name);
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(name);
     fs::write(&path, bytes).unwrap();
     read(&path).map_err(|error| {
         let error = error.to_string();

@@ -2,7 +2,7 @@
 
 mod batch;
 mod damaged;
+mod directory;
 mod files;
-mod folder;
 mod order;
 mod stream;

@@ -1,4 +1,4 @@
-//! Stream recordings: what is written comes back, and so does what Kapacitor wrote.
+//! Stream recordings: round trips, and files that Kapacitor wrote.
 
 use crate::files;
 use proptest::prelude::*;
@@ -25,9 +25,9 @@ fn line() -> impl Strategy<Value = String> {
 
 proptest! {
     #[test]
-    fn points_come_back(points in prop::collection::vec(("[^\r\n]{0,9}", "[a-z]{0,3}", line()), 0..20)) {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.srpl");
+    fn points_round_trip(points in prop::collection::vec(("[^\r\n]{0,9}", "[a-z]{0,3}", line()), 0..20)) {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.srpl");
         let mut writer = StreamWriter::create(&path).unwrap();
         for (database, retention_policy, line) in &points {
             writer.write(database, retention_policy, line.as_bytes()).unwrap();
@@ -43,8 +43,8 @@ proptest! {
 
 #[test]
 fn reads_what_others_wrote() {
-    let folder = tempfile::tempdir().unwrap();
-    let points = read(&files::write("points.srpl", folder.path()));
+    let directory = tempfile::tempdir().unwrap();
+    let points = read(&files::write("points.srpl", directory.path()));
     let points: Vec<(&str, &str, &str)> =
         points.iter().map(|(db, rp, line)| (&**db, &**rp, std::str::from_utf8(line).unwrap())).collect();
 
@@ -60,9 +60,9 @@ fn reads_what_others_wrote() {
 }
 
 #[test]
-fn refuses_points_that_would_not_come_back() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut writer = StreamWriter::create(folder.path().join("a.srpl")).unwrap();
+fn refuses_points_that_would_not_round_trip() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut writer = StreamWriter::create(directory.path().join("a.srpl")).unwrap();
     for (database, line) in [
         ("a\nb", "cpu n=1 1"),
         ("db", "cpu n=1 1\n"),

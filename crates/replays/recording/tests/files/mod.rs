@@ -8,10 +8,10 @@ pub fn bytes(name: &str) -> Vec<u8> {
     (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
 }
 
-/// Writes the recording `name` to the folder.
+/// Writes the recording `name` to the directory.
 #[allow(dead_code, reason = "not every test program needs it")]
-pub fn write(name: &str, folder: &Path) -> PathBuf {
-    let path = folder.join(name);
+pub fn write(name: &str, directory: &Path) -> PathBuf {
+    let path = directory.join(name);
     std::fs::write(&path, bytes(name)).unwrap();
     path
 }
