@@ -2,10 +2,10 @@
 
 use crate::{Error, Player, World};
 use model::{Column, Time};
-use pipeline::nodes::query::answer::{Recorded, Series};
+use pipeline::nodes::query::response::{Recorded, Series};
 use recording::{BatchHead, QueryReader};
 
-/// Values in a batch that is in memory as a whole, some 500 MB.
+/// Maximum values in a batch, which is held in memory: about 500 MB.
 const VALUES_MAX: usize = 30_000_000;
 
 /// A query of the task with its next batch, whose times are those of the recording.
@@ -37,7 +37,7 @@ pub fn play_batches<W: World>(readers: Vec<QueryReader>, player: &mut Player<W>)
         query.advance()?;
     }
 
-    // All queries are moved by the same time, so that what was joined still is.
+    // All queries are shifted by the same amount, so that joins still match.
     let first = queries.iter().filter_map(|query| query.next.as_ref()).map(first_time).min();
     let Some(first) = first else { return Ok(()) };
     player.shifted(first);
@@ -94,6 +94,6 @@ fn read(head: BatchHead, reader: &mut QueryReader) -> Result<Recorded, Error> {
     }
 
     let last = series.times.iter().max().copied();
-    // A batch with neither a time nor points says nothing, and its time does not matter.
+    // A batch with neither a time nor points has no data, so its time does not matter.
     Ok(Recorded { time: head.time.or(last).unwrap_or_default(), series })
 }

@@ -1,8 +1,8 @@
-//! Runs a task over recorded data, in a shard of its own. What the task wants to send is written to a [`Report`].
-//! The [`World`] sends it too if the replay is to have its effects.
+//! Runs a task over recorded data, in a dedicated shard. Its side effects are written to a [`Report`], and the
+//! [`World`] also executes them if the replay requests that.
 //!
 //! The clock of a replay is the time of its data. Windows, barriers and deadmen see what they would have seen when the
-//! data came, however fast the replay runs.
+//! data arrived, however fast the replay runs.
 
 mod batches;
 mod lines;
@@ -27,7 +27,7 @@ pub use topics::{specs, topics};
 pub enum Error {
     #[error(transparent)]
     Recording(#[from] recording::Error),
-    /// The world wants no more.
+    /// The [`World`] has ended the replay.
     #[error("the replay was stopped")]
     Stopped,
     #[error("the recording has a point that cannot be read: {0}; record again")]

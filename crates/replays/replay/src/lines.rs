@@ -1,4 +1,4 @@
-//! Plays line protocol that comes in large pieces, as fast as the pipeline takes it.
+//! Plays line protocol in large chunks, as fast as the pipeline accepts it.
 
 use crate::series::Router;
 use crate::stream::{SERIES_MAX, play, stamp};
@@ -9,7 +9,7 @@ use model::Time;
 use pipeline::Task;
 use std::sync::Arc;
 
-/// Bytes of the message about lines that cannot be read. Something else than line protocol has many.
+/// Limits the error message, since a file in another format has an error in every line.
 const MESSAGE_BYTES_MAX: usize = 500;
 
 /// Reads the lines of one database and retention policy.
@@ -92,7 +92,7 @@ impl LinePlayer {
 
     fn play<W: World>(&mut self, text: &[u8], player: &mut Player<W>) -> Result<(), Error> {
         if self.parser.is_between_lines() {
-            // The parser numbers the points of a write, and there may be more than it has numbers.
+            // The parser numbers the points of a write, and a large input could overflow that number.
             self.parser.restart(self.precision, self.now);
         }
 

@@ -4,16 +4,16 @@ use influx::{Answer, Cluster, Error, Flux};
 use model::{Name, Time};
 use pipeline::Task;
 use pipeline::node::Influx;
-use pipeline::nodes::query::answer::Series;
+use pipeline::nodes::query::response::Series;
 use std::time::Duration;
 
 /// Queries of one task.
 const QUERIES_MAX: usize = 100_000;
 
-/// Bytes of an answer, which is in memory as a whole. A replay could not play larger batches either.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+/// Maximum bytes of a response, which is held in memory. A replay could not play larger batches either.
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// Waits before a query is made again that InfluxDB could not answer at the moment.
+/// Delays before the retries of a query that has failed temporarily.
 const RETRIES: [Duration; 3] = [Duration::from_millis(500), Duration::from_secs(2), Duration::from_secs(5)];
 
 /// The runs of a task's queries after `start` and up to `stop`, in order: the time, and the number of the query.
@@ -41,6 +41,7 @@ pub fn runs(task: &Task, start: Time, stop: Time) -> Result<Vec<(Time, usize)>, 
     Ok(runs)
 }
 
+#[deprecated = "RENAME ask send_query"]
 pub async fn ask(cluster: &Cluster, what: &Influx) -> Result<Answer, Error> {
     match what {
         Influx::Flux { query, org, org_id, now } => {
@@ -53,15 +54,15 @@ pub async fn ask(cluster: &Cluster, what: &Influx) -> Result<Answer, Error> {
     }
 }
 
-/// Asks InfluxDB, again if it cannot answer at the moment. Rows without a value are left out, as when a task asks.
-pub async fn answer<A>(ask: impl Fn() -> A) -> Result<Vec<Series>, String>
+/// Runs a query, and retries temporary errors. Rows without a value are omitted, as in a task's own queries.
+pub async fn fetch_series<A>(send: impl Fn() -> A) -> Result<Vec<Series>, String>
 where
     A: Future<Output = Result<Answer, Error>>,
 {
     let mut retries = RETRIES.into_iter();
     loop {
-        let error = match ask().await {
-            Ok(answer) => match read(answer).await {
+        let error = match send().await {
+            Ok(response) => match read(response).await {
                 Ok(series) => return series,
                 Err(error) => error,
             },
@@ -75,17 +76,17 @@ where
     }
 }
 
-async fn read(mut answer: Answer) -> Result<Result<Vec<Series>, String>, Error> {
+async fn read(mut response: Answer) -> Result<Result<Vec<Series>, String>, Error> {
     let mut all: Vec<Series> = Vec::new();
     let mut bytes = 0;
     let mut continues = false;
-    while let Some(part) = answer.next().await? {
+    while let Some(part) = response.next().await? {
         let partial = part.partial;
         let series = of_series(part, continues);
         continues = partial;
         bytes += series.bytes();
 
-        if bytes > ANSWER_BYTES_MAX {
+        if bytes > RESPONSE_BYTES_MAX {
             return Ok(Err("the response from InfluxDB is too large for a recording: query a shorter time range, or fewer series or fields".to_owned()));
         }
 
@@ -95,7 +96,9 @@ async fn read(mut answer: Answer) -> Result<Result<Vec<Series>, String>, Error> 
         }
     }
 
-    all.iter_mut().for_each(Series::drop_empty_rows);
+    for series in &mut all {
+        series.drop_empty_rows();
+    }
     Ok(Ok(all))
 }
 
@@ -103,6 +106,6 @@ pub fn of_series(series: influx::Series, continues: bool) -> Series {
     let influx::Series { name, tags, times, fields, .. } = series;
     let mut fields: Vec<_> =
         fields.into_iter().map(|(name, column)| (Name::from(name.as_str()), column)).collect();
-    fields.sort_by(|(one, _), (other, _)| one.cmp(other));
+    fields.sort_by(|(a, _), (b, _)| a.cmp(b));
     Series { continues, name: name.as_str().into(), tags, times, fields }
 }

@@ -1,16 +1,16 @@
-//! Gives entries to the shard of a replay, and moves its clock.
+//! Feeds entries to the shard of a replay, and advances its clock.
 
 use crate::{Error, Recorder, World};
 use model::{Series, SourceRun, Time};
 use pipeline::node::{Answer, Effects};
-use pipeline::nodes::query::answer::Recorded;
+use pipeline::nodes::query::response::Recorded;
 use pipeline::nodes::udf;
 use pipeline::{Shard, Task};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Bytes of input that agents may have left while the clock stands still.
+/// Maximum unprocessed input of an agent, in bytes, while the clock stands still.
 const AGENT_INPUT_MAX: usize = 128 << 10;
 
 /// The times that the points of a replay get.
@@ -44,12 +44,12 @@ impl<W: World> Player<W> {
         &self.task
     }
 
-    /// Tells the world how much of the data has been played, from 0 to 1.
+    /// Reports how much of the data has been played, from 0 to 1.
     pub fn progress(&mut self, done: f64) {
         self.recorder.world.progress(done);
     }
 
-    /// Moves a recorded time. The first call decides how far all are moved.
+    /// Shifts a recorded time. The first call fixes the offset.
     pub fn shifted(&mut self, time: Time) -> Time {
         let shift = *self.shift.get_or_insert(match self.times {
             Times::Recorded => 0,
@@ -58,7 +58,7 @@ impl<W: World> Player<W> {
         time.saturating_add(shift)
     }
 
-    /// Moves recorded times, and returns the newest.
+    /// Shifts recorded times, and returns the newest.
     pub fn shift_all(&mut self, times: &mut [Time]) -> Option<Time> {
         let first = *times.first()?;
         let shift = self.shifted(first).saturating_sub(first);
@@ -80,7 +80,7 @@ impl<W: World> Player<W> {
         self.clock
     }
 
-    /// Plays points whose times are moved already. `time` is that of the newest one.
+    /// Plays points whose times are already shifted. `time` is that of the newest one.
     pub fn points(&mut self, time: Time, new_series: Vec<Series>, runs: Vec<SourceRun>) -> Result<(), Error> {
         self.move_clock(time)?;
         let first_series = self.shard.series().len();
@@ -93,42 +93,43 @@ impl<W: World> Player<W> {
 
     /// Ends the task's own queries. Batches come from the replay only.
     pub fn end_queries(&mut self) -> Result<(), Error> {
-        (0..self.task.queries.len()).try_for_each(|query| self.answer_query(query, None))
+        (0..self.task.queries.len()).try_for_each(|query| self.respond_to_query(query, None))
     }
 
-    /// Plays a batch of a query, whose times are moved already.
+    /// Plays a batch of a query, whose times are already shifted.
     pub fn batch(&mut self, query: usize, batch: &Recorded) -> Result<(), Error> {
         self.move_clock(batch.time)?;
-        self.answer_query(query, Some(batch))
+        self.respond_to_query(query, Some(batch))
     }
 
-    fn answer_query(&mut self, query: usize, batch: Option<&Recorded>) -> Result<(), Error> {
+    fn respond_to_query(&mut self, query: usize, batch: Option<&Recorded>) -> Result<(), Error> {
         let node = &self.task.queries[query].0;
-        let answer = Recorded::answer(batch, &self.task.id, node);
-        self.answer(&answer)
+        let response = Recorded::answer(batch, &self.task.id, node);
+        self.respond(&response)
     }
 
-    fn answer(&mut self, answer: &Answer) -> Result<(), Error> {
+    fn respond(&mut self, response: &Answer) -> Result<(), Error> {
         let mut effects = Effects::default();
         self.index += 1;
-        self.shard.answer(self.index, self.clock, answer, &mut effects);
+        self.shard.answer(self.index, self.clock, response, &mut effects);
         self.record(effects)
     }
 
-    /// Has the nodes send on what they still hold. Returns what the task has done.
+    /// Drains the nodes' buffered points. Returns the record of the task's effects.
     pub fn finish(mut self) -> Result<Recorder<W>, Error> {
-        self.hear_agents(0)?;
+        self.wait_for_agents(0)?;
         self.run_due(self.clock)?;
         let task = self.task.clone();
         let is_agent = |node: &usize| std::ptr::eq(task.graph.nodes[*node].kind, &udf::KIND);
 
         let mut drained = 0;
-        // An agent gets all that the nodes above it hold. The nodes below it get what it sends at its end.
+        // Drain in stages: an agent needs all upstream points before it ends, and downstream nodes need its final
+        // output.
         for agent in (0..task.graph.nodes.len()).filter(is_agent) {
             self.drain(drained..agent)?;
-            self.hear_agents(0)?;
+            self.wait_for_agents(0)?;
             let last = self.recorder.world.end_agent(&task.names[agent]);
-            self.take(last)?;
+            self.apply_responses(last)?;
             drained = agent;
         }
 
@@ -156,8 +157,8 @@ impl<W: World> Player<W> {
     fn run_due(&mut self, to: Time) -> Result<(), Error> {
         loop {
             if to > self.clock {
-                // What agents make of their input belongs to the time at which they got it.
-                self.hear_agents(0)?;
+                // An agent's output must have the clock of its input, so wait for it before advancing.
+                self.wait_for_agents(0)?;
             }
 
             let due = self.due();
@@ -182,32 +183,32 @@ impl<W: World> Player<W> {
         if self.recorder.world.wait_until(self.clock) { Ok(()) } else { Err(Error::Stopped) }
     }
 
-    /// Records what the task wants, and gives it the answers.
+    /// Records the task's effects, and feeds it the responses to its calls.
     fn record(&mut self, effects: Effects) -> Result<(), Error> {
-        let answers = self.recorder.record(effects, self.clock);
-        self.take(answers)?;
-        self.hear_agents(AGENT_INPUT_MAX)
+        let responses = self.recorder.record(effects, self.clock);
+        self.apply_responses(responses)?;
+        self.wait_for_agents(AGENT_INPUT_MAX)
     }
 
-    /// Waits until no agent has more than so many bytes of input left, and gives the task what they have sent.
-    fn hear_agents(&mut self, input_max: usize) -> Result<(), Error> {
+    /// Waits until no agent has more than `input_max` bytes of input left, and feeds their output to the task.
+    fn wait_for_agents(&mut self, input_max: usize) -> Result<(), Error> {
         loop {
-            let answers = self.recorder.world.agent_answers(input_max);
-            if answers.is_empty() {
+            let responses = self.recorder.world.agent_responses(input_max);
+            if responses.is_empty() {
                 return Ok(());
             }
-            self.take(answers)?;
+            self.apply_responses(responses)?;
         }
     }
 
-    /// Gives the task answers, and those to the calls that it makes then.
-    fn take(&mut self, answers: impl IntoIterator<Item = Answer>) -> Result<(), Error> {
-        let mut answers: VecDeque<Answer> = answers.into_iter().collect();
-        while let Some(answer) = answers.pop_front() {
+    /// Feeds responses to the task, including those to any calls that it makes as a result.
+    fn apply_responses(&mut self, responses: impl IntoIterator<Item = Answer>) -> Result<(), Error> {
+        let mut responses: VecDeque<Answer> = responses.into_iter().collect();
+        while let Some(response) = responses.pop_front() {
             let mut effects = Effects::default();
             self.index += 1;
-            self.shard.answer(self.index, self.clock, &answer, &mut effects);
-            answers.extend(self.recorder.record(effects, self.clock));
+            self.shard.answer(self.index, self.clock, &response, &mut effects);
+            responses.extend(self.recorder.record(effects, self.clock));
         }
 
         match self.shard.failures().next() {

@@ -1,4 +1,4 @@
-//! Takes what a task wants to send, in place of the world.
+//! Records the side effects of a replayed task.
 
 use crate::report::{Effect, EffectKind, Report};
 use alert_types::Delivery;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// Bytes of the points of a write that are unpacked for the report.
 const LINES_BYTES_MAX: u64 = 2000;
 
-/// The world outside of a replay. The effects only reach it if the replay is to have them.
+/// The environment of a replay. Side effects reach it only if the replay executes them.
 pub trait World {
     /// Called before the clock of the replay moves. Returns false to end the replay.
     fn wait_until(&mut self, clock: Time) -> bool;
@@ -30,26 +30,26 @@ pub trait World {
 
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String>;
 
-    /// Makes a call. Returns the bytes of its answer, and what went wrong.
+    /// Makes a call. Returns the encoded response, and whether the call succeeded.
     fn call(&mut self, call: &Call) -> (Vec<u8>, Result<(), String>);
 
     fn write(&mut self, write: &Write) -> Result<(), String>;
 
-    /// Told of each alert event, before it is delivered.
+    /// Called for each alert event, before it is delivered.
     fn event(&mut self, _event: &Arc<Event>) {}
 
-    /// Told of each change of a number of replicas, which no replay makes.
+    /// Called for each requested change of replicas. A replay never really scales.
     fn scaled(&mut self, _node: &Name, _resource: &Resource, _replicas: (i64, i64)) {}
 
-    /// Has a call reach the agent of a user-defined function, which runs even if nothing else has an effect. Never waits
-    /// for the agent.
+    /// Passes a call to the agent of a user-defined function, without waiting. Agents run even if side effects are not
+    /// executed.
     fn call_agent(&mut self, call: Call);
 
-    /// Waits until no agent has more than `input_max` bytes of input left. Returns their answers, and nothing if no agent
-    /// had more.
-    fn agent_answers(&mut self, input_max: usize) -> Vec<Answer>;
+    /// Waits until no agent has more than `input_max` bytes of input left. Returns their responses, and nothing if no
+    /// agent had more.
+    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer>;
 
-    /// Ends the input of a node's agent, and waits until the agent has ended. Returns its last answer.
+    /// Ends the input of a node's agent, and waits until the agent has ended. Returns its last response.
     fn end_agent(&mut self, node: &str) -> Option<Answer>;
 }
 
@@ -58,7 +58,7 @@ pub struct Recorder<W> {
     pub report: Report,
     /// Carries out the effects of the task instead of only recording them.
     executes: bool,
-    /// The topics of the replay alone, with the handlers that get its events.
+    /// The replay's private topics, with the handlers that get its events.
     catalog: Catalog,
     planner: Planner,
     /// The number of replicas that each resource has in the replay.
@@ -67,9 +67,9 @@ pub struct Recorder<W> {
 
 /// A replay owns every receiver, and delivers before it plans again.
 #[derive(Default)]
-struct Planned(Vec<Delivery>);
+struct DeliveryBuffer(Vec<Delivery>);
 
-impl Sender for Planned {
+impl Sender for DeliveryBuffer {
     fn owns(&self, _: &str) -> bool {
         true
     }
@@ -95,12 +95,12 @@ impl<W: World> Recorder<W> {
         }
     }
 
-    /// Has the topics route their alerts through a tree, given as JSON.
+    /// Sets the routing tree, given as JSON.
     pub fn set_routes(&mut self, json: Option<String>) {
         self.apply(&Command::SetRoutes { json, now: 0 });
     }
 
-    /// Returns the answers to the calls.
+    /// Returns the responses to the calls.
     pub(crate) fn record(&mut self, effects: Effects, now: Time) -> Vec<Answer> {
         for log in &effects.logs {
             self.log(log, now);
@@ -170,7 +170,7 @@ impl<W: World> Recorder<W> {
         self.catalog.forget_changes();
         let changes = self.catalog.take_plan_inputs();
         let state = self.catalog.alerting();
-        self.planner.note(state, changes, state.clock, &mut Planned::default());
+        self.planner.note(state, changes, state.clock, &mut DeliveryBuffer::default());
         match outcome {
             Ok(Outcome::Published(published)) => published,
             _ => Published::default(),
@@ -214,11 +214,11 @@ impl<W: World> Recorder<W> {
     /// Does what is [due](Self::due).
     pub(crate) fn plan(&mut self, now: Time) {
         while self.planner.next().is_some_and(|due| due <= now) {
-            let mut planned = Planned::default();
+            let mut planned = DeliveryBuffer::default();
             self.planner.run(self.catalog.alerting(), now, &Latest::new(), &mut planned);
-            planned
-                .0
-                .sort_by_key(|one| (one.topic.clone(), one.event.state.id.clone(), one.handler.id.clone()));
+            planned.0.sort_by_key(|delivery| {
+                (delivery.topic.clone(), delivery.event.state.id.clone(), delivery.handler.id.clone())
+            });
             self.deliver_delayed(planned.0);
 
             let results = self.planner.results().to_vec();
@@ -234,9 +234,12 @@ impl<W: World> Recorder<W> {
     }
 
     fn deliver_delayed(&mut self, deliveries: Vec<Delivery>) {
-        let alerts = deliveries.chunk_by(|one, other| one.event.state == other.event.state);
+        let alerts = deliveries.chunk_by(|a, b| a.event.state == b.event.state);
         for same in alerts.filter(|same| same[0].group.is_none()) {
-            self.report_alert(&same[0].event, same.iter().map(|one| one.handler.kind.to_string()).collect());
+            self.report_alert(
+                &same[0].event,
+                same.iter().map(|delivery| delivery.handler.kind.to_string()).collect(),
+            );
         }
         self.deliver(deliveries);
     }
@@ -270,13 +273,13 @@ impl<W: World> Recorder<W> {
             request => accepted(request),
         };
         let Some((kind, to, text)) = shown(&call.request) else {
-            return matches!(call.request, Request::Scale { .. }).then(|| answer(&call, bytes));
+            return matches!(call.request, Request::Scale { .. }).then(|| response_to(&call, bytes));
         };
 
         if self.executes && kind != EffectKind::Scale {
-            let (answer, made) = self.world.call(&call);
-            bytes = answer;
-            if let Err(why) = made {
+            let (response, result) = self.world.call(&call);
+            bytes = response;
+            if let Err(why) = result {
                 self.report.fail(&format!("{}: {why}", call.node));
             }
         }
@@ -290,7 +293,7 @@ impl<W: World> Recorder<W> {
             to: vec![to],
             text,
         });
-        call.answered.then(|| answer(&call, bytes))
+        call.answered.then(|| response_to(&call, bytes))
     }
 
     /// Scales only in the replay, where everything begins with one replica. The data is from another time than the
@@ -307,7 +310,7 @@ impl<W: World> Recorder<W> {
     }
 }
 
-fn answer(call: &Call, bytes: Vec<u8>) -> Answer {
+fn response_to(call: &Call, bytes: Vec<u8>) -> Answer {
     let identity = (call.identity.index, call.identity.sequence);
     Answer { task: call.task.clone(), node: call.node.clone(), call: identity, last: true, bytes }
 }
@@ -341,7 +344,7 @@ fn shown(request: &Request) -> Option<(EffectKind, String, String)> {
     })
 }
 
-/// The answer of a receiver that takes everything.
+/// A successful response to a request.
 pub fn accepted(request: &Request) -> Vec<u8> {
     match request {
         Request::Post { .. } => http_post::answer_bytes(200, &[]),

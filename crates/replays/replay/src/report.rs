@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// Bytes of all effects that a report shows. All members of a cluster keep it.
 const BYTES_MAX: usize = 128 << 10;
 
-/// Bytes of one text.
+/// Maximum bytes of one string.
 const TEXT_BYTES_MAX: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ pub struct Effect {
 pub struct Report {
     pub effects: Vec<Effect>,
     pub counts: BTreeMap<EffectKind, u64>,
-    /// Why effects that were to be real were not, each with its number.
+    /// The errors of executed effects, each with its count.
     pub failures: BTreeMap<String, u64>,
     bytes: usize,
 }
@@ -68,7 +68,7 @@ pub struct Report {
 const FAILURES_MAX: usize = 20;
 
 impl Report {
-    /// Counts an effect, and keeps it if there is room.
+    /// Counts an effect, and keeps it unless the report is full.
     pub(crate) fn add(&mut self, kind: EffectKind, effect: impl FnOnce() -> Effect) {
         *self.counts.entry(kind).or_default() += 1;
         if self.bytes >= BYTES_MAX {
@@ -82,8 +82,9 @@ impl Report {
             }
         }
 
-        let texts = effect.text.len() + effect.id.len() + effect.to.iter().map(String::len).sum::<usize>();
-        self.bytes += size_of::<Effect>() + texts;
+        let string_bytes =
+            effect.text.len() + effect.id.len() + effect.to.iter().map(String::len).sum::<usize>();
+        self.bytes += size_of::<Effect>() + string_bytes;
         self.effects.push(effect);
     }
 

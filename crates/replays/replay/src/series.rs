@@ -24,12 +24,15 @@ pub(crate) struct Router {
 
 impl Router {
     pub(crate) fn new(task: Arc<Task>) -> Router {
-        let place = (Name::default(), Name::default());
-        let origins = Vec::new();
-        let new = Vec::new();
-        let origin_numbers = HashMap::new();
-        let numbers = HashMap::new();
-        Router { task, place, origins, origin_numbers, numbers, new, names_bytes: 0 }
+        Router {
+            task,
+            place: (Name::default(), Name::default()),
+            origins: Vec::new(),
+            origin_numbers: HashMap::new(),
+            numbers: HashMap::new(),
+            new: Vec::new(),
+            names_bytes: 0,
+        }
     }
 
     /// Reads lines of a database and retention policy from now on. `index` must belong to them, too.
@@ -73,7 +76,8 @@ impl line::Router for Router {
                 self.names_bytes += tags.as_bytes().len() + size_of::<Series>();
                 self.new.push(Series { origin, tags: tags.clone() });
             }
-            (slot.lane, slot.series) = (0, number);
+            slot.lane = 0;
+            slot.series = number;
         }
         slot
     }
@@ -91,7 +95,7 @@ impl line::Router for Router {
 #[derive(Default)]
 pub(crate) struct Indexes {
     all: Vec<(String, String, SeriesIndex)>,
-    /// Position of the last one that was asked for.
+    /// The position of the most recently used index.
     last: usize,
 }
 
@@ -107,7 +111,7 @@ impl Indexes {
 
         let index = &mut self.all[self.last].2;
         if index.bytes() > NAMES_BYTES_MAX {
-            // It learns the series anew.
+            // The index is only a cache, so it can be reset to bound its memory.
             *index = SeriesIndex::default();
         }
         index

@@ -9,7 +9,7 @@ use recording::StreamReader;
 /// Points between two reports of the progress.
 const PROGRESS_EVERY: u64 = 1000;
 
-/// Points whose times are so close, in nanoseconds, enter the shard together. Timers are late by no more.
+/// Points within this many nanoseconds enter the shard together. It bounds how late timers fire.
 const TOGETHER: Time = 10_000_000;
 
 /// Bytes of line protocol after which the points enter the shard in any case: agents must not be flooded.
@@ -26,7 +26,7 @@ pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -
     let mut parser = Parser::new(Precision::Nano, 0, Limits::default());
     let mut points: u64 = 0;
 
-    // The time of the first point that waits in `builder`, and the bytes of all.
+    // The time of the first point that is buffered in `builder`, and the bytes of all.
     let mut first = Time::MIN;
     let mut waiting = 0;
     while let Some(point) = reader.next_point()? {
@@ -34,7 +34,8 @@ pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -
         let point_bytes = point.line.len();
         if time.saturating_sub(first) > TOGETHER || waiting >= TOGETHER_BYTES_MAX {
             play(&mut builder, &mut router, player)?;
-            (first, waiting) = (time, 0);
+            first = time;
+            waiting = 0;
         }
 
         let index = indexes.of(point.database, point.retention_policy);
@@ -58,7 +59,7 @@ pub fn play_stream<W: World>(mut reader: StreamReader, player: &mut Player<W>) -
     play(&mut builder, &mut router, player)
 }
 
-/// Plays the points that wait in `builder`.
+/// Plays the points that are buffered in `builder`.
 pub(crate) fn play<W: World>(
     builder: &mut Builder,
     router: &mut Router,

@@ -8,8 +8,8 @@ use pipeline::compile::compile_with;
 use pipeline::edge::EdgeKind;
 use pipeline::node::{Answer, Call, Log, Request, ToAgent, Write};
 use pipeline::nodes::deadman;
-use pipeline::nodes::udf::answer::{End, Part};
 use pipeline::nodes::udf::data::{Data, Functions, Info};
+use pipeline::nodes::udf::response::{End, Part};
 use pipeline::task::{Restored, Task};
 use pipeline::{Server, Shard};
 use recording::{BatchHead, BatchPoint, BatchWriter, QueryReader, StreamReader, StreamWriter};
@@ -20,11 +20,11 @@ use std::sync::Arc;
 
 const SECOND: Time = 1_000_000_000;
 
-/// Remembers what it was asked for.
+/// Records the requests that it gets.
 #[derive(Default)]
-struct Remembering {
+struct FakeWorld {
     clocks: Vec<Time>,
-    asked: Vec<String>,
+    requests: Vec<String>,
     /// Ends the replay when the clock has moved so often.
     patience: Option<usize>,
     agents: BTreeMap<Name, Agent>,
@@ -42,7 +42,7 @@ struct Agent {
 }
 
 impl Agent {
-    fn answer(&mut self, output: &[Data]) -> Answer {
+    fn respond(&mut self, output: &[Data]) -> Answer {
         let mut part = Part::only(End::Taken(0));
         let Call { identity, task, node, .. } = &self.start;
         part.end = End::Taken(self.input.len() as u64);
@@ -55,7 +55,7 @@ impl Agent {
     }
 }
 
-impl World for Remembering {
+impl World for FakeWorld {
     fn wait_until(&mut self, clock: Time) -> bool {
         self.clocks.push(clock);
         self.patience.is_none_or(|patience| self.clocks.len() <= patience)
@@ -66,21 +66,21 @@ impl World for Remembering {
     }
 
     fn log(&mut self, line: &Log) {
-        self.asked.push(format!("log {}", line.message));
+        self.requests.push(format!("log {}", line.message));
     }
 
     fn deliver(&mut self, delivery: Delivery) -> Result<(), String> {
-        self.asked.push(format!("{} {}", delivery.handler.kind, delivery.event.state.message));
+        self.requests.push(format!("{} {}", delivery.handler.kind, delivery.event.state.message));
         Ok(())
     }
 
     fn call(&mut self, _call: &Call) -> (Vec<u8>, Result<(), String>) {
-        self.asked.push("call".to_owned());
+        self.requests.push("call".to_owned());
         (pipeline::nodes::http_post::answer_bytes(503, &[]), Err("nobody is there".to_owned()))
     }
 
     fn write(&mut self, write: &Write) -> Result<(), String> {
-        self.asked.push(format!("write {}", write.db));
+        self.requests.push(format!("write {}", write.db));
         Ok(())
     }
 
@@ -101,14 +101,14 @@ impl World for Remembering {
         }
     }
 
-    fn agent_answers(&mut self, input_max: usize) -> Vec<Answer> {
+    fn agent_responses(&mut self, input_max: usize) -> Vec<Answer> {
         let busy = self.agents.values_mut().filter(|agent| agent.input_bytes > input_max);
         busy.map(|agent| {
             let output = agent.input.clone();
             agent.input_bytes = 0;
             agent.count += output.len() as i64;
             agent.last = output.last().cloned();
-            agent.answer(&output)
+            agent.respond(&output)
         })
         .collect()
     }
@@ -120,7 +120,7 @@ impl World for Remembering {
         if let Some(Data::Point(point)) = &mut last {
             point.fields.insert("count".into(), Value::Int(agent.count));
         }
-        Some(agent.answer(last.as_slice()))
+        Some(agent.respond(last.as_slice()))
     }
 }
 
@@ -140,7 +140,7 @@ fn task(script: &str) -> Arc<Task> {
     Arc::new(Task::build("t".into(), dbrps, graph, &server, 1).expect("it builds"))
 }
 
-fn player(task: &Arc<Task>, world: Remembering, executes: bool, times: Times) -> Player<Remembering> {
+fn player(task: &Arc<Task>, world: FakeWorld, executes: bool, times: Times) -> Player<FakeWorld> {
     let mut shard = Shard::new(0, 1, TimeZone::UTC, None);
     shard.start(task.clone(), Arc::default(), Restored::default());
     let mut topics = Alerting::default();
@@ -170,15 +170,15 @@ fn record(path: &Path, lines: &[&str]) {
     writer.finish().expect("it is written");
 }
 
-fn texts(report: &Report, kind: EffectKind) -> Vec<&str> {
+fn messages(report: &Report, kind: EffectKind) -> Vec<&str> {
     report.effects.iter().filter(|effect| effect.kind == kind).map(|effect| effect.text.as_str()).collect()
 }
 
-fn replay(script: &str, lines: &[&str], executes: bool, times: Times) -> Recorder<Remembering> {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a.srpl");
+fn replay(script: &str, lines: &[&str], executes: bool, times: Times) -> Recorder<FakeWorld> {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.srpl");
     record(&path, lines);
-    let mut player = player(&task(script), Remembering::default(), executes, times);
+    let mut player = player(&task(script), FakeWorld::default(), executes, times);
     play_stream(StreamReader::open(&path).expect("it opens"), &mut player).expect("it plays");
     player.finish().expect("it ends")
 }
@@ -196,8 +196,8 @@ const POINTS: [&str; 4] = [
 #[test]
 fn alerts_are_shown_and_only_logged() {
     let recorder = replay(CPU, &POINTS, false, Times::Recorded);
-    assert_eq!(texts(&recorder.report, EffectKind::Alert), ["cpu:nil is CRITICAL", "cpu:nil is OK"]);
-    assert_eq!(recorder.world.asked, ["log cpu:nil is CRITICAL", "log cpu:nil is OK"]);
+    assert_eq!(messages(&recorder.report, EffectKind::Alert), ["cpu:nil is CRITICAL", "cpu:nil is OK"]);
+    assert_eq!(recorder.world.requests, ["log cpu:nil is CRITICAL", "log cpu:nil is OK"]);
     let first = &recorder.report.effects[0];
     assert_eq!((first.time, first.to.join(" ")), (3 * SECOND, "log post".to_owned()));
     assert_eq!((first.level.as_str(), first.id.as_str()), ("CRITICAL", "cpu:nil"));
@@ -208,7 +208,7 @@ fn a_replay_that_executes_sends_everything() {
     let recorder = replay(CPU, &POINTS, true, Times::Recorded);
     let sent =
         ["log cpu:nil is CRITICAL", "post cpu:nil is CRITICAL", "log cpu:nil is OK", "post cpu:nil is OK"];
-    assert_eq!(recorder.world.asked, sent);
+    assert_eq!(recorder.world.requests, sent);
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn the_first_point_is_now() {
     assert_eq!(recorder.world.clocks.first(), Some(&now));
 }
 
-/// A deadman is quiet as long as data comes, and speaks at the time at which it would have spoken.
+/// A deadman is quiet while data arrives, and fires when it would have fired live.
 #[test]
 fn timers_go_by_the_time_of_the_data() {
     let script = "stream|from().measurement('m')|deadman(0.0, 10s)";
@@ -233,7 +233,7 @@ fn timers_go_by_the_time_of_the_data() {
     assert_eq!(levels.first(), Some(&(20, "CRITICAL")), "{levels:?}");
 }
 
-/// What agents send has the time of its input, and what they send at their end still comes through.
+/// An agent's output has the time of its input, and its final output is not lost.
 #[test]
 fn agents_take_part() {
     let script = "stream|from().measurement('m')@echo()|deadman(0.0, 10s)";
@@ -251,7 +251,7 @@ fn agents_take_part() {
     let lines = ["m v=1 1000000000", "m v=41 1000000000", "m v=2 2000000000"];
     let report = replay(script, &lines, false, Times::Recorded).report;
     let none = "<no value>";
-    assert_eq!(texts(&report, EffectKind::Alert), [none, none, none, "3", "4"]);
+    assert_eq!(messages(&report, EffectKind::Alert), [none, none, none, "3", "4"]);
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn agents_are_not_flooded() {
     assert!((100_000..200_000).contains(&recorder.world.input_max), "{}", recorder.world.input_max);
 }
 
-/// However the replay is asked for: its data is from another time than the cluster.
+/// Even in a replay that executes, since its data does not reflect the cluster's present state.
 #[test]
 fn nothing_is_scaled() {
     let script = "stream|from().measurement('m')|k8sAutoscale().resourceName('app').increaseCooldown(10s)
@@ -273,22 +273,25 @@ fn nothing_is_scaled() {
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     for executes in [false, true] {
         let recorder = replay(script, &lines, executes, Times::Recorded);
-        assert_eq!(texts(&recorder.report, EffectKind::Scale), ["1 -> 2", "2 -> 15"]);
-        let asked = &recorder.world.asked;
-        assert!(asked.len() == 2 && asked.iter().all(|asked| asked.starts_with("log ")), "{asked:?}");
+        assert_eq!(messages(&recorder.report, EffectKind::Scale), ["1 -> 2", "2 -> 15"]);
+        let requests = &recorder.world.requests;
+        assert!(
+            requests.len() == 2 && requests.iter().all(|requests| requests.starts_with("log ")),
+            "{requests:?}"
+        );
     }
 }
 
 #[test]
-fn calls_are_answered() {
+fn calls_get_responses() {
     let script = "stream|from().measurement('m')|httpPost('http://here/').codeField('code')
         |alert().crit(lambda: \"code\" >= 300).message('{{ index .Fields \"code\" }}')";
     let lines = ["m v=1 1000000000", "m v=2 2000000000"];
     let shown = replay(script, &lines, false, Times::Recorded);
     assert_eq!(shown.report.counts, BTreeMap::from([(EffectKind::Post, 2)]));
-    assert!(shown.world.asked.is_empty() && shown.report.failures.is_empty());
+    assert!(shown.world.requests.is_empty() && shown.report.failures.is_empty());
     let sent = replay(script, &lines, true, Times::Recorded);
-    assert_eq!(texts(&sent.report, EffectKind::Alert), ["503", "503"]);
+    assert_eq!(messages(&sent.report, EffectKind::Alert), ["503", "503"]);
     assert_eq!(sent.report.failures, BTreeMap::from([("http_post2: nobody is there".to_owned(), 2)]));
 }
 
@@ -300,9 +303,9 @@ fn points_for_influxdb_and_for_the_server_are_shown() {
         data|log()";
     let recorder = replay(script, &["m,host=a v=1.5 1000000000"], false, Times::Recorded);
     let report = &recorder.report;
-    assert_eq!(texts(report, EffectKind::InfluxDb), ["n,host=a v=1.5 1000000000"]);
-    assert_eq!(texts(report, EffectKind::Loopback), ["n,host=a v=1.5 1000000000"]);
-    assert_eq!(texts(report, EffectKind::Log).len(), 1);
+    assert_eq!(messages(report, EffectKind::InfluxDb), ["n,host=a v=1.5 1000000000"]);
+    assert_eq!(messages(report, EffectKind::Loopback), ["n,host=a v=1.5 1000000000"]);
+    assert_eq!(messages(report, EffectKind::Log).len(), 1);
 }
 
 #[test]
@@ -317,22 +320,22 @@ fn reports_are_bounded() {
 
 #[test]
 fn a_replay_can_be_stopped() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a.srpl");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.srpl");
     record(&path, &POINTS);
-    let world = Remembering { patience: Some(1), ..Remembering::default() };
+    let world = FakeWorld { patience: Some(1), ..FakeWorld::default() };
     let mut player = player(&task(CPU), world, false, Times::Recorded);
     let played = play_stream(StreamReader::open(&path).expect("it opens"), &mut player);
     assert!(matches!(played, Err(Error::Stopped)), "{played:?}");
 }
 
 #[test]
-fn a_damaged_recording_says_where() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a.srpl");
+fn a_damaged_recording_reports_the_position() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.srpl");
     record(&path, &["cpu v=1 1", "cpu v= 2"]);
 
-    let mut player = player(&task(CPU), Remembering::default(), false, Times::Recorded);
+    let mut player = player(&task(CPU), FakeWorld::default(), false, Times::Recorded);
     let played = play_stream(StreamReader::open(&path).expect("it opens"), &mut player);
     let error = played.expect_err("a point without a value").to_string();
     assert!(
@@ -361,8 +364,8 @@ fn batch(writer: &mut BatchWriter, query: usize, host: &str, end: Time, points: 
 
 #[test]
 fn batches_of_all_queries_come_in_the_order_of_their_times() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a.brpl");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.brpl");
     let mut writer = BatchWriter::create(&path, 2).expect("a file");
     batch(&mut writer, 0, "a", 10, &[(0, 50.0)]);
     batch(&mut writer, 0, "a", 30, &[(20, 90.0)]);
@@ -371,7 +374,7 @@ fn batches_of_all_queries_come_in_the_order_of_their_times() {
 
     let now = 5_000 * SECOND;
     let task = task(IDLE);
-    let mut player = player(&task, Remembering::default(), false, Times::From(now));
+    let mut player = player(&task, FakeWorld::default(), false, Times::From(now));
     play_batches(QueryReader::open_all(&path).expect("it opens"), &mut player).expect("it plays");
 
     let recorder = player.finish().expect("it ends");
@@ -383,16 +386,16 @@ fn batches_of_all_queries_come_in_the_order_of_their_times() {
     let clocks: Vec<Time> = recorder.world.clocks.iter().map(|clock| (clock - now) / SECOND).collect();
     assert_eq!(clocks.last(), Some(&30));
 
-    // The task asks nothing itself.
+    // The task makes no queries itself.
     assert_eq!(recorder.report.counts.keys().collect::<Vec<_>>(), [&EffectKind::Alert]);
 }
 
 #[test]
 fn a_task_with_other_queries_is_refused() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let path = folder.path().join("a.brpl");
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.brpl");
     BatchWriter::create(&path, 1).expect("a file").finish().expect("it is written");
-    let mut player = player(&task(IDLE), Remembering::default(), false, Times::Recorded);
+    let mut player = player(&task(IDLE), FakeWorld::default(), false, Times::Recorded);
     let played = play_batches(QueryReader::open_all(&path).expect("it opens"), &mut player);
     assert!(matches!(played, Err(Error::Queries { recorded: 1, wanted: 2 })), "{played:?}");
 }
