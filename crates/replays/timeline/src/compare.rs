@@ -11,9 +11,9 @@ pub enum Difference {
     Appears,
     /// Only the old version alerts.
     Disappears,
-    /// Both alert, and the worst level is another.
+    /// Both alert, with different worst levels.
     Level,
-    /// Both alert up to the same level, at other times.
+    /// Both alert up to the same level, at different times.
     Moves,
     Same,
 }
@@ -32,6 +32,7 @@ impl Difference {
 
 /// An alert in both versions, or in one of them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Compared AlertComparison"]
 pub struct Compared {
     pub id: String,
     pub old: Option<Episode>,
@@ -62,8 +63,8 @@ impl Compared {
     }
 }
 
-/// Pairs the alerts of two versions, in the order of their times. Two belong together if they have the same id and meet. A
-/// long one may belong to several of the other version.
+/// Pairs the alerts of two versions, in time order. Two are paired if they have the same ID and overlap. A long one may
+/// be paired with several of the other version.
 pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
     let ids: BTreeSet<&String> = old.ids().chain(new.ids()).collect();
     let mut all = Vec::new();
@@ -71,24 +72,26 @@ pub fn compare(old: &Timeline, new: &Timeline) -> Vec<Compared> {
         let mut left = new.episodes(id).into_iter().peekable();
         let mut last_old: Option<Episode> = None;
         let mut last_new: Option<Episode> = None;
-        for one in old.episodes(id) {
-            while let Some(earlier) = left.next_if(|other| other.from < one.from && !other.meets(&one)) {
-                all.push(Compared::new(id, meeting(&last_old, &earlier), Some(earlier)));
+        for episode in old.episodes(id) {
+            while let Some(earlier) =
+                left.next_if(|other| other.from < episode.from && !other.overlaps(&episode))
+            {
+                all.push(Compared::new(id, overlapping(&last_old, &earlier), Some(earlier)));
             }
-            last_new = left.next_if(|other| other.meets(&one)).or(last_new);
-            all.push(Compared::new(id, Some(one.clone()), meeting(&last_new, &one)));
-            last_old = Some(one);
+            last_new = left.next_if(|other| other.overlaps(&episode)).or(last_new);
+            all.push(Compared::new(id, Some(episode.clone()), overlapping(&last_new, &episode)));
+            last_old = Some(episode);
         }
 
-        all.extend(left.map(|later| Compared::new(id, meeting(&last_old, &later), Some(later))));
+        all.extend(left.map(|later| Compared::new(id, overlapping(&last_old, &later), Some(later))));
     }
 
     all.sort_by_key(Compared::from);
     all
 }
 
-fn meeting(last: &Option<Episode>, one: &Episode) -> Option<Episode> {
-    last.clone().filter(|last| last.meets(one))
+fn overlapping(last: &Option<Episode>, episode: &Episode) -> Option<Episode> {
+    last.clone().filter(|last| last.overlaps(episode))
 }
 
 #[cfg(test)]
@@ -105,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn alerts_belong_together_when_they_meet() {
+    fn overlapping_alerts_are_paired() {
         let old = timeline(&[
             ("a", 10, C),
             ("a", 20, O),
@@ -131,7 +134,7 @@ mod tests {
         ]);
         let compared = compare(&old, &new);
         let shown: Vec<(&str, Time, &str)> =
-            compared.iter().map(|one| (one.id.as_str(), one.from(), one.difference.name())).collect();
+            compared.iter().map(|alert| (alert.id.as_str(), alert.from(), alert.difference.name())).collect();
 
         let expected = [
             ("d", 1, "disappears"),
@@ -151,7 +154,7 @@ mod tests {
         let short = [10, 30, 50, 70].map(|from| [("a", from, W), ("a", from + 5, O)]).concat();
         let short = timeline(&short);
         let differences =
-            |old, new| compare(old, new).iter().map(|one| one.difference.name()).collect::<Vec<_>>();
+            |old, new| compare(old, new).iter().map(|alert| alert.difference.name()).collect::<Vec<_>>();
         assert_eq!(differences(&long, &short), ["moves", "moves", "moves", "appears", "disappears"]);
         assert_eq!(differences(&short, &long), ["moves", "moves", "moves", "disappears", "appears"]);
     }

@@ -4,7 +4,7 @@ use model::{Event, Level, Time};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Bytes of the changes of all levels, and of the ids. What comes later is only counted.
+/// Memory limit for the level changes and IDs. Later changes are only counted.
 const BYTES_MAX: usize = 24 << 20;
 
 /// When alerts have changed their level.
@@ -13,7 +13,7 @@ pub struct Timeline {
     /// By the id of the alert.
     alerts: BTreeMap<String, Vec<(Time, Level)>>,
     bytes: usize,
-    /// Changes that there was no room for.
+    /// The number of changes that exceeded the memory limit.
     pub left_out: u64,
 }
 
@@ -40,14 +40,15 @@ impl Episode {
     }
 
     /// True if the two have a moment in common.
-    pub fn meets(&self, other: &Episode) -> bool {
-        let begins_before_end = |one: &Episode, other: &Episode| other.to.is_none_or(|to| one.from < to);
+    pub fn overlaps(&self, other: &Episode) -> bool {
+        let begins_before_end =
+            |episode: &Episode, other: &Episode| other.to.is_none_or(|to| episode.from < to);
         begins_before_end(self, other) && begins_before_end(other, self)
     }
 }
 
 impl Timeline {
-    /// Takes an event. Only changes of the level count.
+    /// Adds an event. Only changes of the level count.
     pub fn add(&mut self, event: &Event) {
         self.change(&event.state.id, event.state.time, event.state.level);
     }
@@ -105,12 +106,12 @@ mod tests {
         {
             timeline.change("a", time, level);
         }
-        let texts: Vec<String> = timeline.episodes("a").iter().map(Episode::level_text).collect();
-        assert_eq!(texts, ["up to CRITICAL", "CRITICAL"]);
+        let levels: Vec<String> = timeline.episodes("a").iter().map(Episode::level_text).collect();
+        assert_eq!(levels, ["up to CRITICAL", "CRITICAL"]);
     }
 
     #[test]
-    fn room_is_bounded() {
+    fn memory_is_bounded() {
         let mut timeline = Timeline::default();
         let long = "x".repeat(BYTES_MAX / 2);
         for (id, left_out) in [("a", 0), ("b", 1)] {
@@ -118,6 +119,6 @@ mod tests {
             assert_eq!(timeline.left_out, left_out);
         }
         timeline.change("c", 1, Level::Critical);
-        assert_eq!((timeline.ids().count(), timeline.left_out), (2, 1), "there is room for short ones");
+        assert_eq!((timeline.ids().count(), timeline.left_out), (2, 1), "a short ID still fits");
     }
 }

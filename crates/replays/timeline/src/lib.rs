@@ -1,5 +1,5 @@
-//! When the alerts of a run were not OK, how two versions of a script differ in that, and a picture of it, and the
-//! values that the run computed. For `kapacitor what-if` and the console.
+//! When the alerts of a run were firing, how two versions of a script differ, and the values that a run computed. Used
+//! by `kapacitor what-if` and the console.
 
 mod compare;
 mod episodes;

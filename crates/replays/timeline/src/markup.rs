@@ -1,7 +1,6 @@
-//! Text in XML, for pictures and reports.
+//! XML escaping, for charts and reports.
 
-/// Escapes a text for XML. Control characters, which XML cannot have, become U+FFFD, and so do those that turn the direction
-/// of a text around.
+/// Escapes a string for XML. Control characters, which XML forbids, and bidirectional overrides become U+FFFD.
 pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for char in text.chars() {

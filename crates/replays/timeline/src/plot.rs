@@ -88,7 +88,7 @@ impl Plot {
     pub fn ranked(&self) -> Vec<&str> {
         let mut groups: Vec<_> =
             self.groups.iter().map(|(name, series)| (Reverse(series.worst()), series.peak(), name)).collect();
-        groups.sort_by(|one, other| one.0.cmp(&other.0).then(other.1.total_cmp(&one.1)));
+        groups.sort_by(|a, b| a.0.cmp(&b.0).then(b.1.total_cmp(&a.1)));
         groups.into_iter().map(|(_, _, name)| name.as_str()).collect()
     }
 }
@@ -125,14 +125,14 @@ impl Series {
 /// The changes of the worst level among several series, in order of time.
 pub fn worst_changes(series: &[&Series]) -> Vec<(Time, Level)> {
     let mut all = Vec::new();
-    for (at, one) in series.iter().enumerate() {
-        all.extend(one.changes.iter().map(|(time, level)| (*time, at, *level)));
+    for (at, group) in series.iter().enumerate() {
+        all.extend(group.changes.iter().map(|(time, level)| (*time, at, *level)));
     }
 
     all.sort_by_key(|(time, ..)| *time);
     let mut levels = vec![Level::Ok; series.len()];
     let mut changes = Vec::<(Time, Level)>::new();
-    for moment in all.chunk_by(|one, other| one.0 == other.0) {
+    for moment in all.chunk_by(|a, b| a.0 == b.0) {
         for (_, at, level) in moment.iter() {
             levels[*at] = *level;
         }
@@ -183,8 +183,8 @@ mod tests {
     #[test]
     fn the_worst_level_of_several_groups() {
         let series = |changes: &[(Time, Level)]| Series { changes: changes.to_vec(), ..Series::default() };
-        let one = series(&[(1, Warning), (5, Ok)]);
-        let other = series(&[(2, Critical), (3, Ok), (5, Warning), (9, Ok)]);
-        assert_eq!(worst_changes(&[&one, &other]), [(1, Warning), (2, Critical), (3, Warning), (9, Ok)]);
+        let first = series(&[(1, Warning), (5, Ok)]);
+        let second = series(&[(2, Critical), (3, Ok), (5, Warning), (9, Ok)]);
+        assert_eq!(worst_changes(&[&first, &second]), [(1, Warning), (2, Critical), (3, Warning), (9, Ok)]);
     }
 }

@@ -7,7 +7,7 @@ use model::{Level, Time};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// Alerts that have a row of their own.
+/// Maximum alerts that are drawn, one per row.
 const ROWS_MAX: usize = 200;
 
 /// Characters of an id that fit on the line above its bars.
@@ -32,8 +32,8 @@ const STYLE: &str = "\
 @media(prefers-color-scheme:dark){.page{fill:#0d1117}text{fill:#f0f6fc}.quiet{fill:#9198a1}\
 .line{stroke:#3d444d}.WARNING{fill:#d29922}.CRITICAL{fill:#f85149}.INFO{fill:#388bfd}}";
 
-/// A picture as SVG. `names` are those of the old and the new version. The first is empty if there is only one. Each alert has
-/// a row with a bar for each version.
+/// Draws the chart as SVG. `names` are those of the old and the new version. The first is empty if there is only one.
+/// Each alert has a row with a bar for each version.
 pub fn svg(compared: &[Compared], names: [&str; 2], zone: &TimeZone) -> String {
     drawing(compared, names, zone, STYLE)
 }
@@ -41,8 +41,8 @@ pub fn svg(compared: &[Compared], names: [&str; 2], zone: &TimeZone) -> String {
 /// The same for a page, whose own stylesheet has the colours if `style` is empty.
 pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: &str) -> String {
     let mut rows: BTreeMap<&str, Vec<&Compared>> = BTreeMap::new();
-    for one in compared.iter() {
-        rows.entry(one.id.as_str()).or_default().push(one);
+    for alert in compared.iter() {
+        rows.entry(alert.id.as_str()).or_default().push(alert);
     }
 
     let left_out = rows.len().saturating_sub(ROWS_MAX);
@@ -81,8 +81,8 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
         let _ = writeln!(out, "<text x=\"16\" y=\"{}\">{}</text>", top + 12.0, escape(&shortened(id)));
 
         let top = top + LABEL;
-        for one in alerts {
-            for (version, episode, top) in [(&old, &one.old, top), (&new, &one.new, top + second_bar)] {
+        for alert in alerts {
+            for (version, episode, top) in [(&old, &alert.old, top), (&new, &alert.new, top + second_bar)] {
                 if let Some(episode) = episode {
                     scale.bar(&mut out, episode, version, top, zone);
                 }
@@ -97,7 +97,7 @@ pub fn drawing(compared: &[Compared], names: [&str; 2], zone: &TimeZone, style: 
     out + "</svg>\n"
 }
 
-/// Drops the middle of a long id. Its end usually tells it from the others.
+/// Drops the middle of a long ID. Its end usually distinguishes it from the others.
 fn shortened(id: &str) -> String {
     let chars: Vec<char> = id.chars().collect();
     if chars.len() <= ID_CHARS_MAX {
@@ -108,11 +108,11 @@ fn shortened(id: &str) -> String {
     head.iter().chain(&['…']).chain(tail).collect()
 }
 
-/// The picture in a sentence.
+/// Describes the chart in one sentence.
 fn summary(compared: &[Compared]) -> String {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-    for one in compared.iter() {
-        *counts.entry(one.difference).or_default() += 1;
+    for alert in compared.iter() {
+        *counts.entry(alert.difference).or_default() += 1;
     }
 
     let counts: Vec<String> =
@@ -131,11 +131,11 @@ struct Scale {
 
 impl Scale {
     fn of(compared: &[Compared]) -> Scale {
-        let episodes = || compared.iter().flat_map(|one| one.old.iter().chain(&one.new));
+        let episodes = || compared.iter().flat_map(|alert| alert.old.iter().chain(&alert.new));
         let last = |episode: &Episode| episode.to.or_else(|| episode.levels.last().map(|(time, _)| *time));
         let from = episodes().map(|episode| episode.from).min().unwrap_or_default();
         let to = episodes().filter_map(last).max().unwrap_or(from);
-        // Alerts that never recover end with the picture, a little behind the last change.
+        // Alerts that never recover end with the chart, shortly after the last change.
         let more = (to.saturating_sub(from) / 20).max(1_000_000_000);
         Scale { from, to: to.saturating_add(more) }
     }
@@ -199,7 +199,7 @@ fn letter(level: Level) -> &'static str {
     &level.name()[..1]
 }
 
-/// A time as the picture writes it, for texts beside it.
+/// Formats a time as the chart does, for text next to it.
 pub fn date_and_time(time: Time, zone: &TimeZone) -> String {
     shown(time, zone, "%Y-%m-%d %H:%M:%S")
 }
@@ -222,13 +222,13 @@ mod tests {
         for id in [usual, &huge] {
             new.change(id, 1, Level::Critical);
         }
-        let picture = svg(&compare(&Timeline::default(), &new), ["", "new"], &TimeZone::UTC);
-        assert!(picture.contains(&format!(">{usual}</text>")), "{picture}");
-        assert!(picture.contains("x…x") && picture.contains("x:host=db18</text>"), "{picture}");
+        let chart = svg(&compare(&Timeline::default(), &new), ["", "new"], &TimeZone::UTC);
+        assert!(chart.contains(&format!(">{usual}</text>")), "{chart}");
+        assert!(chart.contains("x…x") && chart.contains("x:host=db18</text>"), "{chart}");
     }
 
     #[test]
-    fn pictures_are_xml_whatever_ids_hold() {
+    fn charts_are_valid_xml_for_any_id() {
         let mut old = Timeline::default();
         let mut new = Timeline::default();
         let hostile = "</svg><script>alert('\u{1b}&')</script>";
@@ -240,8 +240,8 @@ mod tests {
             new.change(&format!("host{n}"), n, Level::Info);
         }
 
-        let picture = svg(&compare(&old, &new), ["<old>", "new"], &TimeZone::UTC);
-        assert!(!picture.contains("<script") && !picture.contains('\u{1b}') && !picture.contains("<old>"));
+        let chart = svg(&compare(&old, &new), ["<old>", "new"], &TimeZone::UTC);
+        assert!(!chart.contains("<script") && !chart.contains('\u{1b}') && !chart.contains("<old>"));
 
         for part in [
             "role=\"img\"",
@@ -250,12 +250,12 @@ mod tests {
             "1970-01-01",
             "WARNING from",
         ] {
-            assert!(picture.contains(part), "{part}");
+            assert!(chart.contains(part), "{part}");
         }
 
         // Each element ends.
-        let begun = picture.matches('<').count() - picture.matches("</").count();
-        assert_eq!(begun, picture.matches("</").count() + picture.matches("/>").count());
+        let begun = chart.matches('<').count() - chart.matches("</").count();
+        assert_eq!(begun, chart.matches("</").count() + chart.matches("/>").count());
         assert!(svg(&[], ["a", "b"], &TimeZone::UTC).contains("Neither version alerts"));
     }
 }
