@@ -2,7 +2,7 @@
 #![no_main]
 
 use farad_fuzz::check_input;
-use inputs::{Packed, otlp, remote_write};
+use inputs::{EncodedBody, otlp, remote_write};
 
 const BYTES_MAX: usize = 1 << 20;
 
@@ -10,7 +10,7 @@ libfuzzer_sys::fuzz_target!(|body: &[u8]| {
     check_input(|lines| remote_write::v1(body, lines));
     check_input(|lines| remote_write::v2(body, lines));
     check_input(|lines| otlp::Reader { scope_attributes: true }.protobuf(body, lines));
-    for packed in [Packed::Snappy(body), Packed::Gzip(body)] {
+    for packed in [EncodedBody::Snappy(body), EncodedBody::Gzip(body)] {
         if let Ok(unpacked) = packed.unpack(BYTES_MAX, &mut |_| true) {
             assert!(unpacked.len() <= BYTES_MAX);
         }

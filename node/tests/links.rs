@@ -53,7 +53,8 @@ fn prose(page: &str) -> String {
                 fence = 0;
             }
         } else if backticks >= 3 {
-            (fence, in_paragraph) = (backticks, false);
+            fence = backticks;
+            in_paragraph = false;
         } else if in_paragraph || !line.starts_with("    ") {
             text += line;
             in_paragraph = !line.trim().is_empty();

@@ -7,7 +7,7 @@ use std::process::Command;
 use test_support::checkout::{package_directory, root};
 
 /// The packages in the order of the data flow. Each may use only those before it.
-const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
+const DATA_FLOW: &str = "test-support simulator gofmt limits model line inputs tick lambda influxql template pipeline flux alert-types routing alerting timeline catalog frozen files http-client influx aws scaler config chart handler ide store raft-log recording replay sideload proto udf offline cluster test-network shard migrate status effects member test-cluster engine jobs listeners test-engine scraper watchdog api-types insight console-pages auth api console-routes pipeline-cases kapacitor-db node cli";
 
 /// Third-party crates that one package alone may name: replacing them must stay a matter of one crate.
 const OWNED: [(&str, &str); 9] = [
@@ -85,7 +85,7 @@ fn every_package_uses_only_what_stands_upstream() {
     for (at, package) in packages.iter().enumerate() {
         for (table, name) in dependencies(&read(&package_directory(package).join("Cargo.toml"))) {
             let own = name.strip_prefix("farad-").map(|own| packages.iter().position(|other| *other == own));
-            // Any test may use the kits for cases and for clusters. The tests of `engine` cover the whole server below the API.
+            // Any test may use the kits for cases and for clusters. The simulation of `engine` also calls the crates built on it.
             let is_backend =
                 *package == "engine" && ["farad-insight", "farad-jobs", "farad-listeners"].contains(&&*name);
 
@@ -93,10 +93,16 @@ fn every_package_uses_only_what_stands_upstream() {
             let is_upgrade = ["alerting", "catalog"].contains(package)
                 && ["farad-catalog", "farad-frozen"].contains(&&*name);
 
-            // The tests of `api` cover the console too.
+            // Some tests of `api` compare a page of the console with the API.
             let is_console = *package == "api" && name == "farad-console-routes";
             let for_tests = table == "dev-dependencies"
-                && (["farad-pipeline-cases", "farad-test-cluster", "farad-test-network"].contains(&&*name)
+                && ([
+                    "farad-pipeline-cases",
+                    "farad-test-cluster",
+                    "farad-test-engine",
+                    "farad-test-network",
+                ]
+                .contains(&&*name)
                     || is_backend
                     || is_upgrade
                     || is_console);

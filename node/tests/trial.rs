@@ -234,7 +234,8 @@ fn a_comparison_finds_a_planted_difference_and_the_cutover_neither_repeats_nor_m
         members[0].write("db", "rp", &format!("m,host=both v=1 {time}\nm,host=old v=1 {time}"));
         received(&receiver)["old"] != "CRITICAL"
     });
-    (expected[0].1, expected[4].1) = ("CRITICAL OK", "CRITICAL OK");
+    expected[0].1 = "CRITICAL OK";
+    expected[4].1 = "CRITICAL OK";
     receives(&receiver, &expected);
 }
 

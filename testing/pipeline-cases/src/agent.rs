@@ -3,8 +3,8 @@
 use model::{Kind, Name, TagSet, Time, Value};
 use pipeline::edge::EdgeKind;
 use pipeline::node::ToAgent;
-use pipeline::nodes::udf::answer::{End, Failure, Part};
 use pipeline::nodes::udf::data::{self, Data, Functions, Info};
+use pipeline::nodes::udf::response::{End, Failure, Part};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@ use flate2::read::GzDecoder;
 use model::{Column, Name, TagSet, Value};
 use pipeline::node::Influx;
 use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
-use pipeline::nodes::query::answer::{End, Part, Series};
+use pipeline::nodes::query::response::{End, Part, Series};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::Read;

@@ -119,7 +119,8 @@ impl Model {
             return;
         }
         if self.idle.is_some() {
-            (known.last, known.deadline) = (time, clock + wait);
+            known.last = time;
+            known.deadline = clock + wait;
         }
         self.batch(group, time);
     }
@@ -142,9 +143,13 @@ impl Model {
         match (self.idle, self.period) {
             (Some(idle), _) => {
                 known.last += idle;
-                (known.barrier, known.deadline) = (known.last, self.clock + idle);
+                known.barrier = known.last;
+                known.deadline = self.clock + idle;
             }
-            (_, Some(period)) => (known.barrier, known.deadline) = (start + self.clock, self.clock + period),
+            (_, Some(period)) => {
+                known.barrier = start + self.clock;
+                known.deadline = self.clock + period;
+            }
             _ => unreachable!("one of them"),
         }
 

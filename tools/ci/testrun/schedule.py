@@ -23,6 +23,8 @@ ESTIMATES = {
     "cluster/": 0.5,
     "handler/": 0.2,
     "api/": 0.2,
+    "console-routes/": 0.2,
+    "jobs/": 1.0,
 }
 DEFAULT_ESTIMATE = 0.05
 

@@ -68,15 +68,16 @@ INTEGRATION_TESTS = {
     ],
     "debootstrap, rpm and Helm": ["*/test_packages.py::Packages.*", "*/test_packages.py::Release.test_files"],
     "InfluxDB": [
-        "engine/engine::flux::*_a_real_influxdb",
         "engine/engine::influxdb::*",
-        "engine/engine::recordings_influxd::*",
         "influx/influx::real::*",
+        "jobs/jobs::flux::*_a_real_influxdb",
+        "jobs/jobs::recordings_influxd::*",
+        "listeners/subscriptions::*",
         "node/node::guides::batch::*",
         "node/node::guides::continuous_queries::*",
         "node/node::guides::migration::the_commands_*",
         "node/node::subscriptions::*",
-        "offline/offline::data::a_time_of_an_influxdb",
+        "offline/offline::data::a_time_range_of_an_influxdb",
     ],
     "mail, Kafka, MQTT and SNMP servers": [
         "handler/handler::email::*",
@@ -106,7 +107,7 @@ INTEGRATION_TESTS = {
 SELF_CONTAINED_TESTS = [
     "engine/engine::influxdb::queries_may_take_minutes_*",
     "engine/engine::influxdb::writes_that_queue_up_*",
-    "handler/handler::*::what_cannot_be_sent",
+    "handler/handler::*::undeliverable_messages",
     "node/node::console::login::single_sign_on_that_cannot_work_*",
     "node/node::monitoring::*_query_only_current_metrics",
 ]

@@ -25,7 +25,8 @@ pub fn summary_event(
     states: Vec<EventState>,
     deliveries: &[&Delivery],
 ) -> Event {
-    let mut through: Vec<Name> = deliveries.iter().map(|one| via(&one.topic, &one.handler.id)).collect();
+    let mut through: Vec<Name> =
+        deliveries.iter().map(|delivery| via(&delivery.topic, &delivery.handler.id)).collect();
     through.extend(deliveries.iter().flat_map(|delivery| delivery.event.via.iter().cloned()));
     through.sort();
     through.dedup();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
-/// Deliveries in the order of their numbers are in the order in which their events were taken.
+/// Deliveries in the order of their numbers are in the order in which their events were accepted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryId(pub u64);
 
@@ -71,16 +71,16 @@ pub struct Delivery {
     pub id: DeliveryId,
     pub event: Arc<Event>,
     pub topic: Name,
-    /// The handler as it was defined when the event was taken.
+    /// The handler as it was defined when the event was accepted.
     pub handler: Arc<HandlerSpec>,
     /// The event's previous level in this topic.
     pub previous_level: Level,
-    /// When the event was taken.
+    /// When the event was accepted.
     pub created: Time,
     pub attempts: u32,
-    /// No attempt is made before this time; 0 for at once.
+    /// No attempt is made before this time; 0 for immediately.
     pub next_at: Time,
-    /// A member makes it that is alone, and cannot agree with the others.
+    /// An isolated member sends it, without the agreement of the others.
     pub provisional: bool,
     /// Unless 0, it extends the idempotency key: of a reminder, a correction, a new occurrence or a group.
     pub variant: u64,
@@ -100,8 +100,8 @@ impl Delivery {
     }
 
     /// The idempotency key for receivers, in ASCII: topic, handler, a hash of the event's id, its level and its time, such as
-    /// `main:cpu:alert2/post0/5d1c0a7e9b3f2468-CRITICAL-1700000000000000000`. It says what is told and not who tells it, so
-    /// members that cannot agree give the same change the same key. Characters that an HTTP header or an environment
+    /// `main:cpu:alert2/post0/5d1c0a7e9b3f2468-CRITICAL-1700000000000000000`. It depends on the content, not on the sender or the attempt, so
+    /// retries and isolated members give the same change the same key. Characters that an HTTP header or an environment
     /// variable cannot hold are percent-encoded.
     pub fn key(&self) -> String {
         let event = &self.event;
@@ -113,8 +113,8 @@ impl Delivery {
 
         // Alerts of several nodes may have the same id, and messages of aggregates the same time.
         let text = if event.via.is_empty() { "" } else { &*state.details };
-        let who = [&*event.task, &*event.node, &*state.id].join("\0") + text;
-        let hash = xxhash_rust::xxh3::xxh3_64(who.as_bytes());
+        let identity = [&*event.task, &*event.node, &*state.id].join("\0") + text;
+        let hash = xxhash_rust::xxh3::xxh3_64(identity.as_bytes());
 
         // The time of a planned group is that of its owner's clock, which another member would not reproduce.
         let starts = self.group.iter().filter(|_| self.variant != 0).flat_map(|group| &group.alerts);
@@ -130,7 +130,7 @@ impl Delivery {
         key
     }
 
-    /// What it counts in a queue. Planned deliveries are bounded by the number of alerts instead.
+    /// Its size in a queue. Planned deliveries are bounded by the number of alerts instead.
     pub fn bytes(&self) -> u64 {
         if self.id.is_planned() { 0 } else { event_bytes(&self.event) }
     }
@@ -144,13 +144,13 @@ fn encode(out: &mut String, text: &str) {
 pub fn event_bytes(event: &Event) -> u64 {
     const FIXED: usize = 256;
     let state = &event.state;
-    let texts = state.id.len() + state.message.len() + state.details.len();
+    let strings = state.id.len() + state.message.len() + state.details.len();
     let names = event.name.len() + event.task.len() + event.group.len() + event.category.len();
     let topics: usize = event.topics.iter().map(|topic| topic.len() + 16).sum();
     let fields: usize = event.fields.iter().map(|(name, value)| name.len() + value_bytes(value)).sum();
     let data: usize = event.data.iter().map(row_bytes).sum();
     let via: usize = event.via.iter().map(|name| name.len() + 16).sum();
-    (FIXED + via + texts + names + topics + event.tags.as_bytes().len() + fields + data) as u64
+    (FIXED + via + strings + names + topics + event.tags.as_bytes().len() + fields + data) as u64
 }
 
 /// True for a recovery of which receivers are not notified.

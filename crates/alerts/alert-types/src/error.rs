@@ -1,7 +1,8 @@
 //! Errors of topics, handlers and match expressions.
 
-/// The texts of the name checks are Kapacitor's own: clients compare them.
+/// The messages of the name checks are Kapacitor's own: clients compare them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated = "RENAME Error DefinitionError"]
 pub enum Error {
     /// A topic's name holds something else than letters, digits and `- : . _`.
     #[error("handler topic must contain only letters, numbers, '-', '.' and '_'. {}", tick::quote(.0))]

@@ -37,7 +37,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// Bytes of its texts.
+    /// Bytes of its strings.
     pub fn bytes(&self) -> usize {
         self.id.len() + self.message.len() + self.tags.as_bytes().len()
     }
@@ -49,8 +49,9 @@ const LOST_MAX: usize = 10;
 /// Bytes of an error that are kept with a lost delivery.
 const ERROR_BYTES_MAX: usize = 300;
 
-/// Deliveries to one handler that were given up.
+/// Deliveries to one handler that were dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Lost LostDelivery"]
 pub struct Lost {
     pub topic: Name,
     pub handler: Name,
@@ -71,7 +72,7 @@ impl Lost {
     }
 }
 
-/// Why a level changed, and who was told.
+/// Why a level changed, and who was notified.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
     /// Fields of the point, as a JSON object.
@@ -117,7 +118,7 @@ impl Cause {
 
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// Shared with answers that are being sent.
+    /// Shared with responses that are being sent.
     changes: Table<u64, Arc<Change>>,
     /// By the number of the change whose event did not arrive.
     lost: Table<u64, Vec<Lost>>,
@@ -143,12 +144,12 @@ impl History {
         self.changes.get(&number).map(|change| &**change)
     }
 
-    /// The deliveries of a change that were given up.
+    /// The deliveries of a change that were dropped.
     pub fn lost(&self, number: u64) -> &[Lost] {
         self.lost.get(&number).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The changes with deliveries that were given up, the latest first.
+    /// The changes with deliveries that were dropped, the latest first.
     pub fn with_losses(&self) -> impl Iterator<Item = (u64, &Change, &[Lost])> {
         let lost = self.lost.iter().rev();
         lost.filter_map(|(number, lost)| Some((*number, &**self.changes.get(number)?, lost.as_slice())))
@@ -156,18 +157,19 @@ impl History {
 
     /// The last change of an alert in a topic up to a time.
     pub fn last(&self, id: &str, topic: &str, until: Time) -> Option<u64> {
-        let is_it = |change: &Change| change.time <= until && change.topics.iter().any(|one| **one == *topic);
+        let is_wanted =
+            |change: &Change| change.time <= until && change.topics.iter().any(|name| **name == *topic);
         let mut latest = self.of_alert.get(id)?.iter().rev().copied();
-        latest.find(|number| self.changes.get(number).is_some_and(|change| is_it(change)))
+        latest.find(|number| self.changes.get(number).is_some_and(|change| is_wanted(change)))
     }
 
-    /// Notes a delivery that was given up with the change whose event it was, or that the event repeated. Returns the number
+    /// Notes a delivery that was dropped with the change whose event it was, or that the event repeated. Returns the number
     /// of the change.
     pub fn lose(&mut self, id: &str, topic: &str, time: Time, lost: Lost) -> Option<u64> {
         let number = self.last(id, topic, time)?;
         let all = self.lost.get_or_default(number);
         let error = clip(&lost.error, ERROR_BYTES_MAX).to_owned();
-        match all.iter().position(|one| (&one.topic, &one.handler) == (&lost.topic, &lost.handler)) {
+        match all.iter().position(|known| (&known.topic, &known.handler) == (&lost.topic, &lost.handler)) {
             Some(at) => all[at] = Lost { count: all[at].count + lost.count, error, ..lost },
             None if all.len() < LOST_MAX => all.push(Lost { error, ..lost }),
             None => return None,
@@ -201,9 +203,9 @@ impl History {
         let notified = &mut self.causes.get_mut(&number)?.notified;
         let before = notified.len();
         for handler in handlers {
-            let told = (topic.clone(), handler.clone());
-            if !notified.contains(&told) {
-                notified.push(told);
+            let receiver = (topic.clone(), handler.clone());
+            if !notified.contains(&receiver) {
+                notified.push(receiver);
             }
         }
 
@@ -248,7 +250,7 @@ impl History {
         ]
     }
 
-    /// Adds a change. Returns its number, and those of the changes that had to make room.
+    /// Adds a change. Returns its number, and those of the changes that were evicted for it.
     pub fn push(&mut self, change: Change) -> Vec<u64> {
         let number = self.changes.last_key_value().map_or(0, |(last, _)| last + 1);
         let of_alert = self.of_alert.get(&change.id).filter(|numbers| numbers.len() >= CHANGES_OF_ALERT_MAX);
@@ -356,7 +358,7 @@ mod tests {
             assert_eq!(history.push(change("b", 0)), [number]);
         }
         assert_eq!(history.push(change("b", 0)), [1, 101]);
-        assert_eq!((history.iter().count(), history.get(0).map(|one| &*one.id)), (101, Some("a")));
+        assert_eq!((history.iter().count(), history.get(0).map(|change| &*change.id)), (101, Some("a")));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 /// A group of an alert node: task, node, group id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[deprecated = "RENAME Source InhibitorSource"]
 pub struct Source {
     pub task: Name,
     pub node: Name,

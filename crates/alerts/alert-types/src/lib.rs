@@ -16,6 +16,7 @@ pub mod names;
 pub mod notification;
 mod pattern;
 pub mod payload;
+mod receiver;
 pub mod role;
 pub mod silence;
 pub mod spec;
@@ -33,18 +34,20 @@ pub use labels::Labels;
 pub use matching::Matcher;
 pub use names::{check_handler_id, check_new_name, check_task_id, check_topic_name};
 pub use payload::{event_json, row_json};
+pub use receiver::{RECEIVER_PREFIX, ReceiverKind, receiver_topic};
 pub use role::{
-    AGGREGATE, Aggregate, CATCH_UP, ESCALATE, Escalate, NO_TREE_WARNING, PUBLISH, RECEIVER, RECEIVER_PREFIX,
-    REPEAT_INTERVAL, ROUTE, Role, catches_up, repeat_interval, waits,
+    AGGREGATE, Aggregate, CATCH_UP, ESCALATE, Escalate, NO_TREE_WARNING, PUBLISH, RECEIVER, REPEAT_INTERVAL,
+    ROUTE, Role, catches_up, repeat_interval, waits,
 };
 pub use silence::{Silence, SilenceSpec, SilenceState, Silences};
 pub use spec::HandlerSpec;
 pub use table::{Table, Tracked};
 
-/// Topic and alert ID.
+/// Topic and alert ID: all that Kapacitor's handlers see of an alert's identity. `alerting::AlertKey` also has the task.
+#[deprecated = "RENAME AlertKey EventKey"]
 pub type AlertKey = (model::Name, model::Name);
 
-/// The beginning of a text, at most `bytes_max` bytes.
+/// The beginning of a string, at most `bytes_max` bytes.
 pub fn clip(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }

@@ -9,6 +9,7 @@ use tick::ast::ExprKind;
 
 /// A compiled match expression: `level() >= WARNING AND "host" =~ /db/`.
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Matcher MatchExpression"]
 pub struct Matcher {
     lambda: Lambda,
     /// The tags that an event must have: all in the expression, except those that it passes to `isPresent`.

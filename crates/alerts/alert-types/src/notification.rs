@@ -1,7 +1,7 @@
 //! A group's notification, and the JSON of Alertmanager's webhooks.
 
 use crate::incident::Incident;
-use crate::{AlertKey, RECEIVER_PREFIX};
+use crate::{AlertKey, receiver_topic};
 use model::{Event, EventState, Identity, Level, Name, Purpose, TagSet, Time, Value};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -20,6 +20,7 @@ const LISTED_MAX: usize = 10;
 
 /// An alert as the routing tree sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Alert RoutedAlert"]
 pub struct Alert {
     pub labels: TagSet,
     pub annotations: TagSet,
@@ -46,10 +47,10 @@ impl Alert {
         let name = if event.task.is_empty() { state.id.as_str() } else { &*event.task };
         let labels = [("alertname", name), ("severity", severity)];
         let description = state.description();
-        let texts = [("summary", state.message.as_str()), ("description", description)];
+        let defaults = [("summary", state.message.as_str()), ("description", description)];
         let filled = |(_, value): &(&str, &str)| !value.is_empty();
         let labels = TagSet::new(labels.into_iter().chain(event.tags.iter()).filter(filled));
-        Alert::new(event, labels, TagSet::new(texts.into_iter().chain(event.annotations()).filter(filled)))
+        Alert::new(event, labels, TagSet::new(defaults.into_iter().chain(event.annotations()).filter(filled)))
     }
 
     pub fn new(event: &Event, labels: TagSet, annotations: TagSet) -> Alert {
@@ -176,7 +177,7 @@ pub struct Notification {
 
 impl Notification {
     pub fn topic(&self) -> Name {
-        format!("{RECEIVER_PREFIX}{}", self.receiver).into()
+        receiver_topic(&self.receiver)
     }
 
     pub fn firing(&self) -> impl Iterator<Item = &Alert> {
@@ -289,6 +290,7 @@ fn status(is_firing: bool) -> &'static str {
 }
 
 /// The pairs whose values are strings.
+#[deprecated = "RENAME texts string_pairs"]
 pub fn texts<'a>(pairs: impl Iterator<Item = (&'a Name, Option<&'a Value>)>) -> TagSet {
     TagSet::new(pairs.filter_map(|pair| match pair {
         (name, Some(Value::Str(text))) => Some((&**name, &**text)),

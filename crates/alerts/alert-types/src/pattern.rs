@@ -74,9 +74,9 @@ impl Pattern {
             Engine::Dfa(dfa) => matches!(dfa.try_search_fwd(&input), Ok(Some(_))),
             Engine::Nfa(vm) => vm.is_match(&mut vm.create_cache(), input),
             Engine::Literals if self.ignores_case => {
-                self.text.split('|').any(|one| one.eq_ignore_ascii_case(value))
+                self.text.split('|').any(|literal| literal.eq_ignore_ascii_case(value))
             }
-            Engine::Literals => self.text.split('|').any(|one| one == value),
+            Engine::Literals => self.text.split('|').any(|literal| literal == value),
         }
     }
 }

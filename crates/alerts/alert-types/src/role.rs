@@ -1,5 +1,5 @@
 //! The roles of handlers. Most handlers send events to a receiver. `publish` gives an event to
-//! other topics, `aggregate` gives many events as one to another topic, and `escalate` gives alerts to another topic
+//! other topics, `aggregate` sends a summary of many events to another topic, and `escalate` gives alerts to another topic
 //! that nobody acknowledges in time. These run where events are agreed on, so that they happen once.
 
 use crate::spec::{Options, integer};
@@ -13,7 +13,7 @@ use template::Template;
 /// Kind of the handlers that give events to other topics.
 pub const PUBLISH: &str = "publish";
 
-/// Kind of the handlers that make one event of many.
+/// Kind of the handlers that summarize events.
 pub const AGGREGATE: &str = "aggregate";
 
 /// Kind of the handlers that give alerts to another topic when nobody acknowledges them in time.
@@ -27,9 +27,6 @@ pub const NO_TREE_WARNING: &str = "there is no routing tree; see kapacitor route
 
 /// Kind of the handlers that stand for the integrations of a routing tree's receivers. Users cannot define them.
 pub const RECEIVER: &str = "receiver";
-
-/// Precedes a receiver's name in the name of the topic that has its groups. Users cannot name a topic with a space.
-pub const RECEIVER_PREFIX: &str = "receiver ";
 
 /// The option of any delivering handler that sets the time between reminders.
 pub const REPEAT_INTERVAL: &str = "repeat-interval";
@@ -72,7 +69,7 @@ pub enum Role {
     Deliver,
     /// The event goes to these topics too.
     Publish(Vec<Name>),
-    /// The event waits, and becomes one with those that come in the same interval.
+    /// The event is summarized with the others of its interval.
     Aggregate(Arc<Aggregate>),
     /// The event waits, and goes to another topic if nobody acknowledges the alert.
     Escalate(Arc<Escalate>),
@@ -89,11 +86,11 @@ pub struct Escalate {
 
 #[derive(Clone, Debug)]
 pub struct Aggregate {
-    /// Id of the event that is made. If it is empty, the topic of the alerts names it.
+    /// ID of the summary. If it is empty, the topic of the alerts names it.
     pub id: String,
-    /// From the first event to the one that is made, in nanoseconds. With `wait`, from one that is made to the next.
+    /// From the first event to its summary, in nanoseconds. With `wait`, from one summary to the next.
     pub interval: i64,
-    /// From the first event to the one that is made, if none was made in the last interval.
+    /// From the first event to its summary, if none was made in the last interval.
     pub wait: Option<i64>,
     /// The tags whose values make the groups. Each group gets an event of its own.
     pub by: Vec<Name>,
@@ -102,8 +99,8 @@ pub struct Aggregate {
 }
 
 impl Aggregate {
-    /// True with one of the options `by` and `wait`, which Kapacitor does not have. Then the events that are made tell how
-    /// the alerts are now, not what came in the interval.
+    /// True with one of the options `by` and `wait`, which Kapacitor does not have. Then a summary shows the current
+    /// state of the alerts, not the interval's events.
     pub fn follows_alerts(&self) -> bool {
         !self.by.is_empty() || self.wait.is_some()
     }
@@ -213,14 +210,14 @@ fn names(
     let given = match option(options, name) {
         None => return Ok(Vec::new()),
         // A single name counts as a list of one.
-        Some(Value::String(one)) => vec![one.as_str()],
+        Some(Value::String(item)) => vec![item.as_str()],
         Some(given) => {
             let list = given.as_array().ok_or_else(wrong)?.iter();
             list.map(Value::as_str).collect::<Option<Vec<&str>>>().ok_or_else(wrong)?
         }
     };
 
-    if given.iter().any(|one| one.is_empty()) {
+    if given.iter().any(|item| item.is_empty()) {
         return Err(wrong());
     }
     Ok(given.into_iter().map(Name::from).collect())

@@ -1,4 +1,4 @@
-//! Silences: while one is active, handlers are not told of the alerts that it matches.
+//! Silences: while one is active, handlers are not notified of the alerts that it matches.
 
 mod zone;
 
@@ -47,7 +47,7 @@ pub struct SilenceSpec {
     pub end: Time,
     /// Nanoseconds from the start of one window to the start of the next one; 0 for a single window.
     pub every: i64,
-    /// The silence is over at this time, whatever windows are left.
+    /// The silence ends at this time, whatever windows are left.
     pub until: Time,
     pub author: String,
     pub comment: String,
@@ -76,7 +76,7 @@ impl SilenceState {
 }
 
 impl SilenceSpec {
-    /// Bytes of its texts.
+    /// Bytes of its strings.
     pub fn bytes(&self) -> usize {
         self.matchers.iter().map(String::len).sum::<usize>() + self.author.len() + self.comment.len()
     }
@@ -218,8 +218,8 @@ impl Silence {
     }
 
     fn matcher_bytes(&self) -> usize {
-        let texts = self.spec.matchers.iter().map(String::len);
-        texts.chain(self.matchers.iter().map(Matcher::pattern_bytes)).sum()
+        let sources = self.spec.matchers.iter().map(String::len);
+        sources.chain(self.matchers.iter().map(Matcher::pattern_bytes)).sum()
     }
 
     pub fn matches(&self, labels: &Labels<'_>) -> bool {
@@ -240,6 +240,7 @@ pub struct Silences {
 
 /// The ids of the silences that match an alert, at whatever time. Keys are hashes of the alert's labels.
 #[derive(Debug, Default)]
+#[deprecated = "RENAME Matched MatchCache"]
 struct Matched(Mutex<BTreeMap<[u64; 2], Arc<[Name]>>>);
 
 impl Clone for Matched {
@@ -305,7 +306,7 @@ impl Silences {
     }
 
     /// Puts a silence that was accepted before, perhaps by another version. One that is refused now matches nothing, and so
-    /// does one without room for its patterns.
+    /// does one without capacity for its patterns.
     pub fn load(&mut self, spec: SilenceSpec, sees_derived_labels: bool) {
         let inert = Silence { spec, matchers: Vec::new(), sees_derived_labels };
         if self.unreadable >= UNREADABLE_MAX {
@@ -355,7 +356,7 @@ impl Silences {
 
     fn matching(&self, labels: &Labels<'_>) -> Vec<&Silence> {
         // A routed group leaves out its silenced alerts, and is not silenced itself.
-        if self.is_empty() || labels.topic.starts_with(crate::RECEIVER_PREFIX) {
+        if self.is_empty() || crate::ReceiverKind::of(labels.topic).is_routed() {
             return Vec::new();
         }
         let matching = self.matched.get_or(labels, || {
@@ -365,7 +366,7 @@ impl Silences {
         matching.iter().filter_map(|id| self.by_id.get(id).map(|silence| &**silence)).collect()
     }
 
-    /// Removes silences that expired long ago, and the oldest expired ones while there is no room for another.
+    /// Removes silences that expired long ago, and the oldest expired ones while there is no capacity for another.
     /// Returns their ids.
     pub fn prune(&mut self, now: Time, another: &Silence) -> Vec<Name> {
         let expired = self.by_id.values().map(|silence| &silence.spec);
@@ -384,7 +385,8 @@ impl Silences {
         pruned
     }
 
-    /// Says what there is too much of for another silence. One with the same id would be replaced.
+    /// Fails if another silence would exceed a limit. One with the same id would be replaced.
+    #[deprecated = "RENAME has_room check_capacity"]
     pub fn has_room(&self, another: &Silence) -> Result<(), Error> {
         let replaced = self.get(&another.spec.id);
         if replaced.is_none() && self.by_id.len() >= SILENCES_MAX {
@@ -497,7 +499,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn old_silences_make_room() {
+    fn old_silences_are_evicted() {
         let mut silences = Silences::default();
         let silence = |id: &str, end| Silence::new(spec(id, &["a=b"], 0, end)).expect("valid");
         for at in 0..SILENCES_MAX as i64 {
@@ -507,7 +509,7 @@ pub(crate) mod tests {
         let another = silence("another", 1);
         assert!(silences.has_room(&another).is_err() && silences.prune(0, &another).is_empty());
         assert!(silences.has_room(&silence("s0000", 1)).is_ok(), "it is replaced");
-        assert_eq!(silences.prune(10, &another), ["s0000".into()], "one makes room for another");
+        assert_eq!(silences.prune(10, &another), ["s0000".into()], "only one is evicted");
         assert_eq!(silences.prune(EXPIRED_KEPT + 11, &another).len(), 9);
     }
 
@@ -535,10 +537,10 @@ pub(crate) mod tests {
         assert!(silences.has_room(&large(0)).is_ok(), "it is replaced");
 
         silences.load(next.spec.clone(), true);
-        assert_eq!(silences.get(&format!("s{number:04}")).map(|one| one.matchers.len()), Some(0));
+        assert_eq!(silences.get(&format!("s{number:04}")).map(|silence| silence.matchers.len()), Some(0));
 
         silences.remove(&format!("s{number:04}"));
-        assert_eq!(silences.prune(10, &next), ["s0000".into()], "expired ones make room");
+        assert_eq!(silences.prune(10, &next), ["s0000".into()], "expired ones are evicted");
 
         for number in 0..number {
             silences.remove(&format!("s{number:04}"));

@@ -12,7 +12,7 @@ pub fn integer(value: &serde_json::Value) -> Option<i64> {
     value.as_i64().or_else(|| value.as_f64().map(|float| float as i64))
 }
 
-/// The definition of a topic handler, from the API, the load folder, or an alert node (`.log('/tmp/x')`). It
+/// The definition of a topic handler, from the API, the load directory, or an alert node (`.log('/tmp/x')`). It
 /// does not name its topic.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HandlerSpec {

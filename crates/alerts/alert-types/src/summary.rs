@@ -22,7 +22,7 @@ pub struct Summary<'a> {
     pub event: &'a EventState,
     tags: Vec<(&'a str, &'a str)>,
     events: usize,
-    /// The ids of the alerts that last, the worst first.
+    /// The ids of the firing alerts, the worst first.
     firing: Vec<&'a str>,
     recovered: Vec<&'a str>,
 }

@@ -69,6 +69,7 @@ impl<K: Ord + Clone, V> Table<K, V> {
 }
 
 #[derive(Clone, Debug, Default)]
+#[deprecated = "RENAME Tracked TrackedValue"]
 pub struct Tracked<T> {
     value: T,
     has_changed: bool,

@@ -1,6 +1,7 @@
 //! Records facts. Every member applies the same commands and must reach the same state, so a change here needs a new cluster
 //! version. The only decisions are those of Kapacitor's contract: which events enter a handler's queue.
 
+mod admission;
 mod aggregates;
 mod endings;
 mod events;
@@ -31,6 +32,7 @@ use std::sync::Arc;
 
 /// A command's clock, and how much a queue may keep.
 #[derive(Clone, Copy, Debug)]
+#[deprecated = "RENAME Terms ApplyContext"]
 pub struct Terms {
     pub now: Time,
     pub limits: OutboxLimits,
@@ -38,6 +40,7 @@ pub struct Terms {
 
 /// The effects of a command on the queues.
 #[derive(Clone, Debug, Default)]
+#[deprecated = "RENAME Published QueueChanges"]
 pub struct Published {
     /// One for each event, in their order.
     pub decisions: Vec<Decision>,
@@ -73,10 +76,13 @@ pub struct TopicDecision {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[deprecated = "RENAME Reason Disposition"]
 pub enum Reason {
     /// It is new: its topics were updated.
+    #[deprecated = "RENAME Taken Accepted"]
     Taken,
     /// A replay: this event or a later one of its shard was taken before. Nothing changed.
+    #[deprecated = "RENAME AlreadyTaken Replay"]
     AlreadyTaken,
     /// It names no topic. Only its identity and its inhibitors were noted.
     NoTopic,
@@ -108,6 +114,7 @@ pub enum Verdict {
         again: Vec<Name>,
     },
     /// The event was made by this aggregate, or of events that were. It is not aggregated again.
+    #[deprecated = "RENAME Circle Cycle"]
     Circle,
     /// It gives the alert to the routing tree.
     Routed,

@@ -13,6 +13,7 @@ const RECORDS_MAX: usize = 10_000;
 
 /// Each with its topic, the oldest first.
 #[derive(Clone, Debug, Default)]
+#[deprecated = "RENAME Displaced DisplacedRecords"]
 pub(crate) struct Displaced(VecDeque<(Name, Alert)>);
 
 impl Displaced {

@@ -1,14 +1,14 @@
 //! Why each receiver did or did not get an alert. It asks `plan`, so it agrees with what is sent.
 
-use crate::log::{Failure, GroupKey, Has, Sent};
-use crate::plan::{self, Action, Context, Latest, Reason, plan};
-use crate::state::member_key;
-use crate::{Alert, Alerting, Hold};
+use crate::log::{Failure, GroupKey, Sent};
+use crate::plan::{Action, Context, Latest, Reason, plan};
+use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::{Handler, Role};
 use model::{Level, Name, Time};
 use std::collections::BTreeMap;
 
 /// An alert in one topic.
+#[deprecated = "RENAME Explained AlertExplanation"]
 pub struct Explained<'a> {
     pub topic: &'a Name,
     pub alert: &'a Alert,
@@ -18,6 +18,7 @@ pub struct Explained<'a> {
     pub receivers: Vec<Receiver<'a>>,
 }
 
+#[deprecated = "RENAME Receiver ReceiverExplanation"]
 pub struct Receiver<'a> {
     /// The topic, or what stands for it in the name of a routed receiver.
     pub topic: Name,
@@ -36,6 +37,7 @@ pub struct Receiver<'a> {
 }
 
 /// The notifications that are queued or being retried.
+#[deprecated = "RENAME Pending Backlog"]
 pub struct Pending {
     pub count: usize,
     /// Of the oldest, like the other fields.
@@ -60,7 +62,7 @@ impl Alerting {
             let mut receivers: Vec<_> =
                 handlers.map(|handler| self.explain_handler(topic, handler, &id, alert, now)).collect();
             receivers.extend(self.explain_routes(topic, &id, alert, now));
-            Explained { topic, alert, hold: self.hold(topic, alert, now), receivers }
+            Explained { topic, alert, hold: self.hold(HoldScope::Topic, topic, alert, now), receivers }
         });
         explained.collect()
     }
@@ -84,8 +86,7 @@ impl Alerting {
 
     fn explain_routes(&self, topic: &Name, id: &Name, alert: &Alert, now: Time) -> Vec<Receiver<'_>> {
         let Some(tree) = &self.tree else { return Vec::new() };
-        let member = member_key(topic, id, alert);
-        let hold = plan::group::hold(self, &member, alert, now).filter(|_| alert.is_firing());
+        let hold = if alert.is_firing() { self.hold(HoldScope::GroupPlan, topic, alert, now) } else { None };
         let current = self.tree_of(topic, alert).map(|tree| tree.groups_of(alert)).unwrap_or_default();
 
         // These may still need a recovery.
@@ -93,7 +94,7 @@ impl Alerting {
         former.retain(|(name, _)| current.iter().all(|(other, _)| other != name));
 
         let mut receivers = Vec::new();
-        for (at, ((name, group), definition)) in current.iter().chain(&former).enumerate() {
+        for (index, ((name, group), definition)) in current.iter().chain(&former).enumerate() {
             for handler in self.handlers(name) {
                 let Some(key) = self.log.key(name, &handler.spec.id, group) else { continue };
                 let listed = self
@@ -101,19 +102,21 @@ impl Alerting {
                     .get(&key)
                     .listed()
                     .iter()
-                    .filter(|(_, listed)| listed.key.id == *id && listed.key.task == member.task);
+                    .filter(|(_, listed)| listed.key.id == *id && listed.key.task == alert.source.task);
 
                 let has = listed
                     .max_by_key(|(_, listed)| listed.is_confirmed)
                     .map(|(_, listed)| listed.alert.level);
-                if at >= current.len() && has.is_none() {
+                let is_former_group = index >= current.len();
+                if is_former_group && has.is_none() {
                     continue;
                 }
 
                 let mut receiver = self.explain_group(name, handler, group, alert, now);
-                receiver.hold = hold.clone().or_else(|| tree.muted(&definition.timing, now));
+                receiver.hold = hold.clone().or_else(|| self.route_hold(&definition.timing, now));
                 if receiver.hold.is_some() {
-                    (receiver.reason, receiver.due) = (Reason::Held, None);
+                    receiver.reason = Reason::Held;
+                    receiver.due = None;
                 }
 
                 let sent = receiver.sent.zip(has).map(|(sent, level)| Sent { level, ..sent });
@@ -181,7 +184,7 @@ impl Alerting {
         }
 
         let entry = self.log.get(key);
-        if matches!(handler.role, Role::Escalate(_)) && entry.has != Has::Current {
+        if matches!(handler.role, Role::Escalate(_)) && entry.is_behind() {
             return Some(Pending { count: 1, level, since: entry.since?, attempts: 0, error: String::new() });
         }
 
@@ -192,7 +195,7 @@ impl Alerting {
     /// The silence that holds an alert, and the number of events that it has withheld from each handler.
     pub fn silenced(&self, topic: &Name, id: &Name, now: Time) -> Option<(Name, BTreeMap<Name, u64>)> {
         let alert = self.topics.latest(topic, id).filter(|alert| alert.withheld.is_some())?;
-        let Hold::Silenced(silence) = self.hold(topic, alert, now)? else { return None };
+        let Hold::Silenced(silence) = self.hold(HoldScope::Topic, topic, alert, now)? else { return None };
         let count = |key: GroupKey| {
             (self.log.receivers()[&key.receiver].handler.clone(), self.log.get(&key).silenced.into())
         };

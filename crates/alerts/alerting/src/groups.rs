@@ -1,9 +1,10 @@
 //! An index of the firing alerts in the routing tree: by group, and as sources of inhibition rules. It is not stored.
 
-use crate::log::{Listed, MemberKey};
-use crate::subscription::{Tree, receiver_topic};
-use crate::{Alert, Hold};
-use model::{Name, TagSet, Time};
+use crate::log::Listed;
+use crate::subscription::Tree;
+use crate::{Alert, Hold, MemberKey};
+use alert_types::receiver_topic;
+use model::{Name, TagSet};
 use routing::Timing;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ pub type GroupName = (Name, Name);
 pub struct Group {
     pub labels: TagSet,
     pub timing: Timing,
+    #[deprecated = "RENAME members alerts"]
     pub members: BTreeSet<MemberKey>,
 }
 
@@ -55,7 +57,7 @@ impl Tree {
         Some(&route.timing)
     }
 
-    /// The groups that an alert belongs in, without their members.
+    /// The groups that an alert belongs in, without their alerts.
     pub fn groups_of(&self, alert: &Alert) -> Vec<(GroupName, Group)> {
         let labels = alert.routed_labels(&self.routes.severities);
         let mut groups: Vec<(GroupName, Group)> = Vec::new();
@@ -67,22 +69,6 @@ impl Tree {
             }
         }
         groups
-    }
-
-    /// The hold of a route's time intervals. A group may outlive its route, so those that are no longer defined are ignored.
-    pub fn muted(&self, timing: &Timing, now: Time) -> Option<Hold> {
-        if timing.muted_in.is_empty() && timing.active_in.is_empty() {
-            return None;
-        }
-
-        let current = self.routes.intervals_at(now);
-        let mut names: Vec<Name> =
-            timing.muted_in.iter().filter(|name| current.contains(name)).cloned().collect();
-        if !timing.active_in.iter().any(|name| current.contains(name)) {
-            names.extend(timing.active_in.iter().filter(|name| self.routes.has_interval(name)).cloned());
-        }
-
-        (!names.is_empty()).then_some(Hold::Muted(names))
     }
 
     fn scopes_of_source(&self, alert: &Alert) -> Vec<Scope> {
@@ -113,6 +99,12 @@ impl Groups {
         &self.groups
     }
 
+    /// The `groupKey` of each group of a [`receiver_topic`].
+    pub(crate) fn of_receiver(&self, topic: &Name) -> impl Iterator<Item = &Name> {
+        let names = self.groups.range((topic.clone(), Name::default())..).map(|(name, _)| name);
+        names.take_while(move |(receiver, _)| receiver == topic).map(|(_, key)| key)
+    }
+
     pub(crate) fn add(&mut self, tree: &Tree, key: &MemberKey, alert: &Alert) {
         for (name, group) in tree.groups_of(alert) {
             self.changed.insert(name.clone());
@@ -128,7 +120,7 @@ impl Groups {
     }
 
     pub(crate) fn remove(&mut self, tree: &Tree, key: &MemberKey, alert: &Alert) {
-        let empties = |members: &mut BTreeSet<MemberKey>| members.remove(key) && members.is_empty();
+        let empties = |alerts: &mut BTreeSet<MemberKey>| alerts.remove(key) && alerts.is_empty();
         for (name, _) in tree.groups_of(alert) {
             if self.groups.get_mut(&name).is_some_and(|group| empties(&mut group.members)) {
                 self.groups.remove(&name);
@@ -152,14 +144,27 @@ impl Groups {
         }
 
         let labels = tree.matched_labels(alert);
-        let mut rules =
-            tree.routes.inhibit_rules.iter().enumerate().filter(|(_, rule)| rule.target.matches(&labels));
-        rules.find_map(|(at, rule)| {
-            let find = |are_targets| {
-                let scope = Scope { rule: at, equal: labels.project(&rule.equal), are_targets };
-                Some((scope.hold(), self.sources.get(&scope)?.first()?))
-            };
-            find(false).or_else(|| find(true).filter(|_| !rule.source.matches(&labels)))
-        })
+        for (index, rule) in tree.routes.inhibit_rules.iter().enumerate() {
+            if !rule.target.matches(&labels) {
+                continue;
+            }
+
+            let mut scope = Scope { rule: index, equal: labels.project(&rule.equal), are_targets: false };
+            if let Some(source) = self.first_source(&scope) {
+                return Some((scope.hold(), source));
+            }
+
+            scope.are_targets = true;
+            if let Some(source) = self.first_source(&scope)
+                && !rule.source.matches(&labels)
+            {
+                return Some((scope.hold(), source));
+            }
+        }
+        None
+    }
+
+    fn first_source(&self, scope: &Scope) -> Option<&MemberKey> {
+        self.sources.get(scope)?.first()
     }
 }

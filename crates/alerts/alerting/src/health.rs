@@ -1,7 +1,7 @@
 //! Which receivers are failing, and which notifications that affects. It follows from the queues and the log.
 
 use crate::Alerting;
-use alert_types::{DropReason, Lost, RECEIVER_PREFIX};
+use alert_types::{DropReason, Lost, ReceiverKind};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
@@ -98,8 +98,9 @@ impl Alerting {
 
         let time = self.topics.latest(topic, id).map_or(Time::MAX, |alert| alert.state.time);
         let id = Name::from(id);
-        let own =
-            losses.iter().filter(move |lost| lost.topic == *topic || lost.topic.starts_with(RECEIVER_PREFIX));
+        let own = losses
+            .iter()
+            .filter(move |lost| lost.topic == *topic || ReceiverKind::of(&lost.topic).is_routed());
         own.filter(move |lost| !self.is_made_up(lost, &id, time))
     }
 

@@ -1,5 +1,9 @@
 //! Why a receiver is not notified of a firing alert.
 
+mod checks;
+
+pub use checks::HoldScope;
+
 use alert_types::{Inhibitors, Silences, Source, Table};
 use model::{Inhibitor, Name, TagSet, Time};
 use serde::{Deserialize, Serialize};

@@ -11,6 +11,8 @@ pub mod groups;
 pub mod health;
 pub mod hold;
 mod indexed;
+mod invariants;
+mod key;
 pub mod log;
 pub mod marks;
 pub mod outbox;
@@ -32,7 +34,8 @@ pub use apply::{
     resolved_state,
 };
 pub use error::Error;
-pub use hold::Hold;
+pub use hold::{Hold, HoldScope};
+pub use key::MemberKey;
 pub use marks::Order;
 pub use planner::Planner;
 pub use record::Alert;

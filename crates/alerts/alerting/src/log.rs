@@ -1,9 +1,9 @@
 //! The notification log: what each receiver has of each group. For a handler, a group is one alert ID.
 
-use crate::Alert;
 use crate::indexed::{Changed, IndexedMap};
-use alert_types::Table;
+use crate::{Alert, MemberKey};
 use alert_types::incident::{Acknowledgement, Incident};
+use alert_types::{ReceiverKind, Table};
 use model::{Level, Name, TagSet, Time};
 use routing::Timing;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub type ReceiverId = u64;
 /// A handler, or an integration of the routing tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receiver {
-    /// With `handler`, the name of its queue. For an integration, it begins with [`alert_types::RECEIVER_PREFIX`].
+    /// With `handler`, the name of its queue. See [`ReceiverKind`].
     pub topic: Name,
     pub handler: Name,
     /// The index of the latest delivery that the log no longer shows, because its alerts have ended.
@@ -31,12 +31,14 @@ pub struct GroupKey {
     pub group: Name,
 }
 
+/// What one receiver has been notified of, about one group. This is the stored form, which has the fields of both
+/// [kinds](Self::kind).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct LogEntry {
     pub sent: Option<Sent>,
-    /// Only for handlers.
+    /// See [`EntryKind::Handler`].
     pub has: Has,
-    /// Only for routed groups.
+    /// See [`EntryKind::Group`].
     pub listing: Option<Box<Listing>>,
     /// When an escalation began to wait, or a notification was last dropped without a retry.
     pub since: Option<Time>,
@@ -51,8 +53,17 @@ pub struct LogEntry {
     pub ended: Option<Box<Alert>>,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub enum EntryKind<'a> {
+    /// A handler follows one alert ID, and has one level of it. An empty entry has this kind too.
+    Handler(Has),
+    /// An integration of the routing tree follows a group, and has a list of its alerts.
+    Group(&'a Listing),
+}
+
 /// The level that a handler's receiver has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Has KnownLevel"]
 pub enum Has {
     /// The topic's, once its queue is delivered, as far as it wants that level.
     #[default]
@@ -65,13 +76,14 @@ pub enum Has {
 
 /// The last successful delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Sent LastDelivery"]
 pub struct Sent {
     pub level: Level,
     /// The time of its event, or of a later event that it corrects.
     pub time: Time,
     /// When it was delivered, by the clock of `member`. 0 if that is unknown.
     pub at: Time,
-    /// The index of the command that recorded it. Unlike clocks, this tells whether it followed a member's isolation.
+    /// The index of the command that recorded it. Unlike clocks, this shows whether it followed a member's isolation.
     pub index: u64,
     pub member: u64,
     pub isolated: bool,
@@ -91,20 +103,13 @@ pub struct Listing {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Listed ListedAlert"]
 pub struct Listed {
     pub key: MemberKey,
     pub alert: routing::Alert,
     pub recoverable: bool,
     /// The last notification that arrived had it as firing. Otherwise it was left out, or that is unknown.
     pub is_confirmed: bool,
-}
-
-/// An alert in one topic.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct MemberKey {
-    pub topic: Name,
-    pub id: Name,
-    pub task: Name,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,6 +129,12 @@ pub fn fingerprint(id: &str, labels: &TagSet) -> u64 {
 
 pub(crate) fn digest(seed: u64, value: u64) -> u64 {
     xxh3_64_with_seed(&value.to_le_bytes(), seed)
+}
+
+impl Receiver {
+    pub fn kind(&self) -> ReceiverKind<'_> {
+        ReceiverKind::of(&self.topic)
+    }
 }
 
 impl Listing {
@@ -148,12 +159,25 @@ impl Listing {
     pub fn doubt(&mut self) {
         self.incident.acknowledgement = self.incident.acknowledgement.min(Acknowledgement::Unknown);
         for (_, listed) in &mut self.alerts {
-            (listed.is_confirmed, listed.alert.ends) = (false, None);
+            listed.is_confirmed = false;
+            listed.alert.ends = None;
         }
     }
 }
 
 impl LogEntry {
+    pub fn kind(&self) -> EntryKind<'_> {
+        match &self.listing {
+            Some(listing) => EntryKind::Group(listing),
+            None => EntryKind::Handler(self.has),
+        }
+    }
+
+    /// Whether a handler has missed an event, or may have.
+    pub fn is_behind(&self) -> bool {
+        self.has != Has::Current
+    }
+
     /// The level that a handler's receiver has instead of the current one. If it is unknown, the result differs from `level`.
     pub fn level_instead_of(&self, level: Level) -> Option<Level> {
         let opposite = if level == Level::Ok { Level::Critical } else { Level::Ok };
@@ -170,7 +194,7 @@ impl LogEntry {
         self.sent.map_or(0, |sent| sent.history) ^ (u64::from(self.doubts) << u32::BITS)
     }
 
-    /// The [`Sent::history`] after a handler's next notification.
+    /// The [`LastDelivery::history`] after a handler's next notification.
     pub(crate) fn history_after(&self, level: Level, time: Time) -> u64 {
         digest(self.history().wrapping_add(level as u64), time as u64)
     }
@@ -180,14 +204,24 @@ impl LogEntry {
         self.sent.map(|sent| sent.at).max(self.since)
     }
 
+    /// When the open incident of a routed group had its last notification.
+    pub(crate) fn incident_notified_at(&self) -> Option<Time> {
+        if self.listed().is_empty() { None } else { self.notified_at() }
+    }
+
     /// A group without alerts has no incident, and its next one starts from scratch.
     pub fn incident(&self) -> Incident {
-        let open = self.listing.as_ref().filter(|listing| !listing.alerts.is_empty());
-        open.map(|listing| listing.incident).unwrap_or_default()
+        match self.kind() {
+            EntryKind::Group(listing) if !listing.alerts.is_empty() => listing.incident,
+            _ => Incident::default(),
+        }
     }
 
     pub fn listed(&self) -> &[(u64, Listed)] {
-        self.listing.as_ref().map_or(&[], |listing| &listing.alerts)
+        match self.kind() {
+            EntryKind::Group(listing) => &listing.alerts,
+            EntryKind::Handler(_) => &[],
+        }
     }
 }
 
@@ -289,6 +323,8 @@ impl Log {
     pub fn edit(&mut self, key: &GroupKey, change: impl FnOnce(&mut LogEntry)) {
         let mut entry = self.entries.get_mut(key).map(take).unwrap_or_default();
         change(&mut entry);
+        debug_assert!(entry.listed().is_sorted_by_key(|(fingerprint, _)| fingerprint), "a listing is sorted");
+
         if entry.failure.is_some() {
             self.failing.insert(key.clone());
         } else {

@@ -29,8 +29,9 @@ impl Default for OutboxLimits {
     }
 }
 
-/// A delivery that was given up.
+/// A delivery that was dropped.
 #[derive(Clone, Debug, PartialEq)]
+#[deprecated = "RENAME Dropped DroppedDelivery"]
 pub struct Dropped {
     pub id: DeliveryId,
     pub topic: Name,
@@ -50,12 +51,13 @@ pub struct LaneState {
     pub pending: BTreeSet<u64>,
     /// Bytes of their events.
     pub bytes: u64,
-    /// Deliveries given up so far, and why.
+    /// Deliveries dropped so far, and why.
     pub dropped: BTreeMap<DropReason, u64>,
 }
 
 /// A delivery as it is stored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[deprecated = "RENAME Stored StoredDelivery"]
 pub struct Stored {
     /// Number of its event.
     pub event: u64,
@@ -70,6 +72,7 @@ pub struct Stored {
 
 /// An event that deliveries need.
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Held QueuedEvent"]
 pub struct Held {
     pub event: Arc<Event>,
     pub bytes: u64,
@@ -103,7 +106,7 @@ pub struct Outbox {
     first_unstored: Option<(u64, u64)>,
 }
 
-/// Something of the outbox that is stored by itself.
+/// A part of the outbox that is stored under one key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Row {
     Event(u64),
@@ -113,6 +116,7 @@ pub enum Row {
 
 /// A delivery to be made.
 #[derive(Clone)]
+#[deprecated = "RENAME New NewDelivery"]
 pub struct New {
     pub topic: Name,
     pub handler: Arc<HandlerSpec>,
@@ -146,9 +150,6 @@ impl Outbox {
         for New { topic, handler, previous_level } in new {
             let id = self.next_delivery;
             self.next_delivery += 1;
-            let attempts = 0;
-            let next_at = 0;
-            let error = String::new();
 
             let stored = Stored {
                 event: number,
@@ -156,9 +157,9 @@ impl Outbox {
                 handler,
                 previous_level,
                 created: now,
-                attempts,
-                next_at,
-                error,
+                attempts: 0,
+                next_at: 0,
+                error: String::new(),
             };
             self.place(id, stored);
             self.changed.insert(Row::Delivery(id));
@@ -168,6 +169,7 @@ impl Outbox {
     }
 
     /// Adds an event. The deliveries that need it must follow.
+    #[deprecated = "RENAME hold insert_event"]
     pub fn hold(&mut self, number: u64, event: Arc<Event>) {
         let bytes = alert_types::event_bytes(&event);
         self.bytes += bytes;
@@ -182,6 +184,7 @@ impl Outbox {
     }
 
     /// Adds a delivery. Returns false when its event is missing.
+    #[deprecated = "RENAME place insert_delivery"]
     pub fn place(&mut self, id: u64, stored: Stored) -> bool {
         let Some(held) = self.events.get_mut(&stored.event) else {
             return false;
@@ -250,7 +253,11 @@ impl Outbox {
     pub fn pending(&self, topic: &str, handler: &str, id: &str) -> impl DoubleEndedIterator<Item = Delivery> {
         let hash = pair_hash(topic, handler, id);
         let found = self.by_pair.range((hash, 0)..=(hash, u64::MAX)).filter_map(|(_, id)| self.delivery(*id));
-        found.filter(move |one| (&*one.topic, &*one.handler.id, &*one.event.state.id) == (topic, handler, id))
+
+        // Hashes may collide.
+        found.filter(move |delivery| {
+            *delivery.topic == *topic && *delivery.handler.id == *handler && delivery.event.state.id == id
+        })
     }
 
     /// The oldest event that waits for an aggregate.
@@ -273,7 +280,7 @@ impl Outbox {
     /// The ids of a topic's present and former handlers that have pending deliveries.
     pub fn waiting_handlers(&self, topic: &Name) -> Vec<Name> {
         let lanes =
-            self.lanes.range((topic.clone(), Name::from(""))..).take_while(|((of, _), _)| of == topic);
+            self.lanes.range((topic.clone(), Name::from(""))..).take_while(|((name, _), _)| name == topic);
         lanes.filter(|(_, lane)| !lane.pending.is_empty()).map(|((_, handler), _)| handler.clone()).collect()
     }
 
@@ -299,11 +306,14 @@ impl Outbox {
         self.withdrawn.extend(deliveries.iter().map(|delivery| (from.clone(), handler.clone(), delivery.id)));
     }
 
-    /// Gives a delivery up and counts that.
+    /// Drops a delivery, and counts the loss.
+    #[deprecated = "RENAME give_up drop_delivery"]
     pub fn give_up(&mut self, id: DeliveryId, reason: DropReason) -> Option<Dropped> {
         let event = self.events.get(&self.deliveries.get(&id.0)?.event)?.event.clone();
         let Stored { topic, handler, error, .. } = self.remove(id)?;
-        let (handler, waited) = (handler.id.clone(), alert_types::waits(&handler.kind));
+        let waited = alert_types::waits(&handler.kind);
+        let handler = handler.id.clone();
+
         let lane = self.lanes.entry((topic.clone(), handler.clone())).or_default();
         *lane.dropped.entry(reason).or_default() += 1;
         self.changed.insert(Row::Lane(topic.clone(), handler.clone()));

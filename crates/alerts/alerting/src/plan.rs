@@ -6,7 +6,7 @@ pub(crate) mod group;
 mod handler;
 mod summary;
 
-use crate::log::{GroupKey, MemberKey};
+use crate::log::GroupKey;
 use crate::results::{Content, Outcome};
 use crate::subscription::Mode;
 use crate::{Alert, Alerting, Hold};
@@ -21,6 +21,7 @@ use std::sync::Arc;
 const SKEW_MAX: Time = 60_000_000_000;
 
 /// What the latest points of firing alerts would report, by task and alert ID. It is not replicated.
+#[deprecated = "RENAME Latest LatestValues"]
 pub type Latest = BTreeMap<(Name, Name), Event>;
 
 #[derive(Clone, Copy)]
@@ -70,6 +71,7 @@ pub enum Reason {
 
 /// A notification of the current state.
 #[derive(Clone, Debug)]
+#[deprecated = "RENAME Planned PlannedNotification"]
 pub struct Planned {
     pub event: Arc<Event>,
     pub previous_level: Level,
@@ -81,9 +83,12 @@ pub struct Planned {
 
 pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
     let Some(subscription) = state.subscription(key.receiver) else { return Plan::nothing(Reason::Unwanted) };
-    if state.queued(key).next().is_some() {
+
+    // A planned notification must not overtake queued events.
+    if state.has_queued(key) {
         return summary::plan(state, subscription, key, context).unwrap_or(Plan::nothing(Reason::Queued));
     }
+
     let plan = match subscription.mode {
         Mode::Routed(integration) => group::plan(state, subscription.topic, key, integration, context),
         Mode::EveryEvent | Mode::Escalation(_) => handler::plan(state, subscription, key, context),
@@ -92,12 +97,23 @@ pub fn plan(state: &Alerting, key: &GroupKey, context: Context<'_>) -> Plan {
 }
 
 /// The firing alerts of a group.
+#[deprecated = "RENAME members firing_alerts"]
 pub fn members<'a>(state: &'a Alerting, key: &GroupKey) -> Vec<&'a Alert> {
     let Some(receiver) = state.log.receivers().get(&key.receiver) else { return Vec::new() };
-    let group = state.groups.all().get(&(receiver.topic.clone(), key.group.clone()));
-    let routed = group.into_iter().flat_map(|group| &group.members);
-    let routed = routed.filter_map(|MemberKey { topic, id, task }| state.topics.alert(topic, id, task));
+    let routed = state.routed_group(key).into_iter().flat_map(|group| &group.members);
+    let routed = routed.filter_map(|key| state.topics.by_key(key));
     routed.chain(state.topics.latest(&receiver.topic, &key.group).filter(|alert| alert.is_firing())).collect()
+}
+
+impl Action {
+    pub fn name(&self) -> &'static str {
+        match self {
+            Action::Send(_) => "send",
+            Action::Record(_) => "record",
+            Action::WaitUntil(_) => "wait",
+            Action::Nothing => "nothing",
+        }
+    }
 }
 
 impl Reason {
@@ -141,11 +157,12 @@ impl Plan {
 }
 
 impl Context<'_> {
+    /// Acts if `due` has been reached, and otherwise waits for it.
     fn at(&self, due: Time, reason: Reason, act: impl FnOnce() -> Action) -> Plan {
         Plan::new(if due <= self.now { act() } else { Action::WaitUntil(due) }, reason)
     }
 
-    /// A time of another member's clock.
+    /// Takes a time from another member's clock. One that is too far ahead counts as long past.
     fn plausible(&self, time: Time) -> Time {
         if time > self.now.saturating_add(SKEW_MAX) { Time::MIN } else { time }
     }

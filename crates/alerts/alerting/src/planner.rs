@@ -34,6 +34,9 @@ pub trait Sender {
 
     /// Takes a delivery back. Returns false if an attempt is in flight or has not been reported to the planner.
     fn withdraw(&mut self, delivery: &Delivery) -> bool;
+
+    /// Observes each decision, so that it can be logged.
+    fn decided(&self, _key: &GroupKey, _plan: &Plan) {}
 }
 
 /// The end of an attempt.
@@ -51,6 +54,7 @@ pub enum Attempt {
 }
 
 #[derive(Debug)]
+#[deprecated = "RENAME Pending PendingNotification"]
 struct Pending {
     delivery: Delivery,
     content: Content,
@@ -88,7 +92,7 @@ impl Planner {
         self.withdraw_misdirected(state, now, sender);
     }
 
-    /// Takes what commands have changed.
+    /// Schedules the groups whose inputs have changed.
     pub fn note(&mut self, state: &Alerting, changes: Changes, now: Time, sender: &mut impl Sender) {
         let Changes { mut groups, receivers, holds, alerts } = changes;
         for id in &receivers {
@@ -118,14 +122,16 @@ impl Planner {
         }
     }
 
+    /// See [`DEFERRAL_PER_ALERT`].
     fn replan_at(&self, state: &Alerting, key: &GroupKey, now: Time) -> Time {
-        let is_waiting = !self.pending.contains_key(key)
-            && self.agenda.get(key).is_some_and(|watch| watch.reason.is_change() || watch.is_held());
-        let receiver = state.log.receivers().get(&key.receiver).filter(|_| is_waiting);
-        let group = receiver
-            .and_then(|receiver| state.groups.all().get(&(receiver.topic.clone(), key.group.clone())));
-        group
-            .map_or(IMMEDIATELY, |group| now.saturating_add(group.members.len() as Time * DEFERRAL_PER_ALERT))
+        let is_waiting =
+            self.agenda.get(key).is_some_and(|watch| watch.reason.is_change() || watch.is_held());
+        if !is_waiting || self.pending.contains_key(key) {
+            return IMMEDIATELY;
+        }
+
+        let Some(group) = state.routed_group(key) else { return IMMEDIATELY };
+        now.saturating_add(group.members.len() as Time * DEFERRAL_PER_ALERT)
     }
 
     /// Takes back the deliveries whose receivers were renamed, removed or given to another member.
@@ -139,11 +145,10 @@ impl Planner {
     }
 
     fn is_addressed(&self, state: &Alerting, key: &GroupKey, delivery: &Delivery) -> bool {
-        let receiver =
-            state.log.receivers().get(&key.receiver).filter(|_| self.owned.contains(&key.receiver));
-        receiver.is_some_and(|receiver| {
-            receiver.topic == delivery.topic && receiver.handler == delivery.handler.id
-        })
+        let Some(receiver) = state.log.receivers().get(&key.receiver) else { return false };
+        self.owned.contains(&key.receiver)
+            && receiver.topic == delivery.topic
+            && receiver.handler == delivery.handler.id
     }
 
     /// When [`Self::run`] has something to do.
@@ -189,9 +194,12 @@ impl Planner {
                 continue;
             }
 
-            let (action, watch) =
+            let (plan, watch) =
                 decide(state, &key, &before, Context { now, released: before.released, latest });
-            self.act(state, &key, action, now, sender);
+            sender.decided(&key, &plan);
+            self.act(state, &key, plan.action, now, sender);
+
+            // The previous owner may have sent the same notification.
             if let Some(pending) = self.pending.get_mut(&key) {
                 pending.may_have_arrived |= before.is_inherited;
             }
@@ -199,8 +207,11 @@ impl Planner {
                 self.agenda.put(&key, watch);
             }
         }
+
+        debug_assert_eq!(self.pending.len(), self.by_id.len(), "every pending notification is indexed");
     }
 
+    /// Carries out a decision. A pending notification with the same content stays, so that its retries keep their key.
     fn act(&mut self, state: &Alerting, key: &GroupKey, action: Action, now: Time, sender: &mut impl Sender) {
         let mut replaced = None;
         if let Some(pending) = self.pending.get(key) {
@@ -220,7 +231,7 @@ impl Planner {
         match action {
             Action::Send(planned) => self.submit(state, key, *planned, replaced, now, sender),
             Action::Record(outcome) => self.record(key, outcome, now),
-            _ if state.log.get(key).failure.is_some() && state.queued(key).next().is_none() => {
+            _ if state.log.get(key).failure.is_some() && !state.has_queued(key) => {
                 self.record(key, Outcome::Failing(None), now)
             }
             Action::WaitUntil(_) | Action::Nothing => {}
@@ -239,34 +250,33 @@ impl Planner {
     ) {
         let Some(subscription) = state.subscription(key.receiver) else { return };
         let Planned { event, previous_level, variant, group, content } = planned;
-        let refusals = state
-            .log
-            .get(key)
-            .failure
-            .as_ref()
-            .filter(|failure| failure.is_of_event)
-            .map_or(0, |failure| failure.attempts);
-
-        let (created, attempts, next_at) =
-            replaced.map_or((now, refusals, 0), |old| (old.created, old.attempts, old.next_at));
-        let topic = subscription.topic.clone();
-        let handler = subscription.handler.spec.clone();
         let id = DeliveryId(DeliveryId::FIRST_PLANNED.0 + self.submitted);
         self.submitted += 1;
 
-        let delivery = Delivery {
+        let mut delivery = Delivery {
             id,
             event,
-            topic,
-            handler,
+            topic: subscription.topic.clone(),
+            handler: subscription.handler.spec.clone(),
             previous_level,
-            created,
-            attempts,
-            next_at,
+            created: now,
+            attempts: 0,
+            next_at: 0,
             provisional: false,
             variant,
             group,
         };
+
+        if let Some(replaced) = replaced {
+            delivery.created = replaced.created;
+            delivery.attempts = replaced.attempts;
+            delivery.next_at = replaced.next_at;
+        } else if let Some(failure) = &state.log.get(key).failure
+            && failure.is_of_event
+        {
+            delivery.attempts = failure.attempts;
+        }
+
         sender.submit(delivery.clone());
         self.by_id.insert(id, key.clone());
         self.pending.insert(key.clone(), Pending { delivery, content, may_have_arrived: false });
@@ -298,16 +308,9 @@ impl Planner {
             Attempt::Failed { attempts, next_at, error, may_have_arrived } => {
                 // A dead receiver must not fill the replicated log.
                 if attempts.is_power_of_two() {
-                    self.record(
-                        &key,
-                        Outcome::Failing(Some(Failure {
-                            since: pending.delivery.created,
-                            attempts,
-                            error,
-                            is_of_event: false,
-                        })),
-                        now,
-                    );
+                    let failure =
+                        Failure { since: pending.delivery.created, attempts, error, is_of_event: false };
+                    self.record(&key, Outcome::Failing(Some(failure)), now);
                 }
 
                 pending.delivery = Delivery { attempts, next_at, ..pending.delivery };
@@ -356,34 +359,48 @@ impl Planner {
 }
 
 /// Plans a group, and notes what the plan waits for.
-fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context<'_>) -> (Action, Watch) {
+fn decide(state: &Alerting, key: &GroupKey, before: &Watch, mut context: Context<'_>) -> (Plan, Watch) {
     let now = context.now;
-    let mut planned = plan(state, key, context);
+    let mut decision = plan(state, key, context);
 
-    // Nobody attends to an alert just because it is unconfirmed, so that hold restarts no delay.
-    let count = |holds: &[Hold]| holds.iter().filter(|hold| **hold != Hold::Unconfirmed).count();
-    if count(&planned.holds) < before.held && !before.reason.is_change() {
+    // The end of a hold restarts the group's delay, unless a change is already waiting.
+    if held_count(&decision) < before.held && !before.reason.is_change() {
         context.released = Some(before.held_until.map_or(now, |until| until.min(now)));
-        planned = plan(state, key, context);
+        decision = plan(state, key, context);
     }
 
-    let Plan { mut action, reason, holds, awaited } = planned;
-    if reason == Reason::Reminder && before.reason != reason && matches!(action, Action::Send(_)) {
-        // The next run has the latest values.
-        action = Action::WaitUntil(now);
+    // The latest values are fetched only for reminders that were expected. The next run has them.
+    let is_unexpected_reminder = decision.reason == Reason::Reminder && before.reason != Reason::Reminder;
+    if is_unexpected_reminder && matches!(decision.action, Action::Send(_)) {
+        decision.action = Action::WaitUntil(now);
     }
 
-    let held = count(&holds);
-    let holds = BTreeSet::from_iter(holds);
-    let timer = if let Action::WaitUntil(due) = action { Some(due) } else { None };
-    let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, now)).min();
-    let due = held_until.into_iter().chain(timer).min();
-    let triggers =
-        holds.into_iter().map(Trigger::Hold).chain(awaited.into_iter().map(Trigger::Alert)).collect();
-    (
-        action,
-        Watch { due, triggers, reason, held, held_until, released: context.released, is_inherited: false },
-    )
+    let watch = watch_of(state, &decision, context);
+    (decision, watch)
+}
+
+/// Nobody attends to an alert just because it is unconfirmed, so that hold restarts no delay and is not counted.
+fn held_count(plan: &Plan) -> usize {
+    plan.holds.iter().filter(|hold| **hold != Hold::Unconfirmed).count()
+}
+
+fn watch_of(state: &Alerting, plan: &Plan, context: Context<'_>) -> Watch {
+    let holds = BTreeSet::from_iter(&plan.holds);
+    let held_until = holds.iter().filter_map(|hold| state.holds.end_of(hold, context.now)).min();
+    let timer = if let Action::WaitUntil(due) = plan.action { Some(due) } else { None };
+
+    let mut triggers: Vec<Trigger> = holds.into_iter().cloned().map(Trigger::Hold).collect();
+    triggers.extend(plan.awaited.iter().cloned().map(Trigger::Alert));
+
+    Watch {
+        due: held_until.into_iter().chain(timer).min(),
+        triggers,
+        reason: plan.reason,
+        held: held_count(plan),
+        held_until,
+        released: context.released,
+        is_inherited: false,
+    }
 }
 
 impl Alerting {
@@ -395,7 +412,7 @@ impl Alerting {
     pub fn unsettled(&self, now: Time) -> Vec<GroupKey> {
         let context = Context { now, released: None, latest: &Latest::new() };
         let groups = self.log.receivers().keys().flat_map(|id| takeover::groups_of(self, *id));
-        let is_behind = |key: &GroupKey| self.log.get(key).has != crate::log::Has::Current;
+        let is_behind = |key: &GroupKey| self.log.get(key).is_behind();
         groups.filter(|key| is_behind(key) || plan(self, key, context).reason.is_change()).collect()
     }
 }

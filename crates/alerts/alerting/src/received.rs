@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// The topic of received alerts.
 pub const RECEIVED: &str = "alertmanager";
 
-/// Received alerts that last.
+/// The most received alerts that can fire at a time.
 pub const RECEIVED_MAX: usize = 50_000;
 
 /// When received alerts end unless they are renewed, by event id.

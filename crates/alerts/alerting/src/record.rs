@@ -91,6 +91,7 @@ pub struct Alert {
 
 /// A firing alert as a user saw it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Selected SelectedAlert"]
 pub struct Selected {
     pub topic: Name,
     pub id: Name,
@@ -112,9 +113,11 @@ impl Origin {
         if alert_types::is_silent(event) {
             return Origin::Silent;
         }
-        // The recovery of an expired group names only its series.
+
+        // Stored events have no field for their kind. The recovery of an expired group has its series, but no points.
         let lacks_points = matches!(&event.data[..], [row] if row.columns.is_empty());
-        if lacks_points && event.state.level == Level::Ok { Origin::Ended } else { Origin::Reported }
+        let is_expiry = lacks_points && event.state.level == Level::Ok;
+        if is_expiry { Origin::Ended } else { Origin::Reported }
     }
 }
 
@@ -137,6 +140,12 @@ impl Source {
         }
     }
 
+    /// Whether an `aggregate` handler makes its events.
+    pub fn is_summary(&self) -> bool {
+        !self.via.is_empty()
+    }
+
+    /// Whether another program sends its alerts through the Alertmanager API.
     pub fn is_received(&self) -> bool {
         self.task.is_empty() && *self.topic == *RECEIVED
     }
@@ -202,7 +211,7 @@ impl Alert {
         Some(Alert { state, phase, ..self.clone() })
     }
 
-    /// Takes over what outlasts an event.
+    /// Takes over from the previous record what outlasts an event: the incident, and the phase if the level is the same.
     pub(crate) fn succeed(&mut self, before: &Alert) {
         if before.is_firing() && before.origin != Origin::Imported {
             self.continue_incident(before);
@@ -211,12 +220,13 @@ impl Alert {
         if before.level() == self.level() {
             self.phase = before.phase.clone();
             self.previous.clone_from(&before.previous);
-            // Each summary has its own.
-            if self.source.via.is_empty() {
+            // A summary keeps the number that it was published with. It may repeat the time and message of the previous one,
+            // and would then get its idempotency key.
+            if !self.source.is_summary() {
                 self.occurrence = before.occurrence;
             }
             self.ack.clone_from(&before.ack);
-            // An import has no tags.
+            // An import was routed without tags, and must be routed again with those of this event.
             self.phase.routed.take_if(|tags| before.origin == Origin::Imported && tags.is_empty());
         } else {
             if let Some(earlier) =
@@ -237,7 +247,7 @@ impl Alert {
         }
     }
 
-    /// The alert with the texts and values of a later report. Its times stay, because they identify it to receivers.
+    /// The alert with the message, annotations and values of a later report. Its times stay, because they identify it to receivers.
     pub(crate) fn refreshed(&self, report: &Event) -> Alert {
         let state =
             EventState { time: self.state.time, duration: self.state.duration, ..report.state.clone() };

@@ -13,6 +13,25 @@ pub const BUILT_IN: &str = "farad";
 /// The cluster ends the rejoin of a member that is down once it has made no progress for so long.
 pub const REJOIN_MAX: Time = 600 * 1_000_000_000;
 
+/// Whether a member alerts together with its cluster. See [`Alerting::mode`](crate::Alerting::mode).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberMode {
+    Normal,
+    /// It has lost quorum, and continues on a copy of the state.
+    Isolated {
+        /// The index of the last command that it shares with the cluster.
+        fork: u64,
+    },
+    /// It has quorum, and the cluster is backfilling the points of a member that was isolated.
+    Rejoining,
+}
+
+impl MemberMode {
+    pub fn is_isolated(self) -> bool {
+        matches!(self, MemberMode::Isolated { .. })
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Rejoins {
     /// The last command that an isolated member shares with its cluster. `None` in any other catalog.
@@ -27,6 +46,7 @@ pub struct Rejoins {
 
 /// An alert that backfilled points may still change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[deprecated = "RENAME Unconfirmed UnconfirmedAlert"]
 pub struct Unconfirmed {
     /// The time of the latest event that a rejoining member has reported.
     pub reported: Option<Time>,
@@ -53,6 +73,7 @@ pub enum Report {
 }
 
 impl Rejoins {
+    /// Whether any member is backfilling points.
     pub fn is_active(&self) -> bool {
         !self.members.is_empty()
     }

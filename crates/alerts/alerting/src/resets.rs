@@ -30,7 +30,7 @@ pub struct PendingResets {
 }
 
 impl Reset {
-    /// Has the node, whose last event has the time `after`, continue from a topic's state.
+    /// Makes the node, whose last event has the time `after`, continue from a topic's state.
     pub fn to(state: Option<&EventState>, after: Time, index: u64) -> Reset {
         let (level, begun) = state.map_or((Level::Ok, after), |state| (state.level, state.begun()));
         Reset { after, level, begun, index }
@@ -66,6 +66,6 @@ impl PendingResets {
     /// The ids of a topic's alerts that have a reset.
     pub fn of_topic(&self, topic: &Name) -> Vec<Name> {
         let from = self.resets.range((topic.clone(), Name::from(""))..);
-        from.take_while(|((of, _), _)| of == topic).map(|((_, id), _)| id.clone()).collect()
+        from.take_while(|((name, _), _)| name == topic).map(|((_, id), _)| id.clone()).collect()
     }
 }

@@ -1,18 +1,18 @@
 //! The replicated facts, and the operations that keep their parts consistent with each other.
 
 use crate::displaced::Displaced;
-use crate::groups::Groups;
+use crate::groups::{Group, Groups};
 use crate::hold::Holds;
 use crate::indexed::Changed;
-use crate::log::{GroupKey, Has, Log, MemberKey, ReceiverId};
+use crate::log::{GroupKey, Log, ReceiverId};
 use crate::marks::Marks;
 use crate::outbox::Outbox;
 use crate::received::{Deadlines, RECEIVED};
-use crate::rejoin::Rejoins;
+use crate::rejoin::{MemberMode, Rejoins};
 use crate::resets::PendingResets;
 use crate::scripts::Scripts;
 use crate::subscription::{Subscription, Tree};
-use crate::{Alert, Hold, Topics};
+use crate::{Alert, Hold, HoldScope, MemberKey, Topics, invariants};
 use alert_types::notification::Urgency;
 use alert_types::{AlertKey, Delivery, Handler, History, Labels, Role};
 use model::{Level, Name, Time};
@@ -67,6 +67,8 @@ impl Changes {
 
 impl Alerting {
     pub fn take_changes(&mut self) -> Changes {
+        invariants::check_outbox(&self.outbox);
+
         let mut changes = take(&mut self.changes);
         changes.groups = take(&mut self.log.touched);
         for (topic, group) in take(&mut self.groups.changed) {
@@ -90,32 +92,12 @@ impl Alerting {
         alert.labels(topic, self.severities())
     }
 
-    /// What holds an alert back from every receiver of a topic. Nothing holds back a recovery from one that has the alert.
-    pub fn hold(&self, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
-        if alert.ack.is_some() {
-            return Some(Hold::Acknowledged);
+    pub fn mode(&self) -> MemberMode {
+        match self.rejoins.fork {
+            Some(fork) => MemberMode::Isolated { fork },
+            None if self.rejoins.is_active() => MemberMode::Rejoining,
+            None => MemberMode::Normal,
         }
-        if let Some(inhibitor) = self.holds.inhibitors.holding(&alert.source.category, &alert.tags) {
-            return Some(Hold::Inhibited(inhibitor));
-        }
-        if let Some((silence, _)) = self.holds.silences.covering(&self.labels(topic, alert), now) {
-            return Some(Hold::Silenced(silence.clone()));
-        }
-
-        if let Some(fading @ Hold::Inhibited(_)) = alert.withheld.as_deref()
-            && self.holds.end_of(fading, now).is_some()
-        {
-            return Some(fading.clone());
-        }
-
-        let is_closed = self.topics.get(topic).is_some_and(|topic| !topic.is_open());
-        let task = &alert.source.task;
-        (is_closed || self.scripts.is_stopped(task)).then(|| Hold::Stopped(task.clone()))
-    }
-
-    /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
-    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &MemberKey)> {
-        self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
     }
 
     /// The routing tree, if the alert is in it.
@@ -147,10 +129,20 @@ impl Alerting {
         })
     }
 
+    /// `None` for a handler, and for a routed group without firing alerts.
+    pub(crate) fn routed_group(&self, key: &GroupKey) -> Option<&Group> {
+        let receiver = self.log.receivers().get(&key.receiver)?;
+        self.groups.all().get(&(receiver.topic.clone(), key.group.clone()))
+    }
+
     /// The events of a group that wait in its receiver's queue, the oldest first.
     pub fn queued(&self, key: &GroupKey) -> impl DoubleEndedIterator<Item = Delivery> {
         let receiver = self.log.receivers().get(&key.receiver).into_iter();
         receiver.flat_map(|receiver| self.outbox.pending(&receiver.topic, &receiver.handler, &key.group))
+    }
+
+    pub(crate) fn has_queued(&self, key: &GroupKey) -> bool {
+        self.queued(key).next().is_some()
     }
 
     /// The group that has the timer of an aggregate's window.
@@ -161,8 +153,9 @@ impl Alerting {
     /// The alert that stands for an ID in a handler's notifications. The hold of one task's alert does not apply to another.
     pub(crate) fn handler_alert(&self, topic: &str, key: &GroupKey, now: Time) -> Option<&Alert> {
         let latest = self.topics.latest(topic, &key.group).or(self.log.get(key).ended.as_deref())?;
-        let is_unheld =
-            |other: &&Alert| other.level() == latest.level() && self.hold(topic, other, now).is_none();
+        let is_unheld = |other: &&Alert| {
+            other.level() == latest.level() && self.hold(HoldScope::Topic, topic, other, now).is_none()
+        };
         Some(self.topics.with_id(topic, &key.group).iter().rfind(is_unheld).unwrap_or(latest))
     }
 
@@ -182,7 +175,7 @@ impl Alerting {
         }
     }
 
-    /// Has the log follow the handlers or integrations of a topic.
+    /// Registers a topic's new handlers or integrations in the log, and removes those that are gone.
     pub(crate) fn register_receivers(&mut self, topic: &Name) {
         let mut affected = self.log.ids_of(topic);
         for id in &affected {
@@ -209,7 +202,7 @@ impl Alerting {
         for (name, topic) in self.topics.iter().filter(|(name, _)| self.is_routed(name)) {
             for (id, alert) in topic.firing() {
                 if let Some(tree) = self.tree_of(name, alert) {
-                    groups.add(tree, &member_key(name, id, alert), alert);
+                    groups.add(tree, &MemberKey::new(name, id, alert), alert);
                 }
             }
         }
@@ -221,29 +214,39 @@ impl Alerting {
 
     /// Replaces the alerts with one ID, without notifying anybody.
     pub fn set_alerts(&mut self, topic: &Name, id: &Name, alerts: Vec<Alert>) {
+        invariants::check_alerts(id, &alerts);
         let before = self.topics.replace(topic, id, alerts);
+
+        // Other handlers get the change through their queues, and need no plan.
         for handler in self.topics.handlers(topic) {
-            let key = self.log.key(topic, &handler.spec.id, id);
-            let key = key.filter(|key| handler.repeat.is_some() || self.log.get(key).has != Has::Current);
-            self.log.touched.extend(key);
+            let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
+            if handler.repeat.is_some() || self.log.get(&key).is_behind() {
+                self.log.touched.insert(key);
+            }
         }
 
-        if self.rejoins.fork.is_some() {
+        if self.mode().is_isolated() {
             self.changes.alerts.extend(before.iter().map(Alert::source_key));
         }
 
+        self.update_groups(topic, id, &before);
+    }
+
+    /// Updates the index of the routed alerts, after those with one ID were replaced.
+    fn update_groups(&mut self, topic: &Name, id: &Name, before: &[Alert]) {
         let Some(tree) = &self.tree else { return };
         let after = self.topics.with_id(topic, id);
-        let is_routed = self.is_routed(topic);
-        self.displaced.note(topic, &before, after, self.clock);
+        self.displaced.note(topic, before, after, self.clock);
 
-        for alert in routed_changes(&before, after) {
-            self.groups.remove(tree, &member_key(topic, id, alert), alert);
+        for alert in routed_changes(before, after) {
+            self.groups.remove(tree, &MemberKey::new(topic, id, alert), alert);
             self.changes.alerts.insert((topic.clone(), id.clone()));
         }
 
-        for alert in routed_changes(after, &before).filter(|_| is_routed) {
-            self.groups.add(tree, &member_key(topic, id, alert), alert);
+        if self.is_routed(topic) {
+            for alert in routed_changes(after, before) {
+                self.groups.add(tree, &MemberKey::new(topic, id, alert), alert);
+            }
         }
     }
 
@@ -256,15 +259,11 @@ impl Alerting {
     }
 }
 
-pub(crate) fn member_key(topic: &Name, id: &Name, alert: &Alert) -> MemberKey {
-    MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
-}
-
 /// The routed alerts that have no counterpart in `others`. A repeated event is no change to a group, but a summary may have
 /// other alerts each time.
 fn routed_changes<'a>(alerts: &'a [Alert], others: &'a [Alert]) -> impl Iterator<Item = &'a Alert> {
     let view = |alert: &'a Alert| {
-        let summary = (!alert.source.via.is_empty()).then_some(alert.revision);
+        let summary = alert.source.is_summary().then_some(alert.revision);
         (&alert.source, &alert.phase, &alert.withheld, alert.ack.is_some(), summary)
     };
     alerts.iter().filter(move |alert| {

@@ -1,6 +1,6 @@
 //! What a handler or an integration of the routing tree is notified of, and when.
 
-use alert_types::{Escalate, Handler, HandlerSpec, RECEIVER, RECEIVER_PREFIX, Role};
+use alert_types::{Escalate, Handler, HandlerSpec, RECEIVER, ReceiverKind, Role, receiver_topic};
 use model::Name;
 use routing::{Integration, Routes};
 use std::collections::BTreeMap;
@@ -15,6 +15,7 @@ pub struct Subscription<'a> {
 }
 
 #[derive(Clone, Copy, Debug)]
+#[deprecated = "RENAME Mode DeliveryMode"]
 pub enum Mode<'a> {
     /// Events go through the queue. A notification is planned only to catch up or to remind.
     EveryEvent,
@@ -46,11 +47,6 @@ pub struct Tree {
     pub handlers: BTreeMap<Name, Vec<Handler>>,
 }
 
-/// What stands in place of a topic in the names of a routed receiver's queues.
-pub fn receiver_topic(receiver: &str) -> Name {
-    format!("{RECEIVER_PREFIX}{receiver}").into()
-}
-
 /// Compiles a tree that was checked when it was applied.
 pub fn compile_routes(json: &str) -> Arc<Routes> {
     Arc::new(Routes::read(serde_json::from_str(json).unwrap_or_default()).0)
@@ -70,7 +66,7 @@ impl Tree {
     }
 
     pub(crate) fn subscription<'a>(&'a self, topic: &'a Name, id: &str) -> Option<Subscription<'a>> {
-        let integrations = self.routes.receivers.get(topic.strip_prefix(RECEIVER_PREFIX)?)?;
+        let integrations = self.routes.receivers.get(ReceiverKind::of(topic).routed_name()?)?;
         let mut pairs = integrations.iter().zip(self.handlers.get(topic)?);
         let (integration, handler) = pairs.find(|(integration, _)| *integration.id == *id)?;
         Some(Subscription { topic, handler, mode: Mode::Routed(integration) })

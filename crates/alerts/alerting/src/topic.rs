@@ -12,13 +12,13 @@ use std::sync::Arc;
 /// Recovered alerts that a topic keeps. An unknown alert counts as OK, so the oldest can be forgotten.
 pub const RECOVERED_MAX: usize = 10_000;
 
-/// Bytes of the texts that a topic keeps whole. Alerts whose IDs are new each time never recover, and would fill the memory.
+/// Bytes of the messages, details and labels that a topic keeps whole. Alerts whose IDs are new each time never recover, and would fill the memory.
 const TEXT_BYTES_MAX: usize = 64 << 20;
 
 /// Bytes of its message that every alert keeps, also beyond [`TEXT_BYTES_MAX`].
 const MESSAGE_BYTES_MIN: usize = 200;
 
-/// Approximate memory of an alert without its texts.
+/// Approximate memory of an alert without its strings.
 const ALERT_BYTES: usize = 500;
 
 #[derive(Clone, Debug, Default)]
@@ -148,7 +148,7 @@ impl Topic {
         self.recovered.iter().map(|(_, id)| id)
     }
 
-    /// Shortens the texts of an alert for which the topic has no capacity.
+    /// Shortens the message and details of an alert for which the topic has no capacity.
     pub(crate) fn bound(&self, alert: &mut Alert) {
         let left = TEXT_BYTES_MAX.saturating_sub(self.text_bytes);
         if alert.text_bytes() > left {
@@ -178,6 +178,12 @@ impl Topic {
             self.text_bytes += alerts.iter().map(Alert::text_bytes).sum::<usize>();
             self.other_bytes += alerts.len() * (ALERT_BYTES + 2 * id.len());
         }
+
+        debug_assert_eq!(
+            self.counts.iter().sum::<usize>(),
+            self.alerts.len(),
+            "every ID counts at one level"
+        );
         before.into()
     }
 }

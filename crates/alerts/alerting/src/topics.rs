@@ -2,7 +2,7 @@
 
 use crate::indexed::Changed;
 use crate::record::Source;
-use crate::{Alert, Topic};
+use crate::{Alert, MemberKey, Topic};
 use alert_types::{AlertKey, Handler};
 use model::{Level, Name};
 use std::collections::btree_map::Entry;
@@ -65,6 +65,15 @@ impl Topics {
         self.with_id(topic, id).iter().find(|alert| *alert.source.task == *task)
     }
 
+    pub fn by_key(&self, key: &MemberKey) -> Option<&Alert> {
+        self.alert(&key.topic, &key.id, &key.task)
+    }
+
+    /// The firing alerts of all topics, each with its topic and ID.
+    pub fn firing(&self) -> impl Iterator<Item = (&Name, &Name, &Alert)> {
+        self.iter().flat_map(|(name, topic)| topic.firing().map(move |(id, alert)| (name, id, alert)))
+    }
+
     /// The level that was reported last. An unknown alert is OK.
     pub fn level(&self, topic: &str, id: &str) -> Level {
         self.latest(topic, id).map_or(Level::Ok, Alert::level)
@@ -80,7 +89,7 @@ impl Topics {
 
     pub fn has_firing(&self, task: &str) -> bool {
         let from = self.tallies.range((Name::from(task), Name::default())..);
-        from.take_while(|((of, _), _)| **of == *task).any(|(_, tally)| tally.firing > 0)
+        from.take_while(|((owner, _), _)| **owner == *task).any(|(_, tally)| tally.firing > 0)
     }
 
     /// Each task with each topic in which it has firing alerts, sorted by task.

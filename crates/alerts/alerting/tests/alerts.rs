@@ -412,11 +412,11 @@ fn a_silence_keeps_events_from_handlers_until_it_is_over() {
         history.cause(last).expect("a cause").notified.clone()
     };
     assert_eq!(notified(&member), []);
-    // A shorter silence counts at once.
+    // A shorter silence counts immediately.
     member.apply(Command::PutSilence { silence: silence(200), now: 150 }).expect("valid");
     assert_eq!(member.notify(199), []);
-    let told = member.notify(200);
-    assert_eq!((told.len(), told[0].previous_level, told[0].event.data.len()), (1, Level::Ok, 1));
+    let sent = member.notify(200);
+    assert_eq!((sent.len(), sent[0].previous_level, sent[0].event.data.len()), (1, Level::Ok, 1));
     assert_eq!(notified(&member), [("t".into(), "h".into())]);
     assert_eq!(member.notify(300).len(), 0, "once");
 
@@ -453,7 +453,7 @@ fn an_acknowledgement_lasts_until_the_level_changes() {
 
     let recovery = Event { purpose: Purpose::Recover, ..at(3, &["t"], Level::Ok) };
     member.publish(recovery);
-    assert!(!is_acknowledged(&member), "a recovery that is not told ends it too");
+    assert!(!is_acknowledged(&member), "a recovery that is not sent ends it too");
     assert_eq!(member.publish(at(4, &["t"], Level::Critical)).deliveries.len(), 1);
 
     member.apply(ack(Level::Critical)).expect("valid");
@@ -478,27 +478,27 @@ fn alerts_become_one_message_for_each_group() {
     }
 
     assert_eq!(member.due(), Some(150), "the first message comes soon");
-    let told = |member: &mut Restarting, now| -> Vec<String> {
+    let notified = |member: &mut Restarting, now| -> Vec<String> {
         let made = published(member.apply(member.closing(now))).deliveries;
         let text = |state: &model::EventState| {
             format!("{} {} ({}) {}", state.id, state.level.name(), state.message, state.details)
         };
-        made.iter().map(|one| text(&one.event.state).replace('\n', "; ")).collect()
+        made.iter().map(|delivery| text(&delivery.event.state).replace('\n', "; ")).collect()
     };
     let expected = [
         "agg host=x CRITICAL (host=x CRITICAL: 1 firing (cpu)) cpu is CRITICAL",
         "agg host=y CRITICAL (host=y CRITICAL: 2 firing (cpu y, disk)) cpu y is CRITICAL; disk is CRITICAL",
     ];
-    assert_eq!(told(&mut member, 150), expected);
+    assert_eq!(notified(&mut member, 150), expected);
     member.publish(on(5, "disk", "y", Level::Ok));
     assert_eq!(member.due(), Some(1150), "the next one an interval later");
     let expected = [
         "agg host=y CRITICAL (host=y CRITICAL: 1 firing (cpu y), 1 recovered (disk)) cpu y is CRITICAL; disk is OK",
     ];
-    assert_eq!(told(&mut member, 1150), expected, "one alert of the group lasts");
+    assert_eq!(notified(&mut member, 1150), expected, "one alert of the group still fires");
     member.publish(on(6, "cpu y", "y", Level::Warning));
     member.publish(on(7, "cpu y", "y", Level::Ok));
-    assert_eq!(told(&mut member, 2150), ["agg host=y OK (host=y OK: 1 recovered (cpu y)) cpu y is OK"]);
+    assert_eq!(notified(&mut member, 2150), ["agg host=y OK (host=y OK: 1 recovered (cpu y)) cpu y is OK"]);
 }
 
 #[test]
@@ -513,11 +513,11 @@ fn what_does_not_fit_into_one_event_comes_in_the_next() {
         let mut event = at(index, &["a"], Level::Critical);
         event.state.details = details.clone();
         member.publish(event);
-        assert_eq!(member.due(), Some(expected), "a full window is closed at once");
+        assert_eq!(member.due(), Some(expected), "a full window is closed immediately");
     }
     let counts = |member: &mut Restarting, command| {
         let made = published(member.apply(command)).deliveries;
-        made.iter().map(|one| one.event.data.len()).collect::<Vec<_>>()
+        made.iter().map(|delivery| delivery.event.data.len()).collect::<Vec<_>>()
     };
     let close = member.closing(100);
     assert_eq!(counts(&mut member, close.clone()), [2]);
@@ -544,7 +544,7 @@ fn alerts_that_nobody_acknowledges_come_to_another_topic() {
     let escalate = HandlerSpec { matching: "level() == CRITICAL".into(), ..with("e", "escalate", options) };
     member.define("a", escalate).expect("valid");
     member.define("boss", handler("h")).expect("valid");
-    let levels = |made: Vec<Delivery>| Vec::from_iter(made.iter().map(|one| one.event.state.level));
+    let levels = |made: Vec<Delivery>| Vec::from_iter(made.iter().map(|delivery| delivery.event.state.level));
     let timers = |member: &Restarting| {
         member.catalog().alerting().explain("e", 100)[0].receivers[0].due.iter().count()
     };
@@ -557,7 +557,7 @@ fn alerts_that_nobody_acknowledges_come_to_another_topic() {
     member.publish(critical(3));
     assert_eq!(levels(member.notify(150)), [], "the topic knows it");
     let recovered = member.publish(at(4, &["a"], Level::Ok));
-    assert_eq!(keys(&recovered.deliveries), ["0-4-0/boss/h"], "and hears of the end at once");
+    assert_eq!(keys(&recovered.deliveries), ["0-4-0/boss/h"], "and gets the recovery immediately");
     assert_eq!(member.publish(at(5, &["a"], Level::Ok)).deliveries.len(), 0);
 
     member.publish(critical(6));
@@ -578,7 +578,7 @@ fn alerts_that_nobody_acknowledges_come_to_another_topic() {
 }
 
 #[test]
-fn the_time_of_an_escalation_begins_anew_after_a_silence() {
+fn the_time_of_an_escalation_restarts_after_a_silence() {
     let options = serde_json::json!({"after": 50, "topic": "boss"});
     // The alert begins at 100.
     for (start, end, ended_at, not_yet, expected) in [
@@ -647,7 +647,7 @@ fn received_alerts_end_when_nobody_renews_them() {
         let ended = published(member.apply(Command::EndReceived { now, limits })).deliveries;
         ended
             .iter()
-            .map(|one| (one.previous_level, one.event.state.level, one.event.tags.len()))
+            .map(|delivery| (delivery.previous_level, delivery.event.state.level, delivery.event.tags.len()))
             .collect::<Vec<_>>()
     };
     assert_eq!((end(&mut member, 19), member.catalog().deadline("e")), (vec![], Some(20)));
@@ -674,7 +674,7 @@ fn a_lost_delivery_is_kept_with_its_alert() {
     };
     assert_eq!((failing(&member).as_deref(), lost(&member)), (Some("timeout"), 0));
 
-    // It is given up when the alert is over.
+    // It is dropped after the alert is resolved.
     member.publish(at(2, &["t"], Level::Ok));
     let error = "connection refused".to_owned();
     member.apply(Command::GiveUp { id, reason: alert_types::DropReason::Age, error }).expect("never refused");

@@ -82,7 +82,8 @@ impl Story {
 
     fn publication(&mut self, host: &'static str, level: Level, adjust: impl FnOnce(&mut Event)) -> Command {
         let mut event = Event::clone(&event(0, self.member.index + 1, &["cpu"], host, level));
-        (event.state.time, event.tags) = (self.now, TagSet::new([("dc", "eu"), ("host", host)]));
+        event.state.time = self.now;
+        event.tags = TagSet::new([("dc", "eu"), ("host", host)]);
         event.previous_level = self.levels.insert(host, level).unwrap_or(Ok);
         if event.previous_level == Ok {
             self.starts.insert(host, self.now);
@@ -353,7 +354,8 @@ fn empty_row(name: &str) -> Row {
 fn a_routed_recovery_without_a_point_says_why() {
     let mut story = Story::routed(json!({}));
     story.level("a", Critical).until(40).report("a", Ok, |event| {
-        (event.data, event.state.message) = (vec![empty_row("cpu")], "expired".into())
+        event.data = vec![empty_row("cpu")];
+        event.state.message = "expired".into();
     });
     story.owner.plan(&mut story.member, 90 * SECOND);
     let group = story.owner.deliveries(&story.member).remove(0).group.unwrap();
@@ -363,7 +365,8 @@ fn a_routed_recovery_without_a_point_says_why() {
 #[test]
 fn a_reload_of_the_inhibiting_task_releases_nothing() {
     let inhibit = |event: &mut Event| {
-        (event.task, event.purpose) = ("up".into(), Purpose::Inhibit);
+        event.task = "up".into();
+        event.purpose = Purpose::Inhibit;
         event.inhibits = Some(vec![Inhibitor { category: "service".into(), tags: Vec::new() }]);
     };
     let mut story = Story::with("post", json!({}));

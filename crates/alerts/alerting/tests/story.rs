@@ -104,7 +104,7 @@ fn deliveries_survive_until_they_arrive() {
 }
 
 #[test]
-fn the_oldest_make_room_and_are_counted() {
+fn the_oldest_deliveries_are_dropped_and_counted() {
     let mut member = with_handler();
     let limits = OutboxLimits { entries_max: 3, ..OutboxLimits::default() };
     let published = member.publish((1..=5).map(critical).collect(), limits);
@@ -218,7 +218,7 @@ fn the_last_events_of_a_deleted_task_reach_its_handlers() {
     let end = Command::EndTask { id: "a".into(), topics: vec![ANON.into()] };
     member.apply(&end).expect("never refused");
     member.apply(&Command::CreateTask { task: task("a", Status::Enabled), now: 0 }).expect("free");
-    assert!(member.catalog.topic(ANON).is_none(), "a new task of this name begins anew");
+    assert!(member.catalog.topic(ANON).is_none(), "a new task of this name starts from scratch");
     assert_eq!(member.catalog.deliveries().count(), 1);
 }
 

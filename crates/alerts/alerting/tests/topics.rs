@@ -34,7 +34,7 @@ fn each_topic_gets_an_event_once_with_its_own_previous_level() {
     let mut state = with_handlers(&["t", "u"]);
     report(&mut state, "e", Warning, |_| ());
     let made = report(&mut state, "e", Critical, |event| event.topics.extend(["u".into(), "t".into()]));
-    assert_eq!(Vec::from_iter(made.deliveries.iter().map(|one| one.previous_level)), [Warning, Ok]);
+    assert_eq!(Vec::from_iter(made.deliveries.iter().map(|delivery| delivery.previous_level)), [Warning, Ok]);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn handlers_get_what_they_match() {
 }
 
 #[test]
-fn texts_are_cut_when_a_topic_has_too_many() {
+fn messages_are_cut_when_a_topic_is_full() {
     let mut state = Alerting::default();
     for id in 0..70 {
         report(&mut state, &id.to_string(), Critical, |event| event.state.details = "x".repeat(1 << 20));

@@ -106,7 +106,7 @@ impl TrustedText {
                 self.forget(tag);
             }
         } else if let Some(function) = definition.downcast_ref::<influxql::InfluxQl>() {
-            for field in function.renames_to() {
+            if let Some(field) = function.renames_to() {
                 self.forget(field);
             }
         } else if RENAMING_FIELDS.contains(&node.kind.name) {

@@ -78,8 +78,10 @@ impl Interval {
             ranges.as_ref().is_none_or(|ranges| ranges.iter().any(|range| range.contains(&value)))
         };
         let day = |day: &i32| if *day < 0 { i32::from(local.days_in_month()) + day + 1 } else { *day };
-        let days =
-            self.days.as_ref().map(|days| days.iter().map(|one| day(one.start())..=day(one.end())).collect());
+        let days = self
+            .days
+            .as_ref()
+            .map(|days| days.iter().map(|range| day(range.start())..=day(range.end())).collect());
 
         has(&self.times, i32::from(local.hour()) * 60 + i32::from(local.minute()))
             && has(&self.weekdays, local.weekday().to_sunday_zero_offset().into())

@@ -93,12 +93,13 @@ impl Matchers {
     }
 
     /// Such as `team="db"` and `zone=~"eu.*"`.
+    #[deprecated = "RENAME texts to_strings"]
     pub fn texts(&self) -> Vec<String> {
-        let texts = self.0.iter().map(|matcher| {
+        let strings = self.0.iter().map(|matcher| {
             let (_, value, is_pattern, negated) = matcher.test.parts();
             format!("{}{}{}", matcher.name, operator(is_pattern, negated), quoted(value))
         });
-        texts.collect()
+        strings.collect()
     }
 
     /// Such as `{team="db",zone=~"eu.*"}`.

@@ -64,7 +64,7 @@ impl Routes {
         let receivers = named(file.sections("receivers"), integrations);
         let lists = ["time_intervals", "mute_time_intervals"].into_iter().flat_map(|key| file.sections(key));
         let intervals =
-            named(lists, |one| one.sections("time_intervals").iter().map(Interval::read).collect());
+            named(lists, |entry| entry.sections("time_intervals").iter().map(Interval::read).collect());
         let known = Known {
             has_receiver: &|name| receivers.contains_key(name),
             has_interval: &|name| intervals.contains_key(name),
@@ -127,7 +127,8 @@ impl Routes {
 
     /// The time intervals that contain a moment. The result depends on this machine's zone data.
     pub fn intervals_at(&self, time: Time) -> Vec<Name> {
-        let current = self.intervals.iter().filter(|(_, all)| all.iter().any(|one| one.contains(time)));
+        let current =
+            self.intervals.iter().filter(|(_, all)| all.iter().any(|interval| interval.contains(time)));
         current.map(|(name, _)| name.clone()).collect()
     }
 

@@ -121,7 +121,7 @@ pub fn placeholders(document: &Value) -> Vec<Problem> {
 fn predecessor(new: &[Value], at: usize, stored: &[Value]) -> Option<usize> {
     let mut same = (0..stored.len()).filter(|other| stored[*other] == new[at]);
     match (same.next(), same.next()) {
-        (Some(only), None) if new.iter().filter(|one| **one == new[at]).count() == 1 => Some(only),
+        (Some(only), None) if new.iter().filter(|other| **other == new[at]).count() == 1 => Some(only),
         _ => {
             (new.len() == stored.len() && (stored[at] == new[at] || !new.contains(&stored[at]))).then_some(at)
         }
@@ -137,7 +137,7 @@ pub fn restore(document: &mut Value, stored: &Value) -> Vec<Problem> {
             [top, receiver, list, at, rest @ ..] if top == "receivers" => {
                 let receiver = &shown[top][receiver.parse::<usize>().ok()?];
                 let before =
-                    stored[top].as_array()?.iter().position(|one| one["name"] == receiver["name"])?;
+                    stored[top].as_array()?.iter().position(|other| other["name"] == receiver["name"])?;
                 let entries = shown_before[top][before][list].as_array()?;
                 let at = predecessor(receiver[list].as_array()?, at.parse().ok()?, entries)?;
                 (&stored[top][before][list][at], rest)

@@ -47,6 +47,7 @@ pub struct Route {
 }
 
 /// Checks the names that routes refer to.
+#[deprecated = "RENAME Known DefinedNames"]
 pub(crate) struct Known<'a> {
     pub has_receiver: &'a dyn Fn(&str) -> bool,
     pub has_interval: &'a dyn Fn(&str) -> bool,
@@ -179,17 +180,19 @@ impl Route {
                 .matchers
                 .0
                 .iter()
-                .filter_map(|one| Some((one.name.clone(), owned(one.literals()?))))
+                .filter_map(|matcher| Some((matcher.name.clone(), owned(matcher.literals()?))))
                 .collect()
         };
 
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
-        for one in self.children.iter().flat_map(required) {
-            *counts.entry(one).or_default() += 1;
+        for requirement in self.children.iter().flat_map(required) {
+            *counts.entry(requirement).or_default() += 1;
         }
 
         for (at, child) in self.children.iter().enumerate() {
-            let Some((name, values)) = required(child).into_iter().min_by_key(|one| counts[one]) else {
+            let Some((name, values)) =
+                required(child).into_iter().min_by_key(|requirement| counts[requirement])
+            else {
                 self.unindexed.push(at);
                 continue;
             };
@@ -237,7 +240,8 @@ impl Route {
 
     /// The labels of an alert's group in this route, and Alertmanager's key of that group.
     pub fn group(&self, labels: &TagSet) -> (TagSet, String) {
-        let is_shared = |name: &str| self.group_by.as_ref().is_none_or(|by| by.iter().any(|one| one == name));
+        let is_shared =
+            |name: &str| self.group_by.as_ref().is_none_or(|by| by.iter().any(|label| label == name));
         let shared = TagSet::new(labels.iter().filter(|(name, _)| is_shared(name)));
         let pairs = shared.iter().map(|(name, value)| format!("{name}={}", gofmt::quote(value)));
         let key = format!("{}:{{{}}}", self.key, pairs.collect::<Vec<_>>().join(", "));

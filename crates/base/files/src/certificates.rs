@@ -126,7 +126,7 @@ mod tests {
         let after_a_while = || {
             let before =
                 Instant::now().checked_sub(CHECK_INTERVAL).expect("the machine runs longer than that");
-            reloading.seen.lock().checked = before;
+            reloading.last_check.lock().checked = before;
             reloading.current()
         };
 

@@ -35,7 +35,8 @@ pub fn matches(pattern: &str, name: &str) -> Result<bool, BadPattern> {
         match star {
             Some((after, at)) if name.get(at).is_some_and(|&c| c != '/') => {
                 star = Some((after, at + 1));
-                (p, n) = (after, at + 1);
+                p = after;
+                n = at + 1;
             }
             _ => return check(&pattern[p..]).map(|()| false),
         }

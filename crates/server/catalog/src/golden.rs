@@ -23,7 +23,7 @@ fn formats_are_unchanged() {
 
         // Newer cluster versions are refused.
         samples.hint("RaiseVersion.version", Hint::Number(2));
-        samples.hint("Stored.event", Hint::Number(EVENT));
+        samples.hint("StoredDelivery.event", Hint::Number(EVENT));
         samples.generated("command", Command::encode, Command::decode);
 
         // It refers to all of the dictionary. Another version of the library may compress differently.

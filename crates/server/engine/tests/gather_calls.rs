@@ -78,7 +78,10 @@ fn check<C: Call>(name: &str, fill: impl Fn(&mut GatherResponse, GatherResponse)
 
 #[test]
 fn typed_calls_understand_a_released_member_and_are_understood_by_it() {
-    check::<GetTaskStats>("Figures", |to, all| (to.figures, to.ingress) = (all.figures, all.ingress));
+    check::<GetTaskStats>("Figures", |to, all| {
+        to.figures = all.figures;
+        to.ingress = all.ingress;
+    });
     check::<GetEndpoint>("Endpoint", |to, all| to.shown = all.shown);
     check::<GetEndpointBytes>("EndpointBytes", |to, all| to.shown_bytes = all.shown_bytes);
     check::<GetStatus>("Status", |to, all| to.status = all.status);

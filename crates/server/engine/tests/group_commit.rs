@@ -30,7 +30,7 @@ async fn write_as_a_fleet(members: Vec<Member>) {
 
                 let mut write = members[0].engine.write("db", "rp", line::Precision::Second);
                 // The others do not wait for the window, and must not overtake those that do.
-                if time % 50 != 0 {
+                if !time.is_multiple_of(50) {
                     write.set_client(engine::Client::new(time, None));
                 }
 
@@ -43,7 +43,7 @@ async fn write_as_a_fleet(members: Vec<Member>) {
                 }
 
                 // In bursts, so that the rate opens the window even if a busy machine stretches each pause.
-                if time % 20 == 0 {
+                if time.is_multiple_of(20) {
                     tokio::time::sleep(Duration::from_millis(1)).await;
                 }
             }

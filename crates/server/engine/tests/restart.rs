@@ -225,7 +225,8 @@ fn dying_in_the_middle_of_operations() {
         member.kill();
 
         let writes = |ops: &[Op]| ops.iter().filter(|op| **op != Op::Checkpoint).count() as u64;
-        (at_least, sent) = (at_least + writes(&ops[..acknowledged]), sent + writes(&ops));
+        at_least += writes(&ops[..acknowledged]);
+        sent += writes(&ops);
         member = start();
 
         let rows = member.seen().rows.remove("t/n").expect("the endpoint");
@@ -234,7 +235,8 @@ fn dying_in_the_middle_of_operations() {
         assert!((at_least..=sent).contains(&counts[0]), "{} of {at_least} to {sent}", counts[0]);
 
         // A write that was in flight at the crash may or may not have been accepted.
-        (at_least, sent) = (counts[0], counts[0]);
+        at_least = counts[0];
+        sent = counts[0];
     }
 }
 

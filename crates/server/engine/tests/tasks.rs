@@ -190,7 +190,8 @@ async fn the_largest_task_ends_when_all_together_take_too_much() {
 
     let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| {
-        (options.shards, options.workers) = (1, 1);
+        options.shards = 1;
+        options.workers = 1;
         options.task_memory_max = 1 << 40;
         options.memory_meter = Some(meter);
         options.memory_budget = Arc::new(Budget::new(60 << 20, || true, || ()));
@@ -226,7 +227,8 @@ async fn influxdb_responses_count_towards_the_shared_memory_budget() {
 
     let dir = tempfile::tempdir().expect("a directory");
     let member = Member::open_with(dir.path(), |options| {
-        (options.shards, options.workers) = (1, 1);
+        options.shards = 1;
+        options.workers = 1;
         options.task_memory_max = 1 << 40;
         options.memory_meter = Some(meter);
         options.memory_budget = Arc::new(Budget::new(60 << 20, || true, || ()));

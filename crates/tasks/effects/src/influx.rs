@@ -11,7 +11,7 @@ use limits::Backoff;
 use parts::Parts;
 use pipeline::node::{Call, Influx};
 use pipeline::nodes::influxdb_out::{Refused, answer_bytes};
-use pipeline::nodes::query::answer::{End, Part};
+use pipeline::nodes::query::response::{End, Part};
 use replay::past::of_series;
 use shard::entry::POINTS_BYTES_MAX;
 use std::sync::atomic::Ordering::Relaxed;

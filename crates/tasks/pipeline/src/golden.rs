@@ -216,13 +216,13 @@ fn responses(samples: &mut Samples) {
     samples.generated("influxDBOut response", influxdb_out::answer_bytes, from_bytes);
     let posted = |(status, body): &(u16, Vec<u8>)| http_post::answer_bytes(*status, body);
     samples.generated("httpPost response", posted, from_bytes);
-    samples.generated("query response", query::answer::Part::encode, query::answer::Part::decode);
-    let recorded = |batch: &Option<query::answer::Recorded>| {
-        query::answer::Recorded::answer(batch.as_ref(), &"task".into(), &"node".into()).bytes
+    samples.generated("query response", query::response::Part::encode, query::response::Part::decode);
+    let recorded = |batch: &Option<query::response::Recorded>| {
+        query::response::Recorded::answer(batch.as_ref(), &"task".into(), &"node".into()).bytes
     };
     samples.generated("recorded batch", recorded, from_bytes);
     samples.generated("sideload response", sideload::Content::encode, sideload::Content::decode);
-    samples.generated("UDF response", udf::answer::Part::encode, udf::answer::Part::decode);
+    samples.generated("UDF response", udf::response::Part::encode, udf::response::Part::decode);
     let encoded = |data: &Data| {
         let mut bytes = Vec::new();
         data.encode(&mut bytes);

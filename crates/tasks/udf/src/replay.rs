@@ -4,7 +4,7 @@
 use crate::{Agent, Data, EdgeKind, Error, Function, Input, Output, start};
 use model::Name;
 use pipeline::node::{Answer, Call, Request, ToAgent};
-use pipeline::nodes::udf::answer::{End, Failure, Part};
+use pipeline::nodes::udf::response::{End, Failure, Part};
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;

@@ -22,29 +22,29 @@ struct Group<'a> {
 
 impl Alerting {
     /// A plan may be committed twice, so it names the first event of its window.
-    pub(super) fn summarize_from(&mut self, first: DeliveryId, terms: Terms) -> Published {
+    pub(super) fn summarize_from(&mut self, first: DeliveryId, context: Terms) -> Published {
         let Some(first) = self.outbox.delivery(first.0) else { return Published::default() };
-        self.summarize(&(first.topic, first.handler.id.clone()), terms)
+        self.summarize(&(first.topic, first.handler.id.clone()), context)
     }
 
-    pub(super) fn close_window(&mut self, lane: &Lane, terms: Terms) -> Published {
+    pub(super) fn close_window(&mut self, lane: &Lane, context: Terms) -> Published {
         let mut published = Published::default();
         while self.outbox.windows.contains_key(lane) {
-            published.append(self.summarize(lane, terms));
+            published.append(self.summarize(lane, context));
         }
         published
     }
 
     /// Closes the last window of a handler.
-    pub(super) fn end_windows(&mut self, topic: &Name, handler: &Name, terms: Terms) -> Published {
+    pub(super) fn end_windows(&mut self, topic: &Name, handler: &Name, context: Terms) -> Published {
         let lane = (topic.clone(), handler.clone());
-        let published = self.close_window(&lane, terms);
+        let published = self.close_window(&lane, context);
         self.outbox.closed.remove(&lane);
         published
     }
 
     /// Publishes the summaries of a window's oldest events.
-    fn summarize(&mut self, lane @ (topic, id): &Lane, terms: Terms) -> Published {
+    fn summarize(&mut self, lane @ (topic, id): &Lane, context: Terms) -> Published {
         let batch = self.batch(lane);
         let mut summaries = Vec::new();
         if let Some(handler @ Handler { role: Role::Aggregate(role), .. }) = self.handler(topic, id)
@@ -57,18 +57,18 @@ impl Alerting {
                 summaries.push(summary_event(role, TagSet::empty(), states, &Vec::from_iter(&batch)));
             }
             if role.wait.is_some() {
-                self.outbox.closed.insert(lane.clone(), terms.now);
+                self.outbox.closed.insert(lane.clone(), context.now);
             }
         }
 
-        self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, terms.now);
+        self.delivered(&batch.iter().map(|delivery| delivery.id).collect::<Vec<_>>(), 0, context.now);
         let mut published = Published::default();
 
         // An earlier summary may have had the time and text of an event that was held, and so the same key.
         let catches_up = batch.iter().any(|delivery| delivery.event.identity == Identity::default());
         let occurrence = if catches_up { self.revision } else { 0 };
         for event in summaries {
-            published.append(self.publish_own(event, terms, |summary| summary.occurrence = occurrence));
+            published.append(self.publish_own(event, context, |summary| summary.occurrence = occurrence));
         }
         published
     }

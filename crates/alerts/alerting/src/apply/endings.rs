@@ -3,11 +3,10 @@
 use super::successors::is_same_receiver;
 use super::{Published, Terms};
 use crate::hold::INHIBITOR_GRACE;
-use crate::log::MemberKey;
 use crate::record::{Origin, Selected};
 use crate::resets::Reset;
 use crate::scripts::{DELETED, task_of_topic};
-use crate::{Alert, Alerting, Error, Topic, received};
+use crate::{Alert, Alerting, Error, MemberKey, Topic, received};
 use alert_types::Delivery;
 use model::{Event, EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -45,7 +44,7 @@ impl Alerting {
         selected: &[Selected],
         author: &str,
         comment: &str,
-        terms: Terms,
+        context: Terms,
     ) -> Result<Published, Error> {
         alert_types::ack::check(author, comment)?;
         let mut found: BTreeMap<(&Name, Name), (Alert, Vec<Name>)> = BTreeMap::new();
@@ -60,13 +59,13 @@ impl Alerting {
         let mut published = Published::default();
         for (alert, mut topics) in found.into_values() {
             topics.extend(self.sibling_topics(&alert, &topics));
-            let state = resolved_state(&alert.state, author, comment, terms.now);
+            let state = resolved_state(&alert.state, author, comment, context.now);
             let event = received::event(state, alert.level(), alert.tags.clone(), Vec::new());
             published.append(self.end(
                 &alert,
                 Event { topics, task: alert.source.task.clone(), ..event },
                 Origin::Ended,
-                terms,
+                context,
             ));
         }
 
@@ -94,7 +93,7 @@ impl Alerting {
         topics
     }
 
-    pub fn end_orphans(&mut self, orphans: &[Orphan], terms: Terms) -> Published {
+    pub fn end_orphans(&mut self, orphans: &[Orphan], context: Terms) -> Published {
         let mut published = Published::default();
         for Orphan { key: MemberKey { topic, id, task }, revision, reason } in orphans {
             let found = self
@@ -102,7 +101,7 @@ impl Alerting {
                 .alert(topic, id, task)
                 .filter(|alert| alert.is_firing() && alert.revision == *revision);
             let Some(alert) = found.cloned() else { continue };
-            let state = resolved_state(&alert.state, "", reason, terms.now);
+            let state = resolved_state(&alert.state, "", reason, context.now);
             let event = Event { state, previous_level: alert.level(), ..alert.event(topic) };
 
             // Handlers have one incident for the ID, which another source may keep open.
@@ -121,7 +120,7 @@ impl Alerting {
             } else if alert_types::is_silent(&event) {
                 self.put_alert(topic, Alert { origin: Origin::Silent, ..alert.retracted() });
             } else {
-                published.append(self.end(&alert, event, Origin::Orphaned, terms));
+                published.append(self.end(&alert, event, Origin::Orphaned, context));
             }
         }
 
@@ -141,7 +140,7 @@ impl Alerting {
     }
 
     /// Publishes a recovery, and resets the alert's node.
-    fn end(&mut self, alert: &Alert, event: Event, origin: Origin, terms: Terms) -> Published {
+    fn end(&mut self, alert: &Alert, event: Event, origin: Origin, context: Terms) -> Published {
         let id = Name::from(alert.state.id.as_str());
         let task = &alert.source.task;
         let (open, closed): (Vec<Name>, Vec<Name>) = event
@@ -160,12 +159,12 @@ impl Alerting {
             .collect();
 
         // The node would release the alerts that it inhibits only with its next point.
-        self.holds.release_inhibitors(task, terms.now.saturating_add(INHIBITOR_GRACE), |source| {
+        self.holds.release_inhibitors(task, context.now.saturating_add(INHIBITOR_GRACE), |source| {
             let is_its_node = alert.source.node.is_empty() || source.node == alert.source.node;
             !open.is_empty() && is_its_node && source.has_group_of(&alert.tags)
         });
 
-        let mut published = self.publish_own(event, terms, |ended| ended.origin = origin);
+        let mut published = self.publish_own(event, context, |ended| ended.origin = origin);
         for (topic, reset) in open.iter().zip(resets) {
             self.resets.put(topic, &id, reset);
         }
@@ -180,7 +179,9 @@ impl Alerting {
 
         for delivery in published.deliveries.extract_if(.., is_taken_over).collect::<Vec<_>>() {
             self.outbox.remove(delivery.id);
-            self.key_of(&delivery).inspect(|key| self.log.remove(key));
+            if let Some(key) = self.key_of(&delivery) {
+                self.log.remove(&key);
+            }
         }
         published
     }

@@ -1,14 +1,15 @@
 //! Applies events to their topics, and to those that handlers pass them on to.
 
-use super::queue::{Step, refusal};
+use super::admission::{Step, refusal};
 use super::{Decision, Published, Reason, Terms, TopicDecision, Verdict};
 use crate::hold::INHIBITOR_GRACE;
-use crate::log::{Has, digest};
+use crate::log::digest;
 use crate::outbox::New;
 use crate::received::RECEIVED;
 use crate::record::{self, Origin};
-use crate::{Alert, Alerting, Hold, Order};
-use alert_types::{DeliveryId, Handler, NO_SHARD, Role, Source};
+use crate::rejoin::MemberMode;
+use crate::{Alert, Alerting, HoldScope, Order};
+use alert_types::{DeliveryId, Handler, HandlerSpec, NO_SHARD, Role, Source};
 use model::{Event, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,6 +28,7 @@ struct Publication<'a> {
 }
 
 /// A delivery that enters its queue.
+#[deprecated = "RENAME Admitted AdmittedDelivery"]
 struct Admitted {
     new: New,
     /// See [`Alert::occurrence`].
@@ -37,17 +39,17 @@ struct Admitted {
 
 impl Alerting {
     /// Accepts each event once.
-    pub fn publish(&mut self, order: Order, events: &[Arc<Event>], terms: Terms) -> Published {
-        self.clock = terms.now;
+    pub fn publish(&mut self, order: Order, events: &[Arc<Event>], context: Terms) -> Published {
+        self.clock = context.now;
         let mut decisions = Vec::with_capacity(events.len());
         let first = self.outbox.next_delivery;
         if events.iter().any(|event| event.inhibits.is_some()) {
-            self.holds.fading.retain(|_, until| *until > terms.now);
+            self.holds.fading.retain(|_, until| *until > context.now);
         }
 
         for event in events {
             let (reason, topics) = if self.marks.take(order, event) {
-                self.accept(event, Alert::new(event, self.revision, terms.now))
+                self.accept(event, Alert::new(event, self.revision, context.now))
             } else {
                 (Reason::AlreadyTaken, Vec::new())
             };
@@ -57,7 +59,7 @@ impl Alerting {
         for shard in events.iter().map(|event| event.identity.shard).collect::<BTreeSet<_>>() {
             self.marks.prune_ahead(shard);
         }
-        Published { decisions, ..self.bound_queues(first, terms) }
+        Published { decisions, ..self.bound_queues(first, context) }
     }
 
     /// Whether an event only refreshes the values of its alert: no level changes, and no handler gets it.
@@ -81,8 +83,8 @@ impl Alerting {
     pub fn count_superseded(&mut self, decisions: &[Decision], superseded: &[u32]) {
         let taken = decisions.iter().zip(superseded).filter(|(decision, _)| decision.reason == Reason::Taken);
         for (decision, count) in taken {
-            for one in decision.topics.iter() {
-                self.collect(&one.topic, (*count).into());
+            for in_topic in &decision.topics {
+                self.collect(&in_topic.topic, (*count).into());
             }
         }
     }
@@ -96,21 +98,21 @@ impl Alerting {
     pub(super) fn publish_own(
         &mut self,
         event: Event,
-        terms: Terms,
+        context: Terms,
         adjust: impl FnOnce(&mut Alert),
     ) -> Published {
-        self.clock = terms.now;
+        self.clock = context.now;
         let identity = self.marks.next_identity(self.revision);
         let first = self.outbox.next_delivery;
         let event = Arc::new(Event { identity, ..event });
         self.marks.take(Order::Shard, &event);
 
-        let mut alert = Alert::new(&event, self.revision, terms.now);
+        let mut alert = Alert::new(&event, self.revision, context.now);
         adjust(&mut alert);
         let (reason, topics) = self.accept(&event, alert);
         Published {
             decisions: vec![Decision { identity, reason, topics }],
-            ..self.bound_queues(first, terms)
+            ..self.bound_queues(first, context)
         }
     }
 
@@ -152,16 +154,19 @@ impl Alerting {
 
     /// Consecutive deliveries with the same tags share one event.
     fn enqueue(&mut self, event: &Arc<Event>, deliveries: Vec<Admitted>) {
-        for alike in deliveries.chunk_by(|one, next| one.tags == next.tags) {
+        for alike in deliveries.chunk_by(|first, next| first.tags == next.tags) {
             let retagged = alike[0].tags.clone().map(|tags| Arc::new(Event { tags, ..Event::clone(event) }));
-            let new = alike.iter().map(|one| one.new.clone()).collect();
+            let new = alike.iter().map(|admitted| admitted.new.clone()).collect();
             let ids = self.outbox.push(retagged.unwrap_or_else(|| event.clone()), new, self.clock);
-            for (DeliveryId(id), one) in ids.into_iter().zip(alike).filter(|(_, one)| one.occurrence != 0) {
-                self.outbox.variants.insert(id, one.occurrence);
+            for (DeliveryId(id), admitted) in ids.into_iter().zip(alike) {
+                if admitted.occurrence != 0 {
+                    self.outbox.variants.insert(id, admitted.occurrence);
+                }
             }
         }
     }
 
+    /// Applies an event to its own topics, and then to those that their handlers add.
     fn spread(&mut self, publication: &mut Publication<'_>, reason: Reason) -> Vec<TopicDecision> {
         let event = publication.event;
         publication.forward(&event.topics);
@@ -171,8 +176,9 @@ impl Alerting {
         let mut decisions = Vec::new();
         let mut next = 0;
         while let Some(topic) = publication.reached.get(next).cloned() {
+            let is_first = next == 0;
             next += 1;
-            if next > 1 && publication.alert.origin == Origin::Orphaned {
+            if !is_first && publication.alert.origin == Origin::Orphaned {
                 break;
             }
 
@@ -184,7 +190,7 @@ impl Alerting {
             if is_ignored || self.is_outdated(&topic, event) {
                 // An alert node follows its first topic.
                 self.rejoins.mark(&topic, &id).ignored =
-                    (next == 1).then_some((event.state.level, event.state.time));
+                    is_first.then_some((event.state.level, event.state.time));
                 continue;
             }
 
@@ -201,82 +207,101 @@ impl Alerting {
         decisions
     }
 
+    /// Offers an event to the handlers of one topic, and stores the alert's new record there.
     fn update_topic(&mut self, publication: &mut Publication<'_>, topic: Name, id: &Name) -> TopicDecision {
         let event = publication.event;
-        let now = self.clock;
         self.topics.set_open(&topic, true);
 
-        let (mut alert, mut others) = self.succeeding(&topic, event, publication.alert.clone());
+        let (mut alert, mut alerts) = self.succeeding(&topic, event, publication.alert.clone());
         if let Some(ended) = self.undelivered_recovery(&topic, id) {
             alert.continue_incident(ended);
         }
 
-        // The last events of a task follow its stop.
-        let hold = |alert| self.hold(&topic, alert, now).filter(|hold| !matches!(hold, Hold::Stopped(_)));
-        let latest = self.topics.latest(&topic, id);
-        let was_held = latest.and_then(hold).is_some();
-
-        let step = Step {
-            topic: &topic,
-            id,
-            event,
-            before: latest.map_or(Level::Ok, Alert::level),
-            hold: hold(&alert),
-            was_held,
-            is_foreign: was_held
-                && latest.is_some_and(|old| old.origin == Origin::Imported && old.withheld.is_some()),
-        };
-
-        let mut verdicts = Vec::new();
-        let mut needs_sample = step.hold.is_some()
-            || self.rejoins.is_active()
-            || self.rejoins.fork.is_some()
-            || self.trial.is_running();
-
-        for handler in self.topics.handlers(&topic).to_vec() {
-            let verdict = self.offer(publication, &handler, &step, &alert);
-            if !handler.defined && alert.origin == Origin::Reported {
-                self.supersede_deleted(&topic, &handler.spec, id);
-            }
-            if let (Verdict::Acknowledged, Some(ack)) = (&verdict, &mut alert.ack) {
-                *ack.deliveries.entry(handler.spec.id.clone()).or_default() += 1;
-            }
-
-            needs_sample |=
-                alert.is_firing() && (handler.repeat.is_some() || matches!(handler.role, Role::Escalate(_)));
-            verdicts.push((handler.spec, verdict));
-        }
+        let step = self.step(&topic, id, event, &alert);
+        let verdicts = self.offer_to_handlers(publication, &step, &mut alert);
 
         let is_routed =
             *topic == *RECEIVED || verdicts.iter().any(|(_, verdict)| *verdict == Verdict::Routed);
         if is_routed && alert.is_firing() {
             alert.phase.routed.get_or_insert_with(|| event.tags.clone());
         }
-        if needs_sample {
+        if self.may_notify_later(&step, &alert) {
             alert.keep_sample(event);
         }
-
         alert.withheld = step.hold.clone().map(Box::new);
+
         self.topics.bound(&topic, &mut alert);
-        others.push(alert);
-        self.set_alerts(&topic, id, others);
+        alerts.push(alert);
+        self.set_alerts(&topic, id, alerts);
 
         let Step { before, hold, .. } = step;
         TopicDecision { topic, level_before: before, hold, handlers: verdicts }
+    }
+
+    fn step<'a>(&self, topic: &'a Name, id: &'a Name, event: &'a Event, alert: &Alert) -> Step<'a> {
+        let hold = |alert| self.hold(HoldScope::Queue, topic, alert, self.clock);
+        let latest = self.topics.latest(topic, id);
+        let was_held = latest.and_then(hold).is_some();
+        let is_silenced_import =
+            latest.is_some_and(|old| old.origin == Origin::Imported && old.withheld.is_some());
+
+        Step {
+            topic,
+            id,
+            event,
+            before: latest.map_or(Level::Ok, Alert::level),
+            hold: hold(alert),
+            was_held,
+            is_foreign: was_held && is_silenced_import,
+        }
+    }
+
+    fn offer_to_handlers(
+        &mut self,
+        publication: &mut Publication<'_>,
+        step: &Step<'_>,
+        alert: &mut Alert,
+    ) -> Vec<(Arc<HandlerSpec>, Verdict)> {
+        let mut verdicts = Vec::new();
+        for handler in self.topics.handlers(step.topic).to_vec() {
+            let verdict = self.offer(publication, &handler, step, alert);
+
+            if !handler.defined && alert.origin == Origin::Reported {
+                self.supersede_deleted(step.topic, &handler.spec, step.id);
+            }
+            if verdict == Verdict::Acknowledged
+                && let Some(ack) = &mut alert.ack
+            {
+                *ack.deliveries.entry(handler.spec.id.clone()).or_default() += 1;
+            }
+
+            verdicts.push((handler.spec, verdict));
+        }
+        verdicts
+    }
+
+    /// Whether `plan` may send this state later, for which it needs the event's points.
+    fn may_notify_later(&self, step: &Step<'_>, alert: &Alert) -> bool {
+        if step.hold.is_some() || self.mode() != MemberMode::Normal || self.trial.is_running() {
+            return true;
+        }
+
+        let has_timer =
+            |handler: &Handler| handler.repeat.is_some() || matches!(handler.role, Role::Escalate(_));
+        alert.is_firing() && self.topics.handlers(step.topic).iter().any(has_timer)
     }
 
     /// The recovery of an alert, if a receiver that identifies alerts by their tags does not have it yet.
     fn undelivered_recovery(&self, topic: &str, id: &Name) -> Option<&Alert> {
         let pinning = self.topics.handlers(topic).iter().filter(|handler| record::pins_tags(&handler.spec));
         let mut keys = pinning.filter_map(|handler| self.log.key(topic, &handler.spec.id, id));
-        let behind =
-            keys.find(|key| self.log.get(key).has != Has::Current || self.queued(key).next().is_some())?;
+        let behind = keys.find(|key| self.log.get(key).is_behind() || self.has_queued(key))?;
         let ended = self.topics.latest(topic, id).or(self.log.get(&behind).ended.as_deref());
         // An import may have no tags.
         ended.filter(|ended| !ended.is_firing() && !ended.tags.is_empty())
     }
 
-    /// Has a new record continue the one that it replaces. Also returns the firing alerts of other sources with its ID.
+    /// Carries the past of the replaced record over to a new one. Also returns the firing alerts of other sources with its ID.
     fn succeeding(&self, topic: &str, event: &Event, mut alert: Alert) -> (Alert, Vec<Alert>) {
         let known = self.topics.with_id(topic, &event.state.id);
         // A task that starts continues from the level in its topic, whoever left it there.
@@ -357,7 +382,7 @@ impl Alerting {
 
     /// Notes that an alert's source reports to this isolated member, although the state has not changed.
     pub(super) fn confirm_in_isolation(&mut self, event: &Event) {
-        let Some(fork) = self.rejoins.fork else { return };
+        let MemberMode::Isolated { fork } = self.mode() else { return };
         let revision = self.revision;
         let is_unconfirmed = |alert: &&Alert| alert.revision <= fork;
         for topic in &event.topics {
@@ -368,7 +393,9 @@ impl Alerting {
             let task = alert.source.task.clone();
             self.edit_alerts(topic, &id, |alerts| {
                 let own = alerts.iter_mut().filter(|alert| alert.source.task == task);
-                own.for_each(|alert| alert.revision = revision)
+                for alert in own {
+                    alert.revision = revision;
+                }
             });
         }
     }

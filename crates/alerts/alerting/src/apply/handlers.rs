@@ -1,9 +1,9 @@
 //! The handlers that users define on a topic.
 
 use super::{Published, Terms};
-use crate::log::{Has, Receiver};
+use crate::log::Receiver;
 use crate::record::Origin;
-use crate::{Alert, Alerting, Error};
+use crate::{Alert, Alerting, Error, HoldScope};
 use alert_types::{Handler, HandlerSpec, Role, check_topic_name};
 use model::{Level, Name};
 
@@ -20,7 +20,9 @@ impl Alerting {
 
         // It inherits the queue of a deleted handler with its ID, which lacks the events since.
         for delivery in self.outbox.of_lane(topic, &spec.id) {
-            self.key_of(&delivery).inspect(|key| self.fall_behind(key, delivery.previous_level));
+            if let Some(key) = self.key_of(&delivery) {
+                self.fall_behind(&key, delivery.previous_level);
+            }
         }
         Ok(())
     }
@@ -30,7 +32,7 @@ impl Alerting {
         topic: &Name,
         id: &Name,
         spec: &HandlerSpec,
-        terms: Terms,
+        context: Terms,
     ) -> Result<Published, Error> {
         let handler = checked(topic, spec)?;
         let before = self.handler(topic, id).filter(|handler| handler.defined);
@@ -41,11 +43,11 @@ impl Alerting {
             return Err(Error::HandlerExists(spec.id.to_string()));
         }
 
-        self.clock = terms.now;
+        self.clock = context.now;
         let published = if has_same_kind && spec.id == *id {
             Published::default()
         } else {
-            self.end_windows(topic, id, terms)
+            self.end_windows(topic, id, context)
         };
 
         if spec.id != *id {
@@ -70,11 +72,11 @@ impl Alerting {
     }
 
     /// Its queued events are still delivered. A missing handler is no error.
-    pub fn delete_handler(&mut self, topic: &Name, id: &Name, terms: Terms) -> Published {
+    pub fn delete_handler(&mut self, topic: &Name, id: &Name, context: Terms) -> Published {
         if !self.handler(topic, id).is_some_and(|handler| handler.defined) {
             return Published::default();
         }
-        let published = self.end_windows(topic, id, terms);
+        let published = self.end_windows(topic, id, context);
         self.swap_handler(topic, id, None);
         self.outbox.forget_count(topic, id);
         published
@@ -118,15 +120,14 @@ impl Alerting {
             let is_withheld = alert.origin != Origin::Imported
                 && alert.ack.is_none()
                 && alert.withheld.is_some()
-                && self.hold(topic, &alert, now).is_some();
-            let Some(key) = self.log.key(topic, &handler.spec.id, &id).filter(|_| catches_up || is_withheld)
-            else {
+                && self.hold(HoldScope::Topic, topic, &alert, now).is_some();
+            if !catches_up && !is_withheld {
                 continue;
-            };
+            }
 
+            let Some(key) = self.log.key(topic, &handler.spec.id, &id) else { continue };
             let entry = self.log.get(&key);
-            let has_nothing =
-                entry.has == Has::Current && entry.sent.is_none() && self.queued(&key).next().is_none();
+            let has_nothing = !entry.is_behind() && entry.sent.is_none() && !self.has_queued(&key);
             if has_nothing {
                 self.fall_behind(&key, Level::Ok);
             }

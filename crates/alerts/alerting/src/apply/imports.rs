@@ -1,7 +1,6 @@
-//! Completes an imported alert, of which the other server has kept only the level and the texts.
+//! Completes an imported alert, of which the other server has kept only the level, message and details.
 
-use super::queue::refusal;
-use crate::log::Has;
+use super::admission::refusal;
 use crate::record::{Origin, Source};
 use crate::{Alert, Alerting};
 use alert_types::Role;
@@ -40,20 +39,20 @@ impl Alerting {
         let event = alert.event(topic);
         let now = self.clock;
         for handler in self.topics.handlers(topic).to_vec() {
+            if refusal(&handler, &event, Level::Ok, now).is_some() {
+                continue;
+            }
+
             match &handler.role {
-                _ if refusal(&handler, &event, Level::Ok, now).is_some() => {}
                 Role::Route => alert.phase.routed = Some(alert.tags.clone()),
                 Role::Escalate(escalate) => {
+                    let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
                     let escalated = self.topics.level(&escalate.topic, id);
-                    let key =
-                        self.log.key(topic, &handler.spec.id, id).filter(|_| escalated != alert.level());
-                    if let Some(key) = key.filter(|key| self.log.get(key).has == Has::Current) {
-                        self.log.edit(&key, |entry| {
-                            (entry.has, entry.since) = (Has::Level(escalated), Some(now))
-                        });
+                    if escalated != alert.level() {
+                        self.start_escalation_timer(&key, escalated);
                     }
                 }
-                _ => {}
+                Role::Deliver | Role::Publish(_) | Role::Aggregate(_) => {}
             }
         }
     }

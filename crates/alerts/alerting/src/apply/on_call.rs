@@ -2,7 +2,7 @@
 
 use crate::record::Selected;
 use crate::{Alerting, Error, Hold};
-use alert_types::{Ack, Silence, SilenceSpec, SilenceState};
+use alert_types::{Ack, AlertKey, Silence, SilenceSpec, SilenceState};
 use model::{Name, Time};
 use std::collections::BTreeMap;
 
@@ -81,9 +81,13 @@ impl Alerting {
         Ok(())
     }
 
-    pub fn unacknowledge(&mut self, alerts: &[(Name, Name)]) {
+    pub fn unacknowledge(&mut self, alerts: &[AlertKey]) {
         for (topic, id) in alerts {
-            self.edit_alerts(topic, id, |alerts| alerts.iter_mut().for_each(|alert| alert.ack = None));
+            self.edit_alerts(topic, id, |alerts| {
+                for alert in alerts {
+                    alert.ack = None;
+                }
+            });
         }
     }
 }

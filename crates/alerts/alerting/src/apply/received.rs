@@ -24,11 +24,11 @@ impl Alerting {
     /// Whether [`Self::receive`] would only move the alert's deadline.
     pub fn is_renewal(&self, report: &Event) -> bool {
         let known = self.topics.latest(RECEIVED, &report.state.id).filter(|known| known.is_firing());
-        self.rejoins.fork.is_none() && known.is_some_and(|known| renewed(known, report) == *known)
+        !self.mode().is_isolated() && known.is_some_and(|known| renewed(known, report) == *known)
     }
 
     /// Takes alerts, each with the time at which it expires. Those whose level the topic has are only renewed.
-    pub fn receive(&mut self, alerts: &[(Arc<Event>, Time)], terms: Terms) -> Result<Published, Error> {
+    pub fn receive(&mut self, alerts: &[(Arc<Event>, Time)], context: Terms) -> Result<Published, Error> {
         let is_new = |state: &EventState| {
             state.level != Level::Ok && self.deadlines.get(&state.id.as_str().into()).is_none()
         };
@@ -38,7 +38,8 @@ impl Alerting {
             return Err(Error::TooManyAlerts(RECEIVED_MAX));
         }
 
-        let current = alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, terms.now));
+        let current =
+            alerts.iter().filter(|(event, _)| !self.is_of_past_occurrence(&event.state, context.now));
         let current: BTreeMap<&str, _> =
             current.map(|(event, until)| (event.state.id.as_str(), (event, *until))).collect();
         let topic = Name::from(RECEIVED);
@@ -47,7 +48,7 @@ impl Alerting {
         for (id, (event, until)) in current {
             let level = event.state.level;
             if level != self.topics.level(RECEIVED, id) {
-                published.append(self.publish_own(Event::clone(event), terms, |_| ()));
+                published.append(self.publish_own(Event::clone(event), context, |_| ()));
             } else if let Some(known) = self.topics.latest(RECEIVED, id).filter(|known| known.is_firing()) {
                 let renewed = renewed(known, event);
                 if renewed != *known {
@@ -74,9 +75,9 @@ impl Alerting {
     }
 
     /// Ends the alerts that were not renewed in time.
-    pub fn expire_received(&mut self, terms: Terms) -> Published {
+    pub fn expire_received(&mut self, context: Terms) -> Published {
         let mut published = Published::default();
-        for (deadline, id) in self.deadlines.due(terms.now).take(EXPIRED_MAX).cloned().collect::<Vec<_>>() {
+        for (deadline, id) in self.deadlines.due(context.now).take(EXPIRED_MAX).cloned().collect::<Vec<_>>() {
             self.deadlines.set(&id, None);
             let Some(alert) = self.topics.latest(RECEIVED, &id).filter(|alert| alert.is_firing()) else {
                 continue;
@@ -85,7 +86,7 @@ impl Alerting {
             let state =
                 EventState { time: deadline, duration, level: Level::Ok, ..EventState::clone(&alert.state) };
             let event = received::event(state, alert.level(), alert.tags.clone(), Vec::new());
-            published.append(self.publish_own(event, terms, |ended| ended.origin = Origin::Ended));
+            published.append(self.publish_own(event, context, |ended| ended.origin = Origin::Ended));
         }
         published
     }

@@ -7,7 +7,7 @@ use crate::received::{self, RECEIVED};
 use crate::record::{Origin, Phase};
 use crate::rejoin::{BUILT_IN, Report};
 use crate::resets::Reset;
-use crate::{Alert, Alerting, Hold};
+use crate::{Alert, Alerting, Hold, HoldScope};
 use alert_types::{AlertKey, Delivery, Handler, Role};
 use model::{Event, EventState, Level, Name, Purpose, TagSet, Time};
 use std::collections::BTreeSet;
@@ -20,31 +20,35 @@ const COUNTS: &str = "stats";
 
 impl Alerting {
     /// Raises the alert about the isolation. It ends in the merge, because the cluster does not have it.
-    pub fn isolate(&mut self, member: &Name, terms: Terms) -> Published {
+    pub fn isolate(&mut self, member: &Name, context: Terms) -> Published {
         self.rejoins.fork = Some(self.revision - 1);
         self.rejoins.members.clear();
+
         // Another member was rejoining, and knows better of these.
         let awaited =
             self.rejoins.unconfirmed.iter().filter(|((topic, id), _)| self.awaits_backfill(topic, id));
         let awaited: Vec<_> = awaited.map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
         awaited.iter().for_each(|(key, _)| _ = self.rejoins.unconfirmed.remove(key));
-        let mut published = self.confirm_all(terms);
-        awaited
-            .into_iter()
-            .for_each(|((topic, id), unconfirmed)| *self.rejoins.mark(&topic, &id) = unconfirmed);
+
+        let mut published = self.confirm_all(context);
+        for ((topic, id), unconfirmed) in awaited {
+            *self.rejoins.mark(&topic, &id) = unconfirmed;
+        }
+
         let state = EventState {
             id: format!("{ISOLATED}{member}"),
             message: format!("Farad member {member} is isolated from its cluster"),
             details: "It alerts only on the points that it receives itself. It raises no deadman alerts for groups that \
                       write to other members. Run kapacitorctl status, and restore quorum.".to_owned(),
-            time: terms.now,
+            time: context.now,
             duration: 0,
             level: Level::Critical,
         };
+
         let tags = TagSet::new([("alertname", "isolated"), ("member", &**member)]);
         let event =
             Event { topics: vec![BUILT_IN.into()], ..received::event(state, Level::Ok, tags, Vec::new()) };
-        published.append(self.publish_own(event, terms, |_| ()));
+        published.append(self.publish_own(event, context, |_| ()));
         published
     }
 
@@ -59,6 +63,7 @@ impl Alerting {
         if self.rejoins.fork.is_none() || self.rejoins.unconfirmed.is_empty() {
             return;
         }
+
         let topics =
             event.topics.iter().flat_map(|topic| self.downstream(topic).into_iter().chain([topic.clone()]));
         for key in topics.map(|topic| (topic, Name::from(event.state.id.as_str()))).collect::<Vec<_>>() {
@@ -73,9 +78,11 @@ impl Alerting {
 
     /// Ends the isolation of a member that becomes a new cluster.
     pub fn end_isolation(&mut self) {
-        (self.rejoins.fork, self.rejoins.has_changed) = (None, true);
+        self.rejoins.fork = None;
+        self.rejoins.has_changed = true;
         self.rejoins.unconfirmed.retain(|_, _| false);
         self.holds.changed.insert(Hold::Unconfirmed);
+
         let firing =
             self.topics.iter().flat_map(|(name, topic)| topic.firing().map(move |(_, alert)| (name, alert)));
         let own = firing.filter(|(_, alert)| is_built_in(alert) && alert.state.id.starts_with(ISOLATED));
@@ -103,6 +110,7 @@ impl Alerting {
                 }
             }
         }
+
         let groups = self.log.entries().iter().filter(|(_, entry)| entry.listing.is_some() && is_new(entry));
         reports.extend(groups.map(|(key, entry)| Report::Group(key.clone(), entry.clone())));
         reports
@@ -116,6 +124,7 @@ impl Alerting {
         let sent = |entry: &LogEntry| {
             entry.sent.filter(|_| has_sent).map(|sent| Sent { member, isolated: true, ..sent })
         };
+
         for report in reports {
             match report {
                 Report::Alert { topic, alert, deadline, entries } => {
@@ -124,11 +133,15 @@ impl Alerting {
                         self.deadlines.set(&alert.state.id.as_str().into(), *deadline);
                     }
                     for (key, entry) in entries {
-                        sent(entry).inspect(|sent| self.merge_handler(key, alert, entry, *sent, fork));
+                        if let Some(sent) = sent(entry) {
+                            self.merge_handler(key, alert, entry, sent, fork);
+                        }
                     }
                 }
                 Report::Group(key, entry) => {
-                    _ = sent(entry).inspect(|sent| self.merge_group(key, entry, *sent, fork))
+                    if let Some(sent) = sent(entry) {
+                        self.merge_group(key, entry, sent, fork);
+                    }
                 }
             }
         }
@@ -144,6 +157,7 @@ impl Alerting {
             unconfirmed.began = Some((alert.phase.event_time, alert.phase.since));
             unconfirmed.acknowledged = alert.ack.as_ref().map(|ack| ack.level);
         }
+
         let is_derived =
             (alert.source.task.is_empty() || alert.origin == Origin::Escalated) && !is_built_in(alert);
         let is_later = self.topics.latest(topic, &id).is_none_or(|ours| ours.state.time < alert.state.time);
@@ -152,14 +166,18 @@ impl Alerting {
         if is_adopted && is_deadman {
             self.reset_node(topic, &id, alert);
         }
+
         if is_adopted {
             let since = alert.phase.since.min(self.clock);
             let phase =
                 Phase { since, first_since: alert.phase.first_since.min(since), ..alert.phase.clone() };
             let mut adopted = Alert { phase, ack: None, ..alert.clone() };
-            self.topics.latest(topic, &id).inspect(|ours| adopted.succeed(ours));
+            if let Some(ours) = self.topics.latest(topic, &id) {
+                adopted.succeed(ours);
+            }
             self.adopt(topic, adopted);
         }
+
         // Each side has escalated only what it saw.
         let escalations =
             self.topics.handlers(topic).iter().filter(|handler| matches!(handler.role, Role::Escalate(_)));
@@ -167,7 +185,8 @@ impl Alerting {
             escalations.filter_map(|handler| self.log.key(topic, &handler.spec.id, &id)).collect::<Vec<_>>()
         {
             self.log.edit(&key, |entry| {
-                (entry.has, entry.ended) = (Has::Unknown(0), Some(Box::new(alert.retracted())))
+                entry.has = Has::Unknown(0);
+                entry.ended = Some(Box::new(alert.retracted()));
             });
         }
         is_adopted
@@ -191,7 +210,7 @@ impl Alerting {
         self.put_alert(topic, Alert { revision: self.revision, ..alert });
     }
 
-    /// The cluster's last delivery, if it may have arrived after that of the member. Their clocks cannot tell.
+    /// The cluster's last delivery, if it may have arrived after that of the member. Their clocks cannot decide that.
     fn concurrent(&self, key: &GroupKey, theirs: &Sent, fork: u64) -> Option<Sent> {
         let Some(ours) = self.log.get(key).sent else {
             let may_be_pruned = self.log.receivers().get(&key.receiver)?.pruned > fork;
@@ -211,6 +230,7 @@ impl Alerting {
     fn merge_handler(&mut self, key: &GroupKey, alert: &Alert, reported: &LogEntry, theirs: Sent, fork: u64) {
         let Some(subscription) = self.subscription(key.receiver) else { return };
         let concurrent = self.concurrent(key, &theirs, fork);
+
         // A receiver that deduplicates may have dropped the last notification of either side, if the sides have sent different
         // sequences or events went back in time. Each side has also grouped only the alerts that it saw.
         let is_uncertain = concurrent
@@ -219,22 +239,30 @@ impl Alerting {
             || reported.doubts > 0
             || is_grouping(subscription.handler)
             || matches!(self.log.get(key).has, Has::Unknown(_));
+
         let queued: Vec<Delivery> = self.queued(key).collect();
-        let superseded =
-            queued.iter().rposition(|one| one.event.state.time <= theirs.time).map_or(0, |last| last + 1);
+        let superseded = queued
+            .iter()
+            .rposition(|delivery| delivery.event.state.time <= theirs.time)
+            .map_or(0, |last| last + 1);
+
         let has = if is_uncertain && superseded == queued.len() {
             Has::Unknown(self.revision)
         } else {
             Has::Level(theirs.level)
         };
+
         for delivery in &queued[..superseded] {
             // One that is in flight is reported as late.
             self.outbox.withdraw(delivery.id);
             self.note_missed(key, &delivery.event, has);
         }
+
         let sent = self.merged(theirs, concurrent);
         self.log.edit(key, |entry| {
-            (entry.sent, entry.has, entry.ended) = (Some(sent), has, Some(Box::new(alert.retracted())))
+            entry.sent = Some(sent);
+            entry.has = has;
+            entry.ended = Some(Box::new(alert.retracted()));
         });
     }
 
@@ -244,6 +272,7 @@ impl Alerting {
         else {
             return;
         };
+
         let concurrent = self.concurrent(key, &theirs, fork);
         let mut ours = self.log.get(key).listed().to_vec();
         listing.incident.merge(self.log.get(key).incident());
@@ -255,39 +284,51 @@ impl Alerting {
             let may_be_missing =
                 self.log.get(key).sent.is_some_and(|sent| sent.index > fork && !sent.isolated);
             ours.retain(|(_, listed)| may_be_missing || !listed.is_confirmed);
-            ours.iter_mut().for_each(|(_, listed)| listed.is_confirmed = false);
+            for (_, listed) in ours.iter_mut() {
+                listed.is_confirmed = false;
+            }
             listing.include(ours);
         }
+
         let sent = self.merged(theirs, concurrent);
-        self.log.edit(key, |entry| (entry.sent, entry.listing) = (Some(sent), Some(listing)));
+        self.log.edit(key, |entry| {
+            entry.sent = Some(sent);
+            entry.listing = Some(listing);
+        });
     }
 
     /// The points of a member are processed, or the cluster no longer waits for them.
-    pub fn end_rejoin(&mut self, member: u64, terms: Terms) -> Published {
+    pub fn end_rejoin(&mut self, member: u64, context: Terms) -> Published {
         self.rejoins.has_changed = true;
         let was_last = self.rejoins.members.remove(&member).is_some() && !self.rejoins.is_active();
-        if was_last { self.confirm_all(terms) } else { Published::default() }
+        if was_last { self.confirm_all(context) } else { Published::default() }
     }
 
     /// Summaries and escalations are corrected here, so that their own receivers are compared with the right state.
-    fn confirm_all(&mut self, terms: Terms) -> Published {
-        let (mut published, mut windows) = (Published::default(), BTreeSet::new());
+    fn confirm_all(&mut self, context: Terms) -> Published {
+        let mut published = Published::default();
+        let mut windows = BTreeSet::new();
         let alerts: Vec<_> =
             self.rejoins.unconfirmed.iter().map(|(key, unconfirmed)| (key.clone(), *unconfirmed)).collect();
+
         for ((topic, id), unconfirmed) in &alerts {
             let latest = self.topics.latest(topic, id);
             let level = latest.map_or(Level::Ok, Alert::level);
-            let is_held =
-                latest.is_some_and(|alert| alert.is_firing() && self.hold(topic, alert, terms.now).is_some());
+            let is_held = latest.is_some_and(|alert| {
+                alert.is_firing() && self.hold(HoldScope::Topic, topic, alert, context.now).is_some()
+            });
+
             // The backfill has only just reproduced a level that the member has had for longer.
             let began = unconfirmed
                 .began
                 .filter(|(time, _)| latest.is_some_and(|alert| alert.phase.event_time == *time));
+
             if let Some((_, time)) =
                 unconfirmed.ignored.filter(|(ignored, _)| level.max(*ignored) != Level::Ok)
             {
                 self.resets.put(topic, id, Reset::to(latest.map(|alert| &*alert.state), time, self.revision));
             }
+
             for handler in self.topics.handlers(topic).to_vec() {
                 let Some(key) = self.log.key(topic, &handler.spec.id, id) else { continue };
                 if let Role::Escalate(escalate) = &handler.role
@@ -298,24 +339,29 @@ impl Alerting {
                         entry.since = entry.since.into_iter().chain(began.map(|(_, since)| since)).min();
                     });
                     if level == Level::Ok {
-                        published.append(self.forward(&key, level, terms));
+                        published.append(self.forward(&key, level, context));
                     }
                 } else if is_grouping(&handler)
                     && !is_held
                     && self.log.get(&key).sent.is_some_and(|sent| sent.isolated)
                 {
-                    self.forward(&key, level, terms);
+                    self.forward(&key, level, context);
                     windows.insert((topic.clone(), handler.spec.id.clone()));
                 }
             }
         }
-        windows.iter().for_each(|lane| published.append(self.close_window(lane, terms)));
+
+        for lane in windows.iter() {
+            published.append(self.close_window(lane, context));
+        }
+
         self.rejoins.unconfirmed.retain(|_, _| false);
         let closed = self
             .log
             .entries()
             .iter()
             .filter(|(_, entry)| entry.listing.is_some() && entry.listed().is_empty());
+
         let keys = alerts.iter().flat_map(|((topic, id), _)| self.log.keys(topic, id));
         for key in keys.chain(closed.map(|(key, _)| key.clone())).collect::<Vec<_>>() {
             // A new owner must not doubt the recoveries that backfilled points have just reproduced.
@@ -325,6 +371,7 @@ impl Alerting {
             self.tidy(&key);
             self.log.touched.insert(key);
         }
+
         self.rejoins.has_changed = true;
         self.holds.changed.insert(Hold::Unconfirmed);
         published

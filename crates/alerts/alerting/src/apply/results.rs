@@ -8,7 +8,7 @@ use crate::results::{Content, Outcome, PlanResult};
 use crate::scripts::task_of_topic;
 use crate::subscription::Mode;
 use crate::{Alert, Alerting};
-use alert_types::{Delivery, DeliveryId, HandlerSpec, RECEIVER_PREFIX};
+use alert_types::{Delivery, DeliveryId, HandlerSpec};
 use model::{Event, Level, Name, Time};
 use std::sync::Arc;
 
@@ -27,36 +27,46 @@ impl Alerting {
             self.outbox.remove(*id);
             ends_script |= self.topics.get(&delivery.topic).is_some_and(|topic| topic.is_stopped());
 
-            let Some(key) = self.key_of(&delivery) else { continue };
-            let level = delivery.event.state.level;
-            let time = delivery.event.state.time;
-            let index = self.revision;
-            let is_its_state = |alert: &&Alert| (alert.level(), alert.state.time) == (level, time);
-
-            let made = self
-                .topics
-                .latest(&delivery.topic, &key.group)
-                .filter(is_its_state)
-                .map_or(0, |alert| alert.revision);
-
-            let is_isolated = self.rejoins.fork.is_some();
-            self.log.edit(&key, |entry| {
-                // The merge must know if events went back in time.
-                let newest = entry.sent.filter(|_| is_isolated).map_or(time, |sent| sent.time.max(time));
-                let went_back = is_isolated && (newest > time || entry.doubts > 0);
-                let history = entry.history_after(level, time);
-                entry.sent = Some(Sent { level, time: newest, at, index, member, isolated: false, history });
-                (entry.doubts, entry.failure) = (went_back.into(), None);
-                if entry.has != Has::Current {
-                    entry.has = after_delivery(entry.has, level, made);
-                }
-            });
-            self.tidy(&key);
+            if let Some(key) = self.key_of(&delivery) {
+                self.record_event(&key, &delivery, member, at);
+                self.tidy(&key);
+            }
         }
 
         if ends_script {
             self.remove_left_topics();
         }
+    }
+
+    /// Enters the delivery of a queued event in the log.
+    fn record_event(&mut self, key: &GroupKey, delivery: &Delivery, member: u64, at: Time) {
+        let level = delivery.event.state.level;
+        let time = delivery.event.state.time;
+        let entry = self.log.get(key);
+        let history = entry.history_after(level, time);
+        let mut sent = Sent { level, time, at, index: self.revision, member, isolated: false, history };
+
+        // If an isolated member's events go back in time, a key may have been used twice. The merge must know that.
+        let mut went_back = false;
+        if self.mode().is_isolated() {
+            sent.time = entry.sent.map_or(time, |last| last.time.max(time));
+            went_back = sent.time > time || entry.doubts > 0;
+        }
+
+        // The index at which an event was made is known only while it is the alert's state.
+        let made = match self.topics.latest(&delivery.topic, &key.group) {
+            Some(alert) if alert.level() == level && alert.state.time == time => alert.revision,
+            _ => 0,
+        };
+
+        self.log.edit(key, |entry| {
+            entry.sent = Some(sent);
+            entry.doubts = went_back.into();
+            entry.failure = None;
+            if entry.is_behind() {
+                entry.has = after_delivery(entry.has, level, made);
+            }
+        });
     }
 
     /// Takes deliveries that had left their queues when they succeeded. They may have arrived after later ones.
@@ -67,7 +77,7 @@ impl Alerting {
             let index = self.revision;
             let Some(topic) = self.topic_of_receiver(topic, handler, &id) else { continue };
             let Some(key) = self.log.key(&topic, &handler.id, &id) else { continue };
-            if self.topics.level(&topic, &id) != level || self.log.get(&key).has != Has::Current {
+            if self.topics.level(&topic, &id) != level || self.log.get(&key).is_behind() {
                 let pending = self.queued(&key).next_back().map(|last| last.event);
                 let ended = || Arc::new(Alert::new(event, index, self.clock).retracted().event(&topic));
                 self.note_missed(&key, &pending.unwrap_or_else(ended), Has::Unknown(index));
@@ -95,8 +105,8 @@ impl Alerting {
     }
 
     /// Takes the results of a member's plans.
-    pub fn record(&mut self, member: u64, results: &[PlanResult], terms: Terms) -> Published {
-        self.clock = terms.now;
+    pub fn record(&mut self, member: u64, results: &[PlanResult], context: Terms) -> Published {
+        self.clock = context.now;
         let mut published = Published::default();
         for PlanResult { key, at, outcome } in results {
             if !self.log.receivers().contains_key(&key.receiver) {
@@ -111,11 +121,14 @@ impl Alerting {
                 Outcome::Skipped(content) => self.record_skipped(key, content),
                 Outcome::Dropped(content, reason, error) => {
                     self.record_skipped(key, content);
-                    self.log.edit(key, |entry| (entry.since, entry.failure) = (Some(*at), None));
+                    self.log.edit(key, |entry| {
+                        entry.since = Some(*at);
+                        entry.failure = None;
+                    });
                     self.note_lost_plan(key, content, *reason, error);
                 }
-                Outcome::Forward(level) => published.append(self.forward(key, *level, terms)),
-                Outcome::Summarize(first) => published.append(self.summarize_from(*first, terms)),
+                Outcome::Forward(level) => published.append(self.forward(key, *level, context)),
+                Outcome::Summarize(first) => published.append(self.summarize_from(*first, context)),
                 Outcome::Failing(failure) => {
                     self.log.edit(key, |entry| entry.failure = failure.clone().map(Box::new))
                 }
@@ -151,7 +164,11 @@ impl Alerting {
             self.note_caught_up(key, level);
         }
 
-        self.log.edit(key, |entry| (entry.sent, entry.doubts, entry.failure) = (Some(sent), 0, None));
+        self.log.edit(key, |entry| {
+            entry.sent = Some(sent);
+            entry.doubts = 0;
+            entry.failure = None;
+        });
     }
 
     fn record_doubt(&mut self, key: &GroupKey, content: &Content) {
@@ -193,53 +210,61 @@ impl Alerting {
     }
 
     /// Gives the current state of an alert to the topic of an `escalate` handler, or to the window of an `aggregate`.
-    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, terms: Terms) -> Published {
-        let entry = self.log.get(key);
-        let found = self.subscription(key.receiver).and_then(|subscription| {
-            let alert = self.handler_alert(subscription.topic, key, terms.now)?;
-            Some((subscription, alert.clone(), entry.level_instead_of(level)?))
-        });
-
-        let Some((subscription, alert, previous_level)) =
-            found.filter(|(_, alert, _)| alert.level() == level)
-        else {
+    pub(super) fn forward(&mut self, key: &GroupKey, level: Level, context: Terms) -> Published {
+        let Some(subscription) = self.subscription(key.receiver) else { return Published::default() };
+        let Some(alert) = self.handler_alert(subscription.topic, key, context.now) else {
             return Published::default();
         };
 
-        if let Mode::Escalation(escalate) = subscription.mode {
-            let event = alert.event(&escalate.topic);
-            // The plan may have crossed an acknowledgement.
-            if alert.ack.is_some() {
-                return Published::default();
-            }
-
-            self.settle(key);
-            let time = alert.state.time;
-            let index = self.revision;
-            self.log.edit(key, |entry| {
-                entry.sent =
-                    Some(Sent { level, time, at: terms.now, index, member: 0, isolated: false, history: 0 })
-            });
-
-            return self.publish_own(event, terms, |copy| {
-                (copy.source, copy.annotations) = (alert.source, alert.annotations);
-                if copy.origin == Origin::Reported {
-                    copy.origin = Origin::Escalated;
-                }
-            });
+        // Since the plan, the receiver may have caught up, or the alert may have changed.
+        let Some(previous_level) = self.log.get(key).level_instead_of(level) else {
+            return Published::default();
+        };
+        if alert.level() != level {
+            return Published::default();
         }
 
+        if let Mode::Escalation(escalate) = subscription.mode {
+            let event = alert.event(&escalate.topic);
+            return self.escalate(key, alert.clone(), event, context);
+        }
+
+        let event = Arc::new(alert.event(subscription.topic));
         let topic = subscription.topic.clone();
         let handler = subscription.handler.spec.clone();
-        self.outbox.push(
-            Arc::new(alert.event(&topic)),
-            vec![New { topic, handler, previous_level }],
-            terms.now,
-        );
+        self.outbox.push(event, vec![New { topic, handler, previous_level }], context.now);
 
         self.settle(key);
         self.note_caught_up(key, level);
         Published::default()
+    }
+
+    /// Publishes the copy of an alert in the topic that it escalates to.
+    fn escalate(&mut self, key: &GroupKey, alert: Alert, event: Event, context: Terms) -> Published {
+        // The acknowledgement may have been committed after the plan was made.
+        if alert.ack.is_some() {
+            return Published::default();
+        }
+
+        let sent = Sent {
+            level: alert.level(),
+            time: alert.state.time,
+            at: context.now,
+            index: self.revision,
+            member: 0,
+            isolated: false,
+            history: 0,
+        };
+        self.settle(key);
+        self.log.edit(key, |entry| entry.sent = Some(sent));
+
+        self.publish_own(event, context, |copy| {
+            copy.source = alert.source;
+            copy.annotations = alert.annotations;
+            if copy.origin == Origin::Reported {
+                copy.origin = Origin::Escalated;
+            }
+        })
     }
 
     /// The level of a handler's alert.
@@ -252,12 +277,11 @@ impl Alerting {
 
     /// Settles an entry that has caught up, and removes one that nothing needs any more.
     pub(super) fn tidy(&mut self, key: &GroupKey) {
-        let Some(topic) = self.log.receivers().get(&key.receiver).map(|receiver| receiver.topic.clone())
-        else {
-            return;
-        };
+        let Some(receiver) = self.log.receivers().get(&key.receiver) else { return };
+        let is_routed = receiver.kind().is_routed();
+        let topic = receiver.topic.clone();
 
-        if self.queued(key).next().is_some() || self.rejoins.get(&topic, &key.group).is_some() {
+        if self.has_queued(key) || self.rejoins.get(&topic, &key.group).is_some() {
             return;
         }
         if self.log.get(key).has == Has::Level(self.topics.level(&topic, &key.group)) {
@@ -265,12 +289,11 @@ impl Alerting {
         }
 
         let entry = self.log.get(key);
-        let is_needed = if topic.starts_with(RECEIVER_PREFIX) {
+        let is_needed = if is_routed {
             // The merge must learn of the groups that an isolated member has closed.
-            !entry.listed().is_empty() || entry.failure.is_some() || self.rejoins.fork.is_some()
+            !entry.listed().is_empty() || entry.failure.is_some() || self.mode().is_isolated()
         } else {
-            self.topics.latest(&topic, &key.group).is_some()
-                || entry.has != Has::Current && entry.ended.is_some()
+            self.topics.latest(&topic, &key.group).is_some() || entry.is_behind() && entry.ended.is_some()
         };
 
         if !is_needed {

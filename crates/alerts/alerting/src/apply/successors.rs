@@ -13,8 +13,8 @@ fn own_handlers(topic: Option<&Topic>) -> impl Iterator<Item = &Handler> + Clone
     topic.into_iter().flat_map(Topic::script_handlers)
 }
 
-pub(super) fn is_same_receiver(one: &HandlerSpec, other: &HandlerSpec) -> bool {
-    (&one.kind, &one.options) == (&other.kind, &other.options)
+pub(super) fn is_same_receiver(old: &HandlerSpec, new: &HandlerSpec) -> bool {
+    (&old.kind, &old.options) == (&new.kind, &new.options)
 }
 
 impl Alerting {
@@ -25,7 +25,7 @@ impl Alerting {
         let all = self.topics.get(topic).into_iter().flat_map(Topic::handlers);
         let mut used: BTreeSet<Name> = all.map(|handler| handler.spec.id.clone()).collect();
         let mut ids: Vec<Option<Name>> = vec![None; handlers.len()];
-        let is_same_kind = |one: &HandlerSpec, other: &HandlerSpec| one.kind == other.kind;
+        let is_same_kind = |old: &HandlerSpec, new: &HandlerSpec| old.kind == new.kind;
         for is_successor in [is_same_receiver, is_same_kind] {
             for (id, new) in ids.iter_mut().zip(&*handlers).filter(|(id, _)| id.is_none()) {
                 let found = old.iter().position(|old| is_successor(old, &new.spec));
@@ -55,7 +55,7 @@ impl Alerting {
             let same = own_handlers(self.topics.get(&old)).find(|old| is_same_receiver(&old.spec, handler));
             let Some(old) = same.and_then(|same| self.log.key(&old, &same.spec.id, id)) else { continue };
             let queued: Vec<_> = self.queued(&old).collect();
-            if queued.is_empty() && self.log.get(&old).has == Has::Current {
+            if queued.is_empty() && !self.log.get(&old).is_behind() {
                 continue;
             }
 

@@ -1,7 +1,7 @@
 //! What starting, stopping, renaming and deleting a task does to its topics and alerts.
 
 use crate::hold::RELOAD_GRACE;
-use crate::log::{Has, Receiver};
+use crate::log::Receiver;
 use crate::record::Source;
 use crate::scripts::{DELETED, TaskState, task_of_topic, topic_prefix};
 use crate::{Alert, Alerting, Error, Hold, Topic};
@@ -45,12 +45,16 @@ impl Alerting {
                 for (topic, handlers) in topics {
                     self.open_topic(&topic, handlers);
                     // Nodes that begin without state take their levels from the topics.
-                    for id in self.resets.of_topic(&topic).into_iter().filter(|_| is_from_scratch) {
-                        self.resets.take(&topic, &id);
+                    if is_from_scratch {
+                        for id in self.resets.of_topic(&topic) {
+                            self.resets.take(&topic, &id);
+                        }
                     }
                 }
 
-                self.holds.release_inhibitors(&task, held_until, |_| is_from_scratch);
+                if is_from_scratch {
+                    self.holds.release_inhibitors(&task, held_until, |_| true);
+                }
             }
             TaskChange::Stopped(task) => {
                 self.holds.release_inhibitors(&task, held_until, |_| true);
@@ -122,11 +126,7 @@ impl Alerting {
             self.rename_topic(&topic, &topic.replacen(&topic_prefix(from), &topic_prefix(to), 1).into());
         }
 
-        let firing = self
-            .topics
-            .iter()
-            .flat_map(|(name, topic)| topic.firing().map(move |(id, alert)| (name, id, alert)));
-        let own = firing.filter(|(.., alert)| alert.source.task == *from);
+        let own = self.topics.firing().filter(|(.., alert)| alert.source.task == *from);
         for (topic, id) in own.map(|(topic, id, _)| (topic.clone(), id.clone())).collect::<Vec<_>>() {
             self.edit_alerts(&topic, &id, |alerts| {
                 alerts.retain(|alert| alert.source.task != *to);
@@ -245,7 +245,7 @@ impl Alerting {
     /// Whether the receivers of a stopped script have incidents that are open, or not known to be closed.
     fn owes_recoveries(&self, name: &Name) -> bool {
         let Some(topic) = self.topics.get(name).filter(|topic| topic.is_stopped()) else { return false };
-        let is_behind = |id| self.log.of_receiver(id).any(|(_, entry)| entry.has != Has::Current);
+        let is_behind = |id| self.log.of_receiver(id).any(|(_, entry)| entry.is_behind());
         topic.firing().next().is_some()
             || self.log.ids_of(name).into_iter().any(is_behind)
             || !self.outbox.waiting_handlers(name).is_empty()

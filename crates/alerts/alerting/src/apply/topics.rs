@@ -1,8 +1,9 @@
 //! Changes of topics that notify nobody: imports, closing, deletion and eviction.
 
-use crate::log::Has;
+use crate::log::EntryKind;
 use crate::record::Origin;
-use crate::{Alert, Alerting, Hold, RECOVERED_MAX, Topic, received};
+use crate::{Alert, Alerting, Hold, HoldScope, RECOVERED_MAX, Topic, received};
+use alert_types::AlertKey;
 use model::{Event, EventState, Level, Name, TagSet, Time};
 use std::collections::BTreeSet;
 
@@ -25,7 +26,7 @@ impl Alerting {
         self.clock = now.unwrap_or(self.clock);
         let mut alert = self.imported(topic, state);
         self.topics.set_open(topic, true);
-        let hold = now.and_then(|now| self.hold(topic, &alert, now));
+        let hold = now.and_then(|now| self.hold(HoldScope::Topic, topic, &alert, now));
         alert.withheld = hold.filter(|hold| matches!(hold, Hold::Silenced(_))).map(Box::new);
         self.put_alert(topic, alert);
     }
@@ -48,7 +49,7 @@ impl Alerting {
         let ended = self.topics.latest(topic, id).filter(|alert| !alert.is_firing()).cloned();
         self.set_alerts(topic, id, Vec::new());
         for key in self.log.keys(topic, id) {
-            if self.log.get(&key).has != Has::Current {
+            if self.log.get(&key).is_behind() {
                 self.log.edit(&key, |entry| {
                     entry.ended = ended.clone().map(|alert| Box::new(Alert { sample: None, ..alert }))
                 });
@@ -74,19 +75,25 @@ impl Alerting {
             let name = name.clone();
             for ((is_firing, _), id) in oldest {
                 self.forget(&name, &id);
-                evicted.extend(is_firing.then(|| (name.clone(), id)));
+                if is_firing {
+                    evicted.insert((name.clone(), id));
+                }
             }
         }
 
-        // A routed group would take a missing alert for a recovered one.
+        if !evicted.is_empty() {
+            self.unlist(&evicted);
+        }
+    }
+
+    /// Removes evicted alerts from the logs of routed groups, which would take a missing alert for a recovered one.
+    fn unlist(&mut self, evicted: &BTreeSet<AlertKey>) {
         let groups =
-            self.log.entries().iter().filter(|(_, entry)| !evicted.is_empty() && entry.listing.is_some());
+            self.log.entries().iter().filter(|(_, entry)| matches!(entry.kind(), EntryKind::Group(_)));
         for key in groups.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.log.edit(&key, |entry| {
                 if let Some(listing) = &mut entry.listing {
-                    listing.alerts.retain(|(_, listed)| {
-                        !evicted.contains(&(listed.key.topic.clone(), listed.key.id.clone()))
-                    });
+                    listing.alerts.retain(|(_, listed)| !evicted.contains(&listed.key.event_key()));
                 }
             });
             self.tidy(&key);

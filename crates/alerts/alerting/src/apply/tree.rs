@@ -2,8 +2,8 @@
 
 use crate::Alerting;
 use crate::log::{Listing, Receiver};
-use crate::subscription::{Tree, compile_routes, receiver_topic};
-use alert_types::Role;
+use crate::subscription::{Tree, compile_routes};
+use alert_types::{Role, receiver_topic};
 use model::Name;
 use routing::{Integration, Route};
 use serde_json::Value;
@@ -21,7 +21,7 @@ fn endpoints(tree: Option<&Tree>) -> Vec<Endpoint<'_>> {
     let all = routes
         .receivers
         .iter()
-        .flat_map(|(name, integrations)| integrations.iter().map(move |one| (name, one)));
+        .flat_map(|(name, integrations)| integrations.iter().map(move |integration| (name, integration)));
 
     all.map(|(name, integration)| Endpoint {
         topic: receiver_topic(name),
@@ -70,7 +70,7 @@ fn has_taken_over_routes(old: &Endpoint<'_>, new: &Endpoint<'_>) -> bool {
     !before.is_empty() && before.iter().all(|route| after.contains(route))
 }
 
-fn has_same_address(one: &Value, other: &Value) -> bool {
+fn has_same_address(old: &Value, new: &Value) -> bool {
     let keys = [
         "url",
         "api_url",
@@ -91,7 +91,7 @@ fn has_same_address(one: &Value, other: &Value) -> bool {
         "target_arn",
         "phone_number",
     ];
-    keys.into_iter().all(|key| one[key] == other[key])
+    keys.into_iter().all(|key| old[key] == new[key])
 }
 
 impl Alerting {
@@ -150,8 +150,10 @@ impl Alerting {
 
     /// Imported alerts have had no event that a `route` handler could have seen.
     fn route_imported(&mut self) {
-        let handlers =
-            self.topics.iter().flat_map(|(name, topic)| topic.handlers().iter().map(move |one| (name, one)));
+        let handlers = self
+            .topics
+            .iter()
+            .flat_map(|(name, topic)| topic.handlers().iter().map(move |handler| (name, handler)));
         let routing = handlers.filter(|(_, handler)| matches!(handler.role, Role::Route));
         for (topic, handler) in
             routing.map(|(name, handler)| (name.clone(), handler.clone())).collect::<Vec<_>>()

@@ -1,12 +1,11 @@
 //! The end of a trial. The log says that receivers have what the trial withheld, while they have what another server has sent.
 
-use crate::log::{GroupKey, Has, Listing, MemberKey, ReceiverId, fingerprint};
+use crate::log::{GroupKey, Has, Listing, ReceiverId, fingerprint};
 use crate::plan::group::listed;
 use crate::record::Origin;
 use crate::resets::Reset;
-use crate::state::member_key;
 use crate::subscription::Mode;
-use crate::{Alert, Alerting};
+use crate::{Alert, Alerting, MemberKey};
 use alert_types::{AlertKey, DeliveryId, Role};
 use model::{EventState, Level, Name, Time};
 use serde::{Deserialize, Serialize};
@@ -49,7 +48,8 @@ impl Alerting {
             return;
         }
 
-        (*self.trial.edit(), self.clock) = (Trial::Ended { index: self.revision }, now);
+        *self.trial.edit() = Trial::Ended { index: self.revision };
+        self.clock = now;
         for id in self.outbox.deliveries.keys().copied().collect::<Vec<_>>() {
             if self.outbox.delivery(id).is_some_and(|delivery| !alert_types::waits(&delivery.handler.kind)) {
                 self.outbox.withdraw(DeliveryId(id));
@@ -90,11 +90,7 @@ impl Alerting {
 
     /// Ends the imported alerts that the other server no longer shows, with their copies. Their tasks raise them again if there is cause.
     fn drop_withdrawn_imports(&mut self, levels: &Levels) {
-        let firing = self
-            .topics
-            .iter()
-            .flat_map(|(name, topic)| topic.firing().map(move |(id, alert)| (name, id, alert)));
-        let withdrawn = firing.filter(|&(topic, id, alert)| {
+        let withdrawn = self.topics.firing().filter(|&(topic, id, alert)| {
             alert.origin == Origin::Imported && !levels.contains_key(&(topic.clone(), id.clone()))
         });
 
@@ -147,7 +143,8 @@ impl Alerting {
 
         for alert in ended.collect::<Vec<_>>() {
             let labels = alert.routed_labels(self.severities());
-            let listed = (fingerprint(id, &labels), listed(&member_key(topic, id, &alert), &alert, labels));
+            let listed =
+                (fingerprint(id, &labels), listed(&MemberKey::new(topic, id, &alert), &alert, labels));
             let groups = self.tree.as_ref().map(|tree| tree.groups_of(&alert)).unwrap_or_default();
             for ((receiver, name), group) in groups {
                 for key in self.log.keys(&receiver, &name) {
@@ -170,7 +167,10 @@ impl Alerting {
             if is_current {
                 self.settle(&key);
             } else {
-                self.log.edit(&key, |entry| (entry.has, entry.sent) = (Has::Level(has), None));
+                self.log.edit(&key, |entry| {
+                    entry.has = Has::Level(has);
+                    entry.sent = None;
+                });
             }
             self.tidy(&key);
         }
@@ -178,9 +178,7 @@ impl Alerting {
 
     /// Leaves a routed receiver only the alerts that the other server shows, so that their groups are notified of the rest.
     fn keep_listed(&mut self, receiver: ReceiverId, levels: &Levels) {
-        let is_shown = |MemberKey { topic, id, .. }: &MemberKey, level| {
-            levels.get(&(topic.clone(), id.clone())) == Some(&level)
-        };
+        let is_shown = |key: &MemberKey, level| levels.get(&key.event_key()) == Some(&level);
         for key in self.log.of_receiver(receiver).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             self.log.edit(&key, |entry| {
                 let Some(listing) = &mut entry.listing else { return };

@@ -2,49 +2,61 @@
 
 use super::{Action, Context, Plan, Reason, members};
 use crate::log::GroupKey;
-use crate::{Alert, Alerting, Hold};
+use crate::{Alert, Alerting, HoldScope};
 
+/// Holds a plan if all of its alerts are stale.
 pub(super) fn check(state: &Alerting, key: &GroupKey, mut plan: Plan, context: Context<'_>) -> Plan {
-    let follows_hold =
-        state.rejoins.fork.is_some() && plan.reason == Reason::Firing && context.released.is_some();
-    if !(plan.reason.is_timer() || follows_hold) || matches!(plan.action, Action::WaitUntil(_)) {
+    if !is_due_by_timer(state, &plan, context) {
         return plan;
     }
 
-    let mut alerts = Vec::new();
-    for alert in members(state, key) {
-        if !alert.source.via.is_empty() {
-            alerts.extend(summarized(state, alert).unwrap_or_else(|| vec![alert]));
-        } else if state.hold(&alert.source.topic, alert, context.now).is_none() {
-            alerts.push(alert);
+    let alerts = underlying_alerts(state, key, context);
+    if alerts.is_empty() {
+        return plan;
+    }
+
+    let mut holds = Vec::new();
+    for alert in &alerts {
+        match state.hold(HoldScope::Timer, &alert.source.topic, alert, context.now) {
+            Some(hold) => holds.push(hold),
+            None => return plan,
         }
     }
 
-    let holds: Option<Vec<Hold>> = alerts.iter().map(|alert| staleness(state, alert)).collect();
-    let Some(holds) = holds.filter(|holds| !holds.is_empty()) else { return plan };
     plan.holds.extend(holds);
     plan.awaited.extend(alerts.iter().map(|alert| alert.source_key()));
     Plan { action: Action::Nothing, reason: Reason::Held, ..plan }
+}
+
+fn is_due_by_timer(state: &Alerting, plan: &Plan, context: Context<'_>) -> bool {
+    if matches!(plan.action, Action::WaitUntil(_)) {
+        return false;
+    }
+
+    // To an isolated member, the end of a hold is no evidence that the alert still fires.
+    let follows_hold = plan.reason == Reason::Firing && context.released.is_some();
+    plan.reason.is_timer() || (follows_hold && state.mode().is_isolated())
+}
+
+/// The unheld alerts of a group, with each summary replaced by the alerts that it stands for.
+fn underlying_alerts<'a>(state: &'a Alerting, key: &GroupKey, context: Context<'_>) -> Vec<&'a Alert> {
+    let mut alerts = Vec::new();
+    for alert in members(state, key) {
+        if alert.source.is_summary() {
+            alerts.extend(summarized(state, alert).unwrap_or_else(|| vec![alert]));
+        } else if state.hold(HoldScope::Topic, &alert.source.topic, alert, context.now).is_none() {
+            alerts.push(alert);
+        }
+    }
+    alerts
 }
 
 /// The firing alerts that the summary of an `aggregate` stands for, if they are known.
 fn summarized<'a>(state: &'a Alerting, summary: &Alert) -> Option<Vec<&'a Alert>> {
     let [handler] = &summary.source.via[..] else { return None };
     let firing = state.topics.get(handler.rsplit_once('/')?.0)?.firing().map(|(_, alert)| alert);
-    let is_member = |alert: &&Alert| {
+    let is_summarized = |alert: &&Alert| {
         summary.tags.iter().all(|(name, value)| alert.tags.get(name).unwrap_or_default() == value)
     };
-    Some(Vec::from_iter(firing.filter(is_member))).filter(|alerts| !alerts.is_empty())
-}
-
-/// Why this member would not learn of an alert's recovery.
-fn staleness(state: &Alerting, alert: &Alert) -> Option<Hold> {
-    let source = &alert.source;
-    if state.scripts.is_stopped(&source.task) {
-        return Some(Hold::Stopped(source.task.clone()));
-    }
-    let fork = state.rejoins.fork?;
-    // The copies in other topics do not get every report.
-    let original = state.topics.alert(&source.topic, &alert.state.id, &source.task);
-    original.into_iter().chain([alert]).all(|alert| alert.revision <= fork).then_some(Hold::Unconfirmed)
+    Some(Vec::from_iter(firing.filter(is_summarized))).filter(|alerts| !alerts.is_empty())
 }

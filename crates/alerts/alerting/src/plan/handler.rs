@@ -5,12 +5,21 @@ use crate::log::{GroupKey, LogEntry};
 use crate::record::Origin;
 use crate::results::{Content, Outcome};
 use crate::subscription::{Mode, Subscription};
-use crate::{Alert, Alerting, Hold};
+use crate::{Alert, Alerting, HoldScope};
 use alert_types::aggregate::via;
 use alert_types::{Escalate, Matching, Role};
 use model::{Level, Time};
 use std::sync::Arc;
 
+/// Which idempotency key a notification gets.
+#[derive(Clone, Copy)]
+enum IdempotencyKey {
+    /// That of the event, so that a receiver can drop the notification if the event did arrive.
+    OfEvent,
+    New,
+}
+
+/// One alert beside one handler's log entry.
 struct Case<'a> {
     state: &'a Alerting,
     subscription: Subscription<'a>,
@@ -31,30 +40,26 @@ pub(super) fn plan(
         return Plan::nothing(Reason::UpToDate);
     };
 
-    let case = Case { state, subscription, alert, entry, context };
-    let has = entry.level_instead_of(alert.level());
-    let repeat = subscription
-        .handler
-        .repeat
-        .filter(|_| alert.is_firing() && matches!(subscription.handler.role, Role::Deliver));
-
-    if has.is_none() && repeat.is_none() {
+    let handler = subscription.handler;
+    let outdated_level = entry.level_instead_of(alert.level());
+    let sends_reminders =
+        handler.repeat.is_some() && alert.is_firing() && matches!(handler.role, Role::Deliver);
+    if outdated_level.is_none() && !sends_reminders {
         return Plan::nothing(Reason::UpToDate);
     }
-    if state.rejoins.get(topic, &key.group).is_some() {
-        return Plan::held(Hold::Unconfirmed);
-    }
 
-    if alert.is_firing()
-        && let Some(hold) = state.hold(topic, alert, context.now)
-    {
+    if let Some(hold) = state.hold(HoldScope::HandlerPlan, topic, alert, context.now) {
         return Plan::held(hold);
     }
 
+    let case = Case { state, subscription, alert, entry, context };
     if let Mode::Escalation(escalate) = subscription.mode {
         return case.escalate(escalate);
     }
-    has.map_or_else(|| case.remind(repeat.unwrap_or(Time::MAX)), |has| case.catch_up(has))
+    if let Some(level) = outdated_level {
+        return case.catch_up(level);
+    }
+    case.remind()
 }
 
 impl Case<'_> {
@@ -75,18 +80,21 @@ impl Case<'_> {
             return Plan::new(Action::Record(Outcome::Forward(alert.level())), reason);
         }
 
-        // The event's own key may have been used.
+        // The receiver may have seen the event's own key, and would drop a correction under it.
         let is_correction = self.entry.sent.is_some_and(|sent| sent.time >= alert.state.time);
-        Plan::new(self.send(alert, has, is_correction), reason)
+        let key = if is_correction { IdempotencyKey::New } else { IdempotencyKey::OfEvent };
+        Plan::new(self.send(alert, has, key), reason)
     }
 
-    fn remind(&self, interval: i64) -> Plan {
+    fn remind(&self) -> Plan {
+        let Some(interval) = self.subscription.handler.repeat else { return Plan::nothing(Reason::UpToDate) };
         if !self.matches_change() {
             return Plan::nothing(Reason::Unwanted);
         }
+
         let last = self.entry.notified_at().unwrap_or(self.alert.phase.since);
         self.context.at(last.saturating_add(interval), Reason::Reminder, || {
-            self.send(&self.context.with_latest_values(self.alert), self.alert.level(), true)
+            self.send(&self.context.with_latest_values(self.alert), self.alert.level(), IdempotencyKey::New)
         })
     }
 
@@ -103,6 +111,7 @@ impl Case<'_> {
             return self.skip(Reason::Unwanted);
         }
 
+        // The delay starts again after a silence or another hold, during which nobody was expected to react.
         let began = context.plausible(self.entry.since.unwrap_or(alert.phase.since));
         let silenced =
             state.holds.silences.last_covered(&state.labels(self.subscription.topic, alert), context.now);
@@ -137,14 +146,18 @@ impl Case<'_> {
         Plan::new(Action::Record(Outcome::Skipped(self.content())), reason)
     }
 
-    fn send(&self, alert: &Alert, previous_level: Level, needs_new_key: bool) -> Action {
+    fn send(&self, alert: &Alert, previous_level: Level, key: IdempotencyKey) -> Action {
         let mut event = alert.event(self.subscription.topic);
         if let Some(tags) = alert.pinned_tags(&self.subscription.handler.spec) {
             event.tags = tags.clone();
         }
+
         let event = Arc::new(event);
         let content = self.content();
-        let variant = if needs_new_key { content.history } else { alert.occurrence };
+        let variant = match key {
+            IdempotencyKey::OfEvent => alert.occurrence,
+            IdempotencyKey::New => content.history,
+        };
         Action::Send(Box::new(Planned { event, previous_level, variant, group: None, content }))
     }
 }

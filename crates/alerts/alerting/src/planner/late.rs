@@ -40,7 +40,7 @@ impl Alerting {
     /// Whether the receiver of a notification that was in flight got another level before its attempt had `ended`.
     pub fn is_superseded(&self, key: &GroupKey, content: &Content, ended: Time) -> bool {
         let (level, at) = self.log.get(key).sent.map(|sent| (sent.level, sent.at)).unwrap_or_default();
-        level != content.level && at <= ended && self.queued(key).next().is_none()
+        level != content.level && at <= ended && !self.has_queued(key)
     }
 
     /// The group of an alert's last queued event, if the last command has merged a delivery of another level.

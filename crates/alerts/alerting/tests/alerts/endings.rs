@@ -19,23 +19,26 @@ fn users_end_alerts_that_no_task_ends() {
     };
     assert_eq!(published(member.apply(resolve(Level::Warning))).deliveries.len(), 0, "it has another level");
 
-    let told = published(member.apply(resolve(Level::Critical))).deliveries;
-    let states: Vec<_> = told.iter().map(|one| (&*one.topic, one.previous_level, &one.event.state)).collect();
+    let notified = published(member.apply(resolve(Level::Critical))).deliveries;
+    let states: Vec<_> = notified
+        .iter()
+        .map(|delivery| (&*delivery.topic, delivery.previous_level, &delivery.event.state))
+        .collect();
     let [("t", Level::Critical, state), ("u", Level::Critical, _)] = states[..] else { panic!("{states:?}") };
     assert_eq!((state.level, state.duration), (Level::Ok, 2_000_000_000));
     assert_eq!(state.message, "e is OK, resolved by ann: gone");
-    assert_eq!(told[0].event.tags.get("host"), Some("x"));
+    assert_eq!(notified[0].event.tags.get("host"), Some("x"));
     assert_eq!(published(member.apply(resolve(Level::Critical))).deliveries.len(), 0, "it is over");
 }
 
 #[test]
-fn handlers_of_deleted_tasks_are_told_of_the_end() {
+fn handlers_of_deleted_tasks_get_the_recovery() {
     let mut member = Restarting::default();
     let own = Command::SetTopicHandlers { topic: ANON.into(), handlers: vec![handler("log0")] };
     member.apply(own).expect("valid");
     member.define("t", handler("h")).expect("valid");
 
-    // Nobody is told of the second alert.
+    // Nobody is notified of the second alert.
     member
         .apply(Command::PutSilence { silence: common::silence("id=quiet", 0, 1000), now: 0 })
         .expect("valid");
@@ -53,12 +56,13 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
         let author = String::new();
         let comment = String::new();
         let limits = OutboxLimits::default();
-        let told =
+        let notified =
             published(member.apply(Command::Resolve { alerts, author, comment, now: 5, limits })).deliveries;
-        let told =
-            told.iter().map(|one| format!("{}/{} {}", one.topic, one.handler.id, one.event.state.level));
+        let notified = notified.iter().map(|delivery| {
+            format!("{}/{} {}", delivery.topic, delivery.handler.id, delivery.event.state.level)
+        });
         member.notify(5);
-        (told.collect::<Vec<_>>(), member.catalog().topic(ANON).is_some())
+        (notified.collect::<Vec<_>>(), member.catalog().topic(ANON).is_some())
     };
     assert_eq!(resolve("e"), (vec!["t/h OK".to_owned(), format!("{ANON}/log0 OK")], true));
     assert_eq!(resolve("quiet"), (vec![], false), "nothing is left of the task");
@@ -66,9 +70,11 @@ fn handlers_of_deleted_tasks_are_told_of_the_end() {
 
 #[test]
 fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
-    // Whoever the deleted task has told hears of the end once, also when the new one has found the alert in the topic `t`.
+    // A receiver that the deleted task has notified gets the recovery once, also when the new one has found the alert in the topic `t`.
     let deleted = format!("deleted {ANON}");
-    for (runs, has_found, told) in [(false, false, &*deleted), (true, false, &*deleted), (true, true, ANON)] {
+    for (runs, has_found, notified) in
+        [(false, false, &*deleted), (true, false, &*deleted), (true, true, ANON)]
+    {
         let mut member = Restarting::default();
         let handlers = vec![handler("log0")];
         let own = Command::SetTopicHandlers { topic: ANON.into(), handlers: handlers.clone() };
@@ -96,8 +102,8 @@ fn a_new_task_begins_without_the_alerts_of_a_deleted_one() {
         let limits = OutboxLimits::default();
         let resolve = Command::Resolve { alerts, author, comment, now: 5, limits };
         let made = published(member.apply(resolve)).deliveries;
-        let topics: Vec<&str> = made.iter().map(|one| &*one.topic).collect();
-        assert_eq!(topics, [told], "{runs} {has_found}");
+        let topics: Vec<&str> = made.iter().map(|delivery| &*delivery.topic).collect();
+        assert_eq!(topics, [notified], "{runs} {has_found}");
 
         member.notify(5);
         assert!(member.catalog().topic(&deleted).is_none(), "nothing is left of the deleted task");

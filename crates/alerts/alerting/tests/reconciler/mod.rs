@@ -113,8 +113,9 @@ fn check_duplicates(world: &World) -> Result<(), TestCaseError> {
         let levels: Vec<Level> = [Ok].into_iter().chain(world.story(receiver, host)).collect();
         // An event that replaces a planned notification is sent in any case, because that may be in flight (`guarantees.md`).
         let withdrawn = world.cluster.owner.submitted.withdrawn.iter();
-        let replaced =
-            withdrawn.filter(|one| world::receiver(one) == receiver && one.event.state.id == host).count();
+        let replaced = withdrawn
+            .filter(|delivery| world::receiver(delivery) == receiver && delivery.event.state.id == host)
+            .count();
         prop_assert!(
             levels.windows(2).filter(|two| two[0] == two[1]).count() <= replaced,
             "{receiver} for {host}: {levels:?}"
@@ -409,11 +410,12 @@ fn an_alert_behind_a_failing_delivery_is_explained_by_that_failure() {
     }
 
     let side = &mut world.cluster;
-    let id = side.member.catalog.deliveries().find(|one| &*one.handler.id == "direct").unwrap().id;
+    let id = side.member.catalog.deliveries().find(|delivery| &*delivery.handler.id == "direct").unwrap().id;
     side.apply(catalog::Command::DeliveryFailed { id, attempts: 1, next_at: 0, error: "429".into() });
 
     let explained = side.member.catalog.alerting().explain("b", 0);
     let mut receivers = explained.iter().flat_map(|topic| &topic.receivers);
-    let next = receivers.find(|one| &*one.handler.spec.id == "direct").unwrap().pending.as_ref().unwrap();
+    let next =
+        receivers.find(|receiver| &*receiver.handler.spec.id == "direct").unwrap().pending.as_ref().unwrap();
     assert_eq!((next.attempts, &*next.error), (0, "429"));
 }

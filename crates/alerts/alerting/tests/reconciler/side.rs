@@ -55,7 +55,8 @@ impl Side {
         self.node.insert(host, (level, time, begun));
 
         let mut event = Event::clone(&event(0, 0, &[&topic, "cpu"], host, level));
-        (event.state.time, event.state.duration) = (time, time - begun);
+        event.state.time = time;
+        event.state.duration = time - begun;
         let tags = TagSet::new([("dc", "eu"), ("host", host)]);
         self.publish(
             Event { previous_level, tags, category: "service".into(), task: "t".into(), ..event },

@@ -64,7 +64,7 @@ pub enum Step {
 
 /// A notification as a receiver got it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Got {
+pub struct Receipt {
     pub level: Level,
     pub time: Time,
     pub member: u64,
@@ -83,7 +83,7 @@ pub struct World {
     received_since: Option<Time>,
     pub now: Time,
     /// By receiver and alert id.
-    pub got: BTreeMap<(String, String), Vec<Got>>,
+    pub got: BTreeMap<(String, String), Vec<Receipt>>,
     /// Two sides have worked at the same time.
     pub was_split: bool,
     /// What a former owner of the topics has in flight.
@@ -268,7 +268,8 @@ impl World {
 
                 let revision = side.member.index;
                 side.point(host, level, now, now);
-                (side.topic, side.revision) = (Some(topic), revision);
+                side.topic = Some(topic);
+                side.revision = revision;
             }
             Step::Straggle if self.straggling.is_empty() => {
                 self.straggling = side.member.catalog.deliveries().collect()
@@ -291,7 +292,7 @@ impl World {
 
     fn arrive(&mut self, member: u64, delivery: &Delivery) {
         let state = &delivery.event.state;
-        let got = Got { level: state.level, time: state.time, member, variant: delivery.variant };
+        let got = Receipt { level: state.level, time: state.time, member, variant: delivery.variant };
         self.got.entry((receiver(delivery).to_owned(), state.id.clone())).or_default().push(got);
     }
 
@@ -328,7 +329,8 @@ impl World {
             node: node.clone(),
         };
         side.apply(Command::Isolate { member: "m2".into(), now: self.now + skew, limits: side.limits });
-        (self.isolated, self.is_outage) = (Some(side), outage);
+        self.isolated = Some(side);
+        self.is_outage = outage;
         self.was_split |= !outage;
     }
 

@@ -111,7 +111,7 @@ fn an_alertmanager_that_missed_a_recovery_gets_the_next_failure_with_the_same_ta
             .member
             .catalog
             .deliveries()
-            .map(|one| one.event.tags.get("pod").unwrap().to_owned())
+            .map(|delivery| delivery.event.tags.get("pod").unwrap().to_owned())
             .collect();
         assert_eq!(pods, vec![expected; if recovery == "queued" { 3 } else { 2 }]);
     }

@@ -4,8 +4,8 @@ use super::version_3;
 use crate::common::owner::Owner;
 use crate::common::{Member, event, silence, task};
 use alert_types::{Delivery, DropReason, HandlerSpec, SilenceSpec};
+use alerting::MemberKey;
 use alerting::Orphan;
-use alerting::log::MemberKey;
 use alerting::planner::Attempt;
 use alerting::record::Selected;
 use catalog::{Command, OutboxLimits, Status, received};
@@ -366,7 +366,9 @@ impl World {
             }
         }
 
-        recovering.inspect(|id| self.report(*id, 0));
+        if let Some(id) = recovering {
+            self.report(id, 0);
+        }
         self.restart();
     }
 
@@ -374,7 +376,8 @@ impl World {
         self.member.restart();
         self.owner = Owner::default();
         for endpoint in self.model.endpoints.values_mut() {
-            (endpoint.is_in_doubt, endpoint.disturbed) = (true, self.model.now);
+            endpoint.is_in_doubt = true;
+            endpoint.disturbed = self.model.now;
         }
     }
 
@@ -446,7 +449,9 @@ impl World {
         let routes = self.member.catalog.routes().unwrap();
         let routed = || {
             let integrations = routes.receivers.get(options["receiver"].as_str()?)?;
-            routes.settings(integrations.iter().find(|one| one.id == delivery.handler.id)?).get("url")
+            routes
+                .settings(integrations.iter().find(|integration| integration.id == delivery.handler.id)?)
+                .get("url")
         };
         options.get("url").or_else(routed).and_then(Value::as_str).unwrap_or_default().to_owned()
     }

@@ -4,7 +4,7 @@ use super::queue::{Queue, Step};
 use super::runner::Outcome;
 use super::{LaneStats, Shared, span};
 use crate::destination::Turn;
-use crate::{DeliveryError, Handlers, Retry};
+use crate::{DeliveryError, Handlers};
 use alert_types::{Delivery, DeliveryId, DropReason, HandlerSpec};
 use model::{Name, Time};
 use parking_lot::Mutex;

@@ -86,7 +86,7 @@ impl Extension for Data {
                 regex(pattern)?.replace_all(text(value)?, text(new)?).into_owned()
             }
             ("stringSlice", values) => {
-                values.iter().try_for_each(|one| text(one).map(drop))?;
+                values.iter().try_for_each(|item| text(item).map(drop))?;
                 return Ok(built.list(STRINGS, values.to_vec()));
             }
             ("list", values) => return Ok(built.list(ANYTHING, values.to_vec())),
@@ -154,7 +154,7 @@ impl Extension for Data {
         built: &'a Collections<'a>,
     ) -> Result<Value<'a>, String> {
         let list = |strings: Vec<String>| {
-            built.list(STRINGS, strings.into_iter().map(|one| Value::Str(one.into())).collect())
+            built.list(STRINGS, strings.into_iter().map(|item| Value::Str(item.into())).collect())
         };
         Ok(match (name, args) {
             ("Firing" | "Resolved", [Value::List(part)]) if part.len() < self.alerts.len() => {
@@ -177,7 +177,7 @@ impl Extension for Data {
                 let mut kept = pairs(map);
                 let names = strings(names)?;
                 kept.retain(|pair| !names.contains(&pair.0));
-                kept.sort_by(|one, other| one.0.cmp(&other.0));
+                kept.sort_by(|pair, other| pair.0.cmp(&other.0));
                 Value::Map(self.arenas.labels.alloc(Labels(kept)))
             }
             ("Join", [list, separator]) => Value::Str(strings(list)?.join(text(separator)?).into()),
@@ -190,9 +190,9 @@ const WRONG_ARGUMENTS: &str = "wrong number or types of arguments";
 
 /// Such as `alertname=Down, host=db1`.
 pub(super) fn joined(labels: &Value<'_>) -> String {
-    let texts: Vec<String> =
+    let parts: Vec<String> =
         pairs(labels).iter().map(|Pair(name, value)| format!("{name}={value}")).collect();
-    texts.join(", ")
+    parts.join(", ")
 }
 
 /// The result of `reReplaceAll`, in which the literal parts of the replacement are the author's.

@@ -44,7 +44,7 @@ pub(super) fn align(expected: &[Fact], actual: &[Fact]) -> Vec<Row> {
             .get(to)
             .and_then(|other| expected[at..].iter().take(AHEAD).position(|wanted| wanted.matches(other)));
 
-        let (takes_expected, takes_actual) = match (of_expected, of_came) {
+        let (takes_expected, takes_actual) = match (of_expected, of_actual) {
             (Some(0), _) => (true, true),
             // Keep the nearer match.
             (Some(skipped), Some(left_out)) => (left_out < skipped, left_out >= skipped),

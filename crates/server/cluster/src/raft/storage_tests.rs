@@ -324,17 +324,17 @@ async fn a_full_disk_is_waited_for_and_a_broken_one_is_not() {
         attempts += 1;
         std::future::ready(if attempts < 2 { Err(full()) } else { Ok(attempts) })
     };
-    assert_eq!(fault.patiently(GROUP, "try", attempt).await.unwrap(), 2);
+    assert_eq!(fault.retry_while_disk_full(GROUP, "try", attempt).await.unwrap(), 2);
     assert_eq!((fault.stalled(), fault.text()), (None, None));
 
     let broken: Result<(), _> =
-        fault.patiently(GROUP, "try", || std::future::ready(Err(store::Error::Closed.into()))).await;
+        fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(store::Error::Closed.into()))).await;
     assert!(broken.is_err());
     assert!(fault.text().unwrap().starts_with("cannot try: "));
 
     // A group that stops does not wait for space.
     fault.stop();
-    let stopped: Result<(), _> = fault.patiently(GROUP, "try", || std::future::ready(Err(full()))).await;
+    let stopped: Result<(), _> = fault.retry_while_disk_full(GROUP, "try", || std::future::ready(Err(full()))).await;
     assert!(stopped.is_err());
     assert!(fault.stalled().unwrap().contains("/full"));
 }

@@ -60,7 +60,8 @@ impl Cost {
 /// Members that checkpoint by their own schedule, after their leaders have moved to their places.
 pub async fn open(members: u64, tune: fn(&mut engine::Options)) -> (Story, Vec<Client>) {
     let mut cluster = scenes::cluster(members, store::Sync::Interval(SECOND), None);
-    (cluster.checkpoint_interval, cluster.tune) = (3600 * SECOND, tune);
+    cluster.checkpoint_interval = 3600 * SECOND;
+    cluster.tune = tune;
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     sleep(20 * SECOND).await;
     let members = story.clients.lock().clone();

@@ -1,7 +1,7 @@
 //! The end of a story: ends all faults, and checks the results.
 
 use super::coverage::Excuse;
-use super::member::{Client, Member, name};
+use super::member::{Client, name};
 use super::oracle::{Reference, Rows, Verdict, levels, sorted};
 use super::pager::Pager;
 use super::points::{ENDPOINTS, next_point, probe};

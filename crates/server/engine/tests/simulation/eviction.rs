@@ -17,7 +17,10 @@ fn an_alert_does_not_expire_while_groups_are_evicted() {
         let mut cluster = cluster(1, Sync::Always, None);
         cluster.checkpoint_interval = TTL;
         // Every process is above this limit, so each eviction leaves only the newest groups of a shard.
-        cluster.tune = |options| (options.group_memory_max, options.orphan_grace) = (1, TTL / 8);
+        cluster.tune = |options| {
+            options.group_memory_max = 1;
+            options.orphan_grace = TTL / 8;
+        };
         let scene = Scene::of(Story::open(cluster, Chance::new(1), Chance::new(0)).await.unwrap()).await;
         let alert = alert_script("jobs", &format!(".groupTTL({TTL:?})"));
         let script = format!("{alert}.resolveOnExpiry().post('{}')", scene.story.receivers.url("expiring"));

@@ -51,7 +51,8 @@ async fn write_for_a_while(story: &Story) {
 
 async fn measure(members: u64) {
     let mut cluster = scenes::cluster(members, store::Sync::Interval(Duration::from_secs(1)), None);
-    (cluster.checkpoint_interval, cluster.tune) = (Duration::from_secs(3600), tune);
+    cluster.checkpoint_interval = Duration::from_secs(3600);
+    cluster.tune = tune;
     let story = Story::open(cluster, Chance::new(1), Chance::new(2)).await.unwrap();
     story.define_task("t", SCRIPT).await.unwrap();
     sleep(PLACEMENT_TIME).await;

@@ -6,8 +6,8 @@
 use super::SessionHandle;
 use crate::Effects;
 use pipeline::node::{Call, Request, ToAgent};
-use pipeline::nodes::udf::answer::{End, Failure, Part};
 use pipeline::nodes::udf::data::Data;
+use pipeline::nodes::udf::response::{End, Failure, Part};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot};

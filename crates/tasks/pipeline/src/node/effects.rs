@@ -138,7 +138,7 @@ impl fmt::Display for Resource {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum ToAgent {
     /// Starts an agent in place of the one before. All responses of the agent are to this call, as
-    /// [`crate::nodes::udf::answer::Part`]s. The last one reports that the agent has exited.
+    /// [`crate::nodes::udf::response::Part`]s. The last one reports that the agent has exited.
     Start {
         wants: EdgeKind,
         provides: EdgeKind,
@@ -157,7 +157,7 @@ pub enum ToAgent {
 /// A request to InfluxDB.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Influx {
-    /// The response consists of [`crate::nodes::query::answer::Part`]s.
+    /// The response consists of [`crate::nodes::query::response::Part`]s.
     Select { query: String },
     /// The same for a query in Flux, whose `now()` is given.
     Flux { query: String, org: String, org_id: String, now: Time },

@@ -4,9 +4,9 @@
 //! response has the agent's output since the last one, together with a snapshot of its state: both enter the log
 //! together. So a restarted agent resumes where the output ends, on any member.
 
-pub mod answer;
 mod convert;
 pub mod data;
+pub mod response;
 mod runner;
 
 use crate::args::{Args, Refused, same_name};

@@ -6,12 +6,12 @@ use super::{Machine, Timers, Topic, Wake, rows};
 use alert_types::incident::Incident;
 use alert_types::notification::Urgency;
 use alert_types::{AlertKey, ESCALATE, NO_SHARD, RECEIVER_PREFIX, Role};
-use alerting::log::{self, Has, Listed, Listing, LogEntry, MemberKey, fingerprint};
+use alerting::log::{self, Has, Listed, Listing, LogEntry, fingerprint};
 use alerting::record::Origin;
 use alerting::rejoin::Unconfirmed;
 use alerting::scripts::{DELETED, TaskState, task_of_topic};
 use alerting::subscription::Tree;
-use alerting::{Alert, Alerting, Hold};
+use alerting::{Alert, Alerting, Hold, HoldScope, MemberKey};
 use catalog::key::Key;
 use catalog::received::RECEIVED;
 use catalog::retired::Sent;
@@ -256,8 +256,9 @@ impl Machine<'_> {
             for tracked in &self.dispatcher.alerts()[member] {
                 let membership = tracked.membership(id).filter(|membership| membership.open);
                 let is_unheld = |alert| {
-                    flushed.is_some_and(|group| view.hold(&member.0, alert, group.due).is_none())
-                        && view.inhibiting_rule(&member.0, alert).is_none()
+                    flushed.is_some_and(|group| {
+                        view.hold(HoldScope::Topic, &member.0, alert, group.due).is_none()
+                    }) && view.inhibiting_rule(&member.0, alert).is_none()
                 };
                 has_news |= match membership {
                     Some(_) => tracked.alert.ends.is_some(),

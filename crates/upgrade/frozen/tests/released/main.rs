@@ -92,7 +92,7 @@ fn logs_of_version_3_give_the_released_catalogs_and_one_conversion() {
         let mut digests = 0;
         for commands in commands::log_of_version_3(seed as u64).chunks(STRIDE) {
             catalog = store.catalog();
-            commands.iter().for_each(|(index, command)| _ = frozen::apply(&mut catalog, *index, command));
+            for (index, command) in commands.iter() { _ = frozen::apply(&mut catalog, *index, command); }
             store.save(&mut catalog);
             digests ^= catalog.digest();
         }

@@ -81,7 +81,7 @@ fn buffer(t: &mut Transcoder<'_>) -> Result {
     t.copy::<Fields>()
 }
 
-/// `pipeline::merge::Kept`.
+/// `pipeline::merge::queue::RowQueue`.
 fn kept_rows(t: &mut Transcoder<'_>) -> Result {
     t.copy::<(Vec<Origin>, Vec<u32>, Vec<Time>)>()?;
     match t.variant()? {

@@ -1,13 +1,12 @@
 //! Routed recoveries that the previous owner may have sent without recording them. The log still has their alerts as firing, so
 //! the next occurrence would not page.
 
-use crate::Alerting;
 use crate::displaced::HANDOVER_MAX;
-use crate::log::{GroupKey, Listed, Listing, MemberKey, ReceiverId};
+use crate::log::{EntryKind, GroupKey, Listed, Listing, ReceiverId};
 use crate::plan::group::{flush_schedule, has_later_event};
 use crate::plan::{Action, Context, Latest, members, plan};
-use crate::state::member_key;
 use crate::subscription::Mode;
+use crate::{Alerting, MemberKey};
 use model::{Name, Time};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -27,8 +26,8 @@ pub(super) fn unrecorded(
 ) -> Vec<(GroupKey, Listing)> {
     let mut recovered_at: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (topic, record) in state.displaced.iter().filter(|(_, record)| !record.is_firing()) {
-        let member = member_key(topic, &record.state.id.as_str().into(), record);
-        recovered_at.entry(member).or_default().push(record.phase.since);
+        let key = MemberKey::new(topic, &record.state.id.as_str().into(), record);
+        recovered_at.entry(key).or_default().push(record.phase.since);
     }
 
     let search =
@@ -49,7 +48,7 @@ pub(super) fn unrecorded(
 impl Search<'_> {
     fn in_group(&self, topic: &Name, key: &GroupKey) -> Option<Listing> {
         let logged = self.state.log.get(key);
-        let listing = logged.listing.as_deref()?;
+        let EntryKind::Group(listing) = logged.kind() else { return None };
         let notified_at = logged.notified_at();
 
         // An occurrence can continue under another task or topic than the listed one.
@@ -84,7 +83,7 @@ impl Search<'_> {
         let mut recoveries = self.recovered_at.get(key).into_iter().flatten().copied();
         let first = recoveries.find(|at| Some(*at) >= notified_at);
         let start = first.unwrap_or(now.saturating_sub(HANDOVER_MAX));
-        let Some(alert) = self.state.topics.alert(&key.topic, &key.id, &key.task) else {
+        let Some(alert) = self.state.topics.by_key(key) else {
             return Some(start..now);
         };
 

@@ -1,6 +1,6 @@
 //! The runs of a query. Each is started on schedule and gets one response, which is emitted as batches.
 
-use super::answer::{End, Part, RECORDED, Recorded, Series};
+use super::response::{End, Part, RECORDED, Recorded, Series};
 use super::schedule::{Schedule, Timing};
 use crate::edge::{Batch, Flow, Message};
 use crate::node::needs::PastRuns;

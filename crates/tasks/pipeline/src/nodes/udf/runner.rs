@@ -1,7 +1,7 @@
 //! The UDF operator: queues input for the agent, and processes its responses.
 
-use super::answer::{End, Failure, Part};
 use super::convert::{self, Input};
+use super::response::{End, Failure, Part};
 use crate::edge::{EdgeKind, Flow, Mark, Message};
 use crate::memory::end_task;
 use crate::node::{Answer, Call, Cx, Node, Request, ToAgent};

@@ -77,7 +77,8 @@ pub fn observe(task: &Arc<Task>, points: &[Point], layout: Layout) -> Observatio
         let to = next.map_or(points.len(), |next| from + 1 + next);
         let (entry, last) = entry(&points[from..to], time, from == 0, layout);
         shard.apply(from as u64, entry, &mut effects);
-        (from, time) = (to, last);
+        from = to;
+        time = last;
     }
 
     assert_eq!(shard.failures().count(), 0);

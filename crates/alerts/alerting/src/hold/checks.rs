@@ -1,0 +1,161 @@
+//! Decides what holds an alert. The queue, `plan`, the API and the console all ask [`Alerting::hold`].
+
+use super::Hold;
+use crate::rejoin::MemberMode;
+use crate::{Alert, Alerting, MemberKey};
+use model::{Name, Time};
+use routing::Timing;
+
+/// What an alert would be withheld from. Not every hold applies to every kind of notification.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HoldScope {
+    /// The event queues of the topic's handlers. A task's last events arrive after its stop, so the stop does not hold them.
+    Queue,
+    /// Every receiver of the topic.
+    Topic,
+    /// Every receiver of the routing tree. This is the hold that the API and the console show.
+    Tree,
+    /// A handler's planned notification: a catch-up, a reminder or an escalation.
+    HandlerPlan,
+    /// A routed group's planned notification.
+    GroupPlan,
+    /// A notification that only the passing of time causes. It is checked in addition to the scope of the plan.
+    Timer,
+}
+
+/// An alert in one topic, at one time. Each method checks for one kind of hold.
+struct HoldCheck<'a> {
+    state: &'a Alerting,
+    topic: &'a str,
+    alert: &'a Alert,
+    now: Time,
+}
+
+impl Alerting {
+    /// The first hold that applies to an alert in a scope.
+    ///
+    /// `apply` uses the scopes `Queue` and `Topic`, so changing their results needs a cluster version.
+    pub fn hold(&self, scope: HoldScope, topic: &str, alert: &Alert, now: Time) -> Option<Hold> {
+        let check = HoldCheck { state: self, topic, alert, now };
+        let hold_in = |scope| self.hold(scope, topic, alert, now);
+
+        match scope {
+            HoldScope::Queue => check
+                .acknowledgement()
+                .or_else(|| check.inhibitor())
+                .or_else(|| check.silence())
+                .or_else(|| check.fading_inhibitor()),
+            HoldScope::Topic => {
+                hold_in(HoldScope::Queue).or_else(|| check.stopped_task()).or_else(|| check.closed_topic())
+            }
+            HoldScope::Tree => hold_in(HoldScope::Topic).or_else(|| check.inhibition_rule()),
+            HoldScope::HandlerPlan if !alert.is_firing() => check.unfinished_rejoin(),
+            HoldScope::HandlerPlan => check.unfinished_rejoin().or_else(|| hold_in(HoldScope::Topic)),
+            HoldScope::GroupPlan => check.missing_backfill().or_else(|| hold_in(HoldScope::Tree)),
+            HoldScope::Timer => check.stopped_task().or_else(|| check.unreported_in_isolation()),
+        }
+    }
+
+    /// The hold of a route's time intervals. It belongs to no alert: it mutes whole groups, including their recoveries.
+    pub fn route_hold(&self, timing: &Timing, now: Time) -> Option<Hold> {
+        if timing.muted_in.is_empty() && timing.active_in.is_empty() {
+            return None;
+        }
+
+        let routes = &self.tree.as_ref()?.routes;
+        let current = routes.intervals_at(now);
+        let mut names: Vec<Name> =
+            timing.muted_in.iter().filter(|name| current.contains(name)).cloned().collect();
+
+        if !timing.active_in.iter().any(|name| current.contains(name)) {
+            // A group may outlive its route. An interval that is no longer defined would mute it forever.
+            names.extend(timing.active_in.iter().filter(|name| routes.has_interval(name)).cloned());
+        }
+        (!names.is_empty()).then_some(Hold::Muted(names))
+    }
+
+    /// The rule of the routing tree that inhibits an alert, and one of the alerts that cause it.
+    pub fn inhibiting_rule(&self, topic: &str, alert: &Alert) -> Option<(Hold, &MemberKey)> {
+        self.groups.inhibiting(self.tree_of(topic, alert)?, alert)
+    }
+}
+
+impl HoldCheck<'_> {
+    fn acknowledgement(&self) -> Option<Hold> {
+        self.alert.ack.is_some().then_some(Hold::Acknowledged)
+    }
+
+    /// An alert node's `.inhibit()`.
+    fn inhibitor(&self) -> Option<Hold> {
+        let inhibitors = &self.state.holds.inhibitors;
+        inhibitors.holding(&self.alert.source.category, &self.alert.tags).map(Hold::Inhibited)
+    }
+
+    fn silence(&self) -> Option<Hold> {
+        let labels = self.state.labels(self.topic, self.alert);
+        let (silence, _) = self.state.holds.silences.covering(&labels, self.now)?;
+        Some(Hold::Silenced(silence.clone()))
+    }
+
+    /// An inhibitor that has just ended still holds the alerts that it has withheld, so that they can recover with it.
+    fn fading_inhibitor(&self) -> Option<Hold> {
+        let hold = self.alert.withheld.as_deref()?;
+        let is_fading =
+            matches!(hold, Hold::Inhibited(_)) && self.state.holds.end_of(hold, self.now).is_some();
+        is_fading.then(|| hold.clone())
+    }
+
+    fn stopped_task(&self) -> Option<Hold> {
+        let task = &self.alert.source.task;
+        self.state.scripts.is_stopped(task).then(|| Hold::Stopped(task.clone()))
+    }
+
+    /// A topic also closes while its task runs, if an edit has removed its alert node.
+    fn closed_topic(&self) -> Option<Hold> {
+        let is_closed = !self.state.topics.get(self.topic)?.is_open();
+        is_closed.then(|| Hold::Stopped(self.alert.source.task.clone()))
+    }
+
+    /// One of the routing tree's `inhibit_rules`.
+    fn inhibition_rule(&self) -> Option<Hold> {
+        let (hold, _source) = self.state.inhibiting_rule(self.topic, self.alert)?;
+        Some(hold)
+    }
+
+    /// Backfilled points may still change the alert.
+    fn unfinished_rejoin(&self) -> Option<Hold> {
+        let (topic, id) = self.key_during_rejoin()?;
+        self.state.rejoins.get(&topic, &id).is_some().then_some(Hold::Unconfirmed)
+    }
+
+    /// A rejoining member has a later state or an acknowledgement, which has not reached the cluster yet.
+    fn missing_backfill(&self) -> Option<Hold> {
+        let (topic, id) = self.key_during_rejoin()?;
+        let report = self.state.rejoins.get(&topic, &id)?;
+
+        let lacks_state = self.state.awaits_backfill(&topic, &id);
+        let lacks_acknowledgement =
+            report.acknowledged == Some(self.alert.level()) && self.alert.ack.is_none();
+        (lacks_state || lacks_acknowledgement).then_some(Hold::Unconfirmed)
+    }
+
+    /// The alert's source has not reported to this isolated member, which would therefore miss its recovery.
+    fn unreported_in_isolation(&self) -> Option<Hold> {
+        let MemberMode::Isolated { fork } = self.state.mode() else { return None };
+
+        // Copies in other topics do not get every report, so the record in the source's own topic counts too.
+        let source = &self.alert.source;
+        let original = self.state.topics.alert(&source.topic, &self.alert.state.id, &source.task);
+        let is_reported =
+            self.alert.revision > fork || original.is_some_and(|original| original.revision > fork);
+        (!is_reported).then_some(Hold::Unconfirmed)
+    }
+
+    /// The alert's topic and ID. `None` if no alert is unconfirmed, which saves the usual case from allocating them.
+    fn key_during_rejoin(&self) -> Option<(Name, Name)> {
+        if self.state.rejoins.unconfirmed.is_empty() {
+            return None;
+        }
+        Some((self.topic.into(), self.alert.state.id.as_str().into()))
+    }
+}

@@ -1,0 +1,31 @@
+//! The identity of an alert.
+
+use crate::Alert;
+use alert_types::AlertKey;
+use model::Name;
+use serde::{Deserialize, Serialize};
+
+/// Identifies an alert. Several tasks may use one ID in one topic, and each of them then has an alert.
+///
+/// Receivers see less: a handler sees the [`event_key`](Self::event_key), and a routed receiver the
+/// [`fingerprint`](crate::log::fingerprint).
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[deprecated = "RENAME MemberKey AlertKey"]
+pub struct MemberKey {
+    pub topic: Name,
+    pub id: Name,
+    /// Empty if no task has raised the alert.
+    pub task: Name,
+}
+
+impl MemberKey {
+    /// `id` is the alert's ID as its topic stores it, so that the key shares that memory.
+    pub fn new(topic: &Name, id: &Name, alert: &Alert) -> MemberKey {
+        MemberKey { topic: topic.clone(), id: id.clone(), task: alert.source.task.clone() }
+    }
+
+    /// The view of Kapacitor's handlers and topic API, to which all tasks with this ID report one event.
+    pub fn event_key(&self) -> AlertKey {
+        (self.topic.clone(), self.id.clone())
+    }
+}

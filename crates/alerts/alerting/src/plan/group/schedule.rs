@@ -1,0 +1,170 @@
+//! When a routed group notifies: `group_wait` after its first alert, and then at multiples of `group_interval` after its last
+//! notification. As in Alertmanager, these times are its *flushes*.
+
+use super::survey::{CurrentAlert, Fate, Survey, is_acknowledged};
+use crate::log::GroupKey;
+use crate::plan::{Context, Reason};
+use crate::{Alert, Alerting, Hold};
+use alert_types::incident::Acknowledgement;
+use model::{Name, Time};
+use routing::Integration;
+
+impl Survey<'_> {
+    /// What is due first, and when. Among those that are due together, the order below decides.
+    pub fn next_due(&self, integration: &Integration) -> Option<(Time, Reason)> {
+        let now = self.context.now;
+        let flush_after = |ready| self.flush_after(ready).max(now);
+        let mut candidates = Vec::new();
+
+        if let Some(ready) = self.first_new_alert() {
+            candidates.push((flush_after(ready), Reason::Firing));
+        }
+
+        if let Some(ready) = self.first_recovery(integration) {
+            let reason = if integration.send_resolved { Reason::Resolved } else { Reason::Unwanted };
+            candidates.push((flush_after(ready), reason));
+        }
+
+        if let Some(ready) = self.next_reminder() {
+            candidates.push((flush_after(ready), Reason::Reminder));
+        }
+
+        if self.former.values().any(|former| matches!(former.fate, Fate::EndedSilently)) {
+            candidates.push((now, Reason::Unwanted));
+        }
+
+        if integration.send_acknowledged && self.needs_acknowledgement() {
+            candidates.push((now, Reason::Acknowledged));
+        }
+
+        candidates.into_iter().min_by_key(|(due, _)| *due)
+    }
+
+    fn first_new_alert(&self) -> Option<Time> {
+        let new = self.current.values().filter(|current| self.is_new(current));
+        new.map(|current| self.ready_at(current.alert)).min()
+    }
+
+    /// Whether the receiver must be notified of a firing alert.
+    fn is_new(&self, current: &CurrentAlert<'_>) -> bool {
+        if current.hold.is_some() {
+            return false;
+        }
+
+        // An alert whose acknowledgement was taken back pages again.
+        if self.entry.incident().may_be_acknowledged() {
+            return true;
+        }
+
+        let Some(listed) = current.listed else { return true };
+        if !listed.is_confirmed || listed.alert.level != current.alert.level() {
+            return true;
+        }
+
+        // An isolated member may have withheld the recovery between two occurrences, for longer than any `group_interval`.
+        self.state.mode().is_isolated() && listed.alert.starts < current.alert.starts()
+    }
+
+    fn first_recovery(&self, integration: &Integration) -> Option<Time> {
+        // As in Alertmanager, an alert that flaps beside a firing one is not new to a receiver that gets no recoveries. It must
+        // therefore stay in the log.
+        if !integration.send_resolved && self.has_unheld() && self.is_received() {
+            return None;
+        }
+
+        let times = self.former.values().filter_map(|former| match former.fate {
+            Fate::Ended(Some(next)) => Some(self.context.plausible(next.phase.since)),
+            Fate::Ended(None) => Some(Time::MIN),
+            Fate::Firing(_) | Fate::EndedSilently => None,
+        });
+        times.min()
+    }
+
+    fn next_reminder(&self) -> Option<Time> {
+        let last = self.entry.incident_notified_at()?;
+        self.has_unheld().then(|| last.saturating_add(self.timing.repeat))
+    }
+
+    fn needs_acknowledgement(&self) -> bool {
+        // An isolated member cannot know whether the group has other alerts, which still need to page.
+        if self.state.mode().is_isolated() {
+            return false;
+        }
+
+        if self.entry.incident().acknowledgement == Acknowledgement::Sent {
+            return false;
+        }
+
+        // A held alert that the receiver never got is no obstacle, because it pages when it is released.
+        let must_page =
+            self.current.values().any(|current| matches!(current.hold, None | Some(Hold::Unconfirmed)));
+        if must_page {
+            return false;
+        }
+
+        self.still_listed().next().is_some()
+            && self.still_listed().all(|(listed, _)| is_acknowledged(self.state, listed))
+    }
+
+    pub fn recoveries_wait_for_rejoin(&self, integration: &Integration) -> bool {
+        if self.is_kept_open() {
+            let has_new_recovery = self
+                .former
+                .values()
+                .any(|former| former.listed.is_confirmed && matches!(former.fate, Fate::Ended(_)));
+
+            // A firing notification would reopen an incident that the other side has closed.
+            return !has_new_recovery || integration.opens_incidents();
+        }
+
+        if self.has_unheld() {
+            return false;
+        }
+
+        // The notification would list an alert as firing whose recovery the isolated member may have sent.
+        self.still_listed().any(|(listed, hold)| !listed.is_confirmed && *hold == Some(Hold::Unconfirmed))
+    }
+
+    /// When a new alert has waited for `group_wait`. One that joins an open incident does not wait.
+    fn ready_at(&self, alert: &Alert) -> Time {
+        let since = self.context.plausible(alert.phase.since);
+        let wait = self.timing.wait;
+
+        // The times of a task's events lag behind the clock, so only a received alert can have waited before it arrived.
+        let has_waited = alert.source.is_received() && alert.starts().saturating_add(wait) < since;
+        if has_waited || self.entry.incident_notified_at().is_some() {
+            return since;
+        }
+        since.max(self.context.plausible(alert.phase.first_since).saturating_add(wait))
+    }
+
+    /// The group's first flush at or after a time.
+    fn flush_after(&self, ready: Time) -> Time {
+        let interval = self.timing.interval;
+        let first = match self.entry.incident_notified_at() {
+            Some(last) => self.context.plausible(last).saturating_add(interval),
+            None => ready,
+        };
+
+        // Waiting for the first flush after a hold lets alerts recover together with what inhibited them.
+        let released = self.context.released.unwrap_or(Time::MIN);
+        next_flush(first, interval, ready.max(released))
+    }
+}
+
+/// Returns a function from a time to the group's first flush at or after it.
+pub(crate) fn flush_schedule<'a>(
+    state: &'a Alerting,
+    topic: &Name,
+    key: &GroupKey,
+    context: Context<'a>,
+) -> Option<impl Fn(Time) -> Time> {
+    Survey::of(state, topic, key, context).map(|survey| move |ready| survey.flush_after(ready))
+}
+
+/// The earliest flush at or after `ready`, of those that begin at `first`.
+pub(crate) fn next_flush(first: Time, interval: Time, ready: Time) -> Time {
+    let late = ready.saturating_sub(first).max(0);
+    let intervals = late / interval + i64::from(late % interval != 0);
+    first.saturating_add(intervals.saturating_mul(interval))
+}

@@ -1,0 +1,239 @@
+//! Compares the alerts of a routed group with those that a receiver was last notified of.
+
+use crate::groups::{Group, GroupName};
+use crate::log::{EntryKind, GroupKey, Listed, LogEntry, fingerprint};
+use crate::plan::Context;
+use crate::received::RECEIVED;
+use crate::record::Origin;
+use crate::scripts::TaskState;
+use crate::{Alert, Alerting, Hold, HoldScope, MemberKey};
+use alert_types::AlertKey;
+use model::{Name, TagSet, Time};
+use routing::Timing;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// The group beside its log entry. Both maps are by fingerprint.
+pub(super) struct Survey<'a> {
+    pub current: BTreeMap<u64, CurrentAlert<'a>>,
+    pub former: BTreeMap<u64, FormerAlert<'a>>,
+    pub entry: &'a LogEntry,
+    pub labels: &'a TagSet,
+    pub timing: &'a Timing,
+    pub state: &'a Alerting,
+    pub context: Context<'a>,
+}
+
+/// A firing alert of the group.
+pub(super) struct CurrentAlert<'a> {
+    pub key: &'a MemberKey,
+    pub alert: &'a Alert,
+    pub labels: TagSet,
+    pub hold: Option<Hold>,
+    /// What the receiver has of it.
+    pub listed: Option<&'a Listed>,
+}
+
+/// An alert that the receiver has, and that has left the group.
+pub(super) struct FormerAlert<'a> {
+    pub listed: Cow<'a, Listed>,
+    pub fate: Fate<'a>,
+}
+
+pub(super) enum Fate<'a> {
+    /// Its end would be a false recovery. Without a hold, an edit has routed it elsewhere.
+    Firing(Option<Hold>),
+    /// With the alert's next state, unless its topic has forgotten it.
+    Ended(Option<&'a Alert>),
+    /// Its rule sends no recoveries.
+    EndedSilently,
+}
+
+impl<'a> Survey<'a> {
+    /// `None` if the group has no firing alert and no log entry.
+    pub fn of(state: &'a Alerting, topic: &Name, key: &GroupKey, context: Context<'a>) -> Option<Survey<'a>> {
+        let name = (topic.clone(), key.group.clone());
+        let group = state.groups.all().get(&name);
+        let entry = state.log.get(key);
+        let (labels, timing) = match group {
+            Some(group) => (&group.labels, &group.timing),
+            None => logged_definition(state, &name, entry)?,
+        };
+
+        let current = match group {
+            Some(group) => current_alerts(state, group, entry, context.now),
+            None => BTreeMap::new(),
+        };
+
+        let mut former = BTreeMap::new();
+        for (id, listed) in entry.listed() {
+            if !current.contains_key(id) {
+                let fate = fate(state, group, listed, context.now);
+                former.insert(*id, FormerAlert { listed: as_known(state, listed), fate });
+            }
+        }
+
+        Some(Survey { current, former, entry, labels, timing, state, context })
+    }
+
+    /// One for each held alert.
+    pub fn holds(&self) -> Vec<Hold> {
+        let current = self.current.values().filter_map(|current| current.hold.clone());
+        let former = self.former_firing().filter_map(|(_, hold)| hold.clone());
+        current.chain(former).collect()
+    }
+
+    /// See [`Plan::awaited`](crate::plan::Plan::awaited).
+    pub fn awaited(&self) -> Vec<AlertKey> {
+        self.former_firing().map(|(listed, _)| listed.key.event_key()).collect()
+    }
+
+    pub fn has_unheld(&self) -> bool {
+        self.current.values().any(|current| current.hold.is_none())
+    }
+
+    /// The firing alerts that the receiver has, each with its hold.
+    pub fn still_listed(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
+        let current = self.current.values().filter_map(|current| Some((current.listed?, &current.hold)));
+        current.chain(self.former_firing())
+    }
+
+    fn former_firing(&self) -> impl Iterator<Item = (&Listed, &Option<Hold>)> {
+        self.former.values().filter_map(|former| match &former.fate {
+            Fate::Firing(hold) => Some((&*former.listed, hold)),
+            Fate::Ended(_) | Fate::EndedSilently => None,
+        })
+    }
+
+    /// Whether the receiver has a firing alert after the next notification.
+    pub fn has_firing(&self) -> bool {
+        self.has_unheld() || self.still_listed().next().is_some()
+    }
+
+    /// An isolated member cannot know the group's other alerts, so it reports recoveries without closing the group.
+    pub fn is_kept_open(&self) -> bool {
+        self.state.mode().is_isolated() && !self.has_firing()
+    }
+
+    /// Whether all alerts came through the Alertmanager API.
+    pub fn is_received(&self) -> bool {
+        self.current.values().all(|current| current.alert.source.is_received())
+            && self.former.values().all(FormerAlert::is_received)
+    }
+}
+
+impl FormerAlert<'_> {
+    fn is_received(&self) -> bool {
+        match self.fate {
+            Fate::Ended(Some(alert)) => alert.source.is_received(),
+            _ => self.listed.key.task.is_empty() && *self.listed.key.topic == *RECEIVED,
+        }
+    }
+}
+
+/// The labels and timing of a group without firing alerts. The logged timing counts only if its route is gone.
+fn logged_definition<'a>(
+    state: &'a Alerting,
+    name: &GroupName,
+    entry: &'a LogEntry,
+) -> Option<(&'a TagSet, &'a Timing)> {
+    let EntryKind::Group(listing) = entry.kind() else { return None };
+
+    if let Some(tree) = &state.tree
+        && let Some((_, listed)) = listing.alerts.first()
+        && let Some(timing) = tree.timing_of(name, listed)
+    {
+        return Some((&listing.labels, timing));
+    }
+    Some((&listing.labels, &listing.timing))
+}
+
+fn current_alerts<'a>(
+    state: &'a Alerting,
+    group: &'a Group,
+    entry: &'a LogEntry,
+    now: Time,
+) -> BTreeMap<u64, CurrentAlert<'a>> {
+    let mut alerts: BTreeMap<u64, CurrentAlert<'a>> = BTreeMap::new();
+    for key in &group.members {
+        let Some(alert) = state.topics.by_key(key) else { continue };
+        let labels = alert.routed_labels(state.severities());
+        let id = fingerprint(&key.id, &labels);
+
+        // An alert in several topics is held only if all of them hold it.
+        let has_unheld_copy = alerts.get(&id).is_some_and(|copy| copy.hold.is_none());
+        if has_unheld_copy {
+            continue;
+        }
+
+        let hold = state.hold(HoldScope::GroupPlan, &key.topic, alert, now);
+        let listed = entry.listing.as_ref().and_then(|listing| listing.get(id));
+        alerts.insert(id, CurrentAlert { key, alert, labels, hold, listed });
+    }
+    alerts
+}
+
+fn fate<'a>(state: &'a Alerting, group: Option<&Group>, listed: &Listed, now: Time) -> Fate<'a> {
+    let key = &listed.key;
+    if state.awaits_backfill(&key.topic, &key.id) {
+        return Fate::Firing(Some(Hold::Unconfirmed));
+    }
+
+    let Some(alert) = state.topics.by_key(key) else { return fate_without_record(state, listed) };
+    if alert.origin == Origin::Silent {
+        return Fate::EndedSilently;
+    }
+
+    let is_in_group = group.is_some_and(|group| group.members.contains(key));
+    let is_same_occurrence = alert.is_firing() && alert.starts() == listed.alert.starts;
+    let is_rerouted = !is_in_group && is_same_occurrence && alert.level() == listed.alert.level;
+    if is_rerouted {
+        return Fate::Firing(None);
+    }
+
+    // Another level has other labels. The old ones end only when the new ones can be sent.
+    if (is_in_group || is_same_occurrence)
+        && let Some(hold) = state.hold(HoldScope::GroupPlan, &key.topic, alert, now)
+    {
+        return Fate::Firing(Some(hold));
+    }
+    Fate::Ended(Some(alert))
+}
+
+/// A task takes over the record of an imported alert or of a stopped task, which changes its key. That is no recovery.
+fn fate_without_record<'a>(state: &Alerting, listed: &Listed) -> Fate<'a> {
+    let key = &listed.key;
+    let is_task_stopped = state.scripts.tasks.get(&key.task) == Some(&TaskState::Stopped);
+
+    for other in state.topics.with_id(&key.topic, &key.id) {
+        let has_taken_over =
+            key.task.is_empty() || (is_task_stopped && other.starts() == listed.alert.starts);
+        if other.is_firing() && has_taken_over {
+            return Fate::Firing(None);
+        }
+    }
+
+    if listed.recoverable { Fate::Ended(None) } else { Fate::EndedSilently }
+}
+
+pub(crate) fn is_acknowledged(state: &Alerting, Listed { key, .. }: &Listed) -> bool {
+    state.topics.by_key(key).is_some_and(|alert| alert.ack.is_some())
+}
+
+/// Whether the topic has an event from after the start of the listed occurrence.
+pub(crate) fn has_later_event(state: &Alerting, Listed { key, alert, .. }: &Listed) -> bool {
+    state.topics.latest(&key.topic, &key.id).is_some_and(|latest| latest.state.time > alert.starts)
+}
+
+/// The recovery of an alert waits for a backfill. If the cluster already has one, the alert is no longer shown as firing.
+fn as_known<'a>(state: &Alerting, listed: &'a Listed) -> Cow<'a, Listed> {
+    let MemberKey { topic, id, task } = &listed.key;
+    let has_recovered = state.awaits_backfill(topic, id)
+        && !state.topics.alert(topic, id, task).is_some_and(Alert::is_firing)
+        && has_later_event(state, listed);
+    if has_recovered {
+        Cow::Owned(Listed { is_confirmed: false, ..listed.clone() })
+    } else {
+        Cow::Borrowed(listed)
+    }
+}
